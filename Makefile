@@ -127,19 +127,19 @@ test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVi
 
 .PHONY: soak-fhe
 soak-fhe: setup ## every circuit 30 times on real ciphertexts, every malformed digit (half an hour)
-	@SOAK_FHE_CASES=30 nice $(PYTEST) -s tests/integration/fhe/test_fhe_sizes.py tests/integration/fhe/test_fhe_malformed.py \
-		tests/integration/fhe/test_fhe_flooded.py tests/integration/fhe/test_fhe_circuit.py
+	@SOAK_FHE_CASES=30 nice $(PYTEST) -s tests/integration/fhe/test_sizes.py tests/integration/fhe/test_malformed.py \
+		tests/integration/fhe/test_flooded.py tests/integration/fhe/test_circuit.py
 
 .PHONY: soak-chain
 soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a fresh replay (30 seeds); every client in every case
-	@STORM_SEEDS=$${STORM_SEEDS:-$$(seq -s, 30)} $(PYTEST) -s tests/integration/chain/test_chain_storms.py \
-		tests/integration/chain/test_chain_conformance.py
+	@STORM_SEEDS=$${STORM_SEEDS:-$$(seq -s, 30)} $(PYTEST) -s tests/integration/chain/test_storms.py \
+		tests/integration/chain/test_conformance.py
 
 .PHONY: soak-rounds
 soak-rounds: setup ## thousands of histories of placement rounds, in virtual time (half an hour; SEED= replays, HISTORIES= fewer)
 	@seed=$${SEED:-$$RANDOM$$RANDOM}; echo "SEED=$$seed"; VEIL_SIM_SEED=$$seed VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s \
-		tests/unit/placement/test_placement_simulated.py tests/unit/placement/test_placement_liars.py \
-		tests/unit/placement/test_placement_bindings.py
+		tests/unit/placement/histories/test_simulated.py tests/unit/placement/histories/test_liars.py \
+		tests/unit/placement/histories/test_bindings.py
 
 .PHONY: test-install
 test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: what it takes, and a node without Concrete (a quarter of an hour)
@@ -190,7 +190,7 @@ bench-apply: setup .setup/dockerd ## from `veil apply` to running, beside a Dock
 .PHONY: soak-runtime
 soak-runtime: setup ## 500 instances wanted at random for 5 minutes while everything under them is killed; all orders of kills
 	@SOAK_RUNTIME_S=300 SOAK_RUNTIME_INSTANCES=500 SOAK_RUNTIME_ORDERS=24 nice $(PYTEST) -s \
-		tests/integration/agent/test_agent_soak.py tests/integration/agent/test_agent_kill_orders.py
+		tests/integration/agent/test_soak.py tests/integration/agent/test_kill_orders.py
 
 e2e: e2e-tools ## a whole cluster, and machines that become members by the manual alone (EVERY_TURN=1: also what takes turns)
 	@$(SUITE) e2e

@@ -7,7 +7,8 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, chosen_runtime
+
+from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime
 
 UP_TIMEOUT_S = 180.0
 FAILED = pytest.StashKey[bool]()

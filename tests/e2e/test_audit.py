@@ -8,8 +8,8 @@ from typing import Any
 
 import msgspec
 import pytest
-from e2e_cluster import Cluster, eventually
 
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.rounds import Transcript
 

@@ -5,7 +5,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -17,8 +17,8 @@ from typing import Any
 
 import pytest
 import yaml
-from e2e_cluster import Cluster, eventually, restart_node
 
+from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
 from veil.agent.keys import container_id
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import object_id

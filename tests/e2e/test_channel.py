@@ -11,9 +11,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from e2e_cluster import Cluster, chosen_runtime, eventually
 
 from bench.channel import BLOCK_S, slow_down
+from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
 from veil.dev.layout import Layout
 
 UP_TIMEOUT_S = 180.0

@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from e2e_cluster import ROOT, Cluster
+
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

@@ -1,6 +1,6 @@
 """The console in Debian's Chromium, before a real cluster: what a person does in it, and what other pages cannot do.
 
-What needs no cluster is in test_console_pages.py.
+What needs no cluster is in test_pages.py.
 """
 
 import os
@@ -15,9 +15,10 @@ from shutil import which
 from typing import Any
 
 import pytest
-from e2e_cluster import ROOT, Cluster, eventually
-from test_images import manifest_of
-from wallet import NAME, PAGE, Wallet
+
+from tests.browser.wallet import NAME, PAGE, Wallet
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.test_images import manifest_of
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect

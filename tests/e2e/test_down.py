@@ -8,8 +8,9 @@ from pathlib import Path
 
 import psutil
 import pytest
-from e2e_cluster import Cluster, chosen_runtime, eventually
-from machine import cgroups_of, processes_of
+
+from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.machine import cgroups_of, processes_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

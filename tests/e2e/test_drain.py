@@ -4,8 +4,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, eventually
-from machine import Watched
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.machine import Watched
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

@@ -10,7 +10,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from e2e_cluster import ROOT, Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

@@ -7,7 +7,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, eventually, kill, restart_node
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually, kill, restart_node
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

@@ -8,9 +8,9 @@ from typing import Any
 
 import psutil
 import pytest
-from e2e_cluster import Cluster, eventually, restart_node
-from git_servers import Work
 
+from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
+from tests.integration.gitops.git_servers import Work
 from veil.chain.logs import topic_of
 from veil.wire.objects import KINDS, object_id
 

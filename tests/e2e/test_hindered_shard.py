@@ -11,8 +11,8 @@ from contextlib import asynccontextmanager, suppress
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, eventually
 
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 from veil.chain.client import RegistryChain
 from veil.chain.rpc import Rpc
 from veil.chain.signer import LocalSigner

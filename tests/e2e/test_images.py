@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from e2e_cluster import Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 BUSYBOX = "veil.dev/busybox:1"

@@ -6,7 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from e2e_cluster import ROOT, Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 

@@ -6,7 +6,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180)]
 

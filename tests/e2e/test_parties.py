@@ -12,7 +12,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
-from e2e_cluster import ROOT, Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

@@ -4,7 +4,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import yaml
-from e2e_cluster import Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 
 ROOT = Path(__file__).parents[2]
 

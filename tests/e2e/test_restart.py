@@ -6,8 +6,9 @@ from contextlib import contextmanager
 from pathlib import Path
 
 import pytest
-from e2e_cluster import Cluster, eventually
-from machine import cut_power, processes_of
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.machine import cut_power, processes_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 

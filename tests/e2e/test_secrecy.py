@@ -10,7 +10,8 @@ from pathlib import Path
 
 import psutil
 import pytest
-from e2e_cluster import Cluster, eventually
+
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 

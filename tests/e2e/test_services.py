@@ -10,9 +10,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
-from debian_image import build
-from e2e_cluster import ROOT, Cluster, eventually
 
+from tests.e2e.cluster.debian_image import build
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 from veil.config import load_settings
 from veil.node.runtimes import make_image_store
 

@@ -5,8 +5,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from e2e_cluster import ROOT, Cluster, eventually
 
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 from tests.organisations.reader import Reader
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]

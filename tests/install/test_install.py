@@ -20,7 +20,7 @@ NODE_MB, MEMBER_MB = 400, 1100
 COMPUTING_S = 60
 """At most for one step: pip's own work, and compiling what comes as source."""
 
-NEEDS_CONCRETE = "tests/unit/fhe/test_fhe_scores.py"
+NEEDS_CONCRETE = "tests/unit/fhe/circuits/test_scores.py"
 TOOLS = ("hatchling", "hypothesis", "looptime", "pytest", "pytest-asyncio", "pytest-timeout")
 
 pytestmark = pytest.mark.timeout(1800)

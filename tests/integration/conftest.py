@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
 import pytest
-from image_registry import Registry, serving
 
+from tests.integration.runtime.image_registry import Registry, serving
 from veil.runtime import daemon
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images import BUSYBOX_IMAGE, build_busybox

@@ -11,10 +11,10 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from chain_conformance import CASES
-from deployed import Deployed, deployed_on
-from liar import Answer, liar
 
+from tests.integration.chain.chain_conformance import CASES
+from tests.integration.chain.deployed import Deployed, deployed_on
+from tests.integration.chain.liar import Answer, liar
 from veil.chain.rpc import Rpc
 from veil.errors import ChainUnavailable
 from veil.types import Address

@@ -11,11 +11,11 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-import mesh_sites as sites
 import pytest
 import trio
 from libp2p.host.ping import PingService
 
+from tests.integration.mesh import sites
 from veil.errors import MeshUnavailable
 from veil.identity import parse_peer_id, peer_id_text
 from veil.mesh.framing import pack

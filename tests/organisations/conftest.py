@@ -7,9 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.organisations.installed import install
 from veil.runtime.daemon import available
-
-from .installed import install
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

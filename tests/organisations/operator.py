@@ -4,10 +4,9 @@ import asyncio
 import signal
 from pathlib import Path
 
+from tests.organisations.pages import Block
+from tests.organisations.reader import Reader, Typed
 from tests.storms.machine import Machine
-
-from .pages import Block
-from .reader import Reader, Typed
 
 NODE_ENDS_S = 30.0
 

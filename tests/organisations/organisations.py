@@ -11,10 +11,9 @@ import time
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 
+from tests.organisations.operator import Operator
 from tests.storms.cluster import Cluster
 from veil.chain.signer import LocalSigner
-
-from .operator import Operator
 
 REGISTRY, NODE, CEREMONY, ROTATION = (
     f"how-to/{name}.md" for name in ("run-a-registry", "run-a-node", "hold-a-ceremony", "rotate-keys")

@@ -5,10 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.organisations.leftovers import left_behind
+from tests.organisations.organisations import REGISTRY, Organisations
 from tests.storms.cluster import machines
-
-from .leftovers import left_behind
-from .organisations import REGISTRY, Organisations
 
 
 @pytest.mark.turn("manual")

@@ -9,12 +9,11 @@ from pathlib import Path
 
 import pytest
 
+from tests.organisations.leftovers import left_behind
+from tests.organisations.operator import Operator
+from tests.organisations.organisations import CEREMONY, NODE, REGISTRY, ROTATION, Organisations
+from tests.organisations.pages import blocks
 from tests.storms.cluster import machines
-
-from .leftovers import left_behind
-from .operator import Operator
-from .organisations import CEREMONY, NODE, REGISTRY, ROTATION, Organisations
-from .pages import blocks
 
 UP_S = 240.0
 """From bare machines to a workload that runs on them, ceremony included, on two cores that nobody else uses."""

@@ -13,6 +13,11 @@ from pathlib import Path
 from typing import Protocol
 
 from bench.mesh_wires import Wire, wires
+from tests.storms.cables import Cable
+from tests.storms.chain import Chain
+from tests.storms.disk import Disk
+from tests.storms.machine import Machine
+from tests.storms.meanwhile import meanwhile
 from veil.chain.client import RegistryChain
 from veil.chain.deploy import deploy_registry
 from veil.chain.records import Right
@@ -31,12 +36,6 @@ from veil.wire.codec import encode
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id
 from veil.wire.policy import DECISIONS_PER_CANDIDATE_MAX, changed, read_policy
-
-from .cables import Cable
-from .chain import Chain
-from .disk import Disk
-from .machine import Machine
-from .meanwhile import meanwhile
 
 COMMITTEE = 3
 """The first machines; a majority of them decrypts, and they are the home nodes."""

@@ -7,15 +7,14 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from random import Random
 
+from tests.storms.cluster import Cluster
+from tests.storms.figures import Figures
+from tests.storms.judge import Possible, is_wanted
+from tests.storms.kernel import Replica
+from tests.storms.machine import PARTS, Machine
+from tests.storms.watch import Watch
 from veil.runtime.detached import ProcessId
 from veil.runtime.leftovers import KILL_DEADLINE_S, cgroup_members
-
-from .cluster import Cluster
-from .figures import Figures
-from .judge import Possible, is_wanted
-from .kernel import Replica
-from .machine import PARTS, Machine
-from .watch import Watch
 
 CHAIN = "chain"
 """The name of the chain's machine, where faults have names of machines."""

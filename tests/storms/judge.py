@@ -8,7 +8,7 @@ from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from .kernel import Replica
+from tests.storms.kernel import Replica
 
 
 class Form(NamedTuple):

@@ -7,7 +7,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from .figures import IN_VAIN_SHARE_MAX
+from tests.storms.figures import IN_VAIN_SHARE_MAX
 
 NEVER = ("HeadMismatch", "Traceback (most recent call last)", "CRITICAL")
 """What no fault excuses."""

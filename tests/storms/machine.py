@@ -16,13 +16,12 @@ from typing import Any, TypeVar
 
 import psutil
 
+from tests.storms.cables import Cable
 from veil.errors import RuntimeUnavailable
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.detached import ProcessId, identify
 from veil.runtime.leftovers import kill_all
-
-from .cables import Cable
 
 T = TypeVar("T")
 

@@ -8,8 +8,8 @@ from typing import NamedTuple
 
 import psutil
 
-from .judge import Twin
-from .machine import Machine
+from tests.storms.judge import Twin
+from tests.storms.machine import Machine
 
 
 class Held(NamedTuple):

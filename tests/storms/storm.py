@@ -6,16 +6,16 @@ from collections.abc import Callable
 from pathlib import Path
 from random import Random
 
-from .cluster import Cluster, found
-from .figures import Figures
-from .judge import differences, stints, taken_back, twins, unfenced, unlike
-from .logs import evaluation_s, read_logs
-from .machine import Machine
-from .meanwhile import meanwhile
-from .report import Report, held_by
-from .user import User, forms_in, running_in
-from .watch import LOOK_S, Watch
-from .weather import Weather
+from tests.storms.cluster import Cluster, found
+from tests.storms.figures import Figures
+from tests.storms.judge import differences, stints, taken_back, twins, unfenced, unlike
+from tests.storms.logs import evaluation_s, read_logs
+from tests.storms.machine import Machine
+from tests.storms.meanwhile import meanwhile
+from tests.storms.report import Report, held_by
+from tests.storms.user import User, forms_in, running_in
+from tests.storms.watch import LOOK_S, Watch
+from tests.storms.weather import Weather
 
 REST_HOLD_S = 5.0
 """At rest is what stays so for a while."""

@@ -2,9 +2,8 @@
 
 import pytest
 
+from tests.storms.figures import LONG, SHORT
 from veil.placement.settings import LAN, SILENT_LEASES
-
-from .figures import LONG, SHORT
 
 pytestmark = pytest.mark.unit
 

@@ -2,8 +2,8 @@
 
 import pytest
 
-from .judge import Disturbance, Form, Look, differences, never_done, not_running, stints, taken_back, twins, unfenced
-from .kernel import Replica
+from tests.storms.judge import Disturbance, Form, Look, differences, never_done, not_running, stints, taken_back, twins, unfenced
+from tests.storms.kernel import Replica
 
 pytestmark = pytest.mark.unit
 

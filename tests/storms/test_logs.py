@@ -4,8 +4,8 @@ import time
 
 import pytest
 
-from .figures import IN_VAIN_SHARE_MAX
-from .logs import FEW, judge_lines, mean_evaluation_s
+from tests.storms.figures import IN_VAIN_SHARE_MAX
+from tests.storms.logs import FEW, judge_lines, mean_evaluation_s
 
 pytestmark = pytest.mark.unit
 

@@ -4,9 +4,9 @@ from collections import Counter
 
 import pytest
 
-from .judge import Stint, Twin
-from .kernel import Replica
-from .report import Held, Report
+from tests.storms.judge import Stint, Twin
+from tests.storms.kernel import Replica
+from tests.storms.report import Held, Report
 
 pytestmark = pytest.mark.unit
 

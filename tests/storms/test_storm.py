@@ -10,11 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.storms.cluster import Cluster, machines
+from tests.storms.figures import LONG, SHORT, Figures
+from tests.storms.storm import Storms
 from veil.runtime.daemon import available
-
-from .cluster import Cluster, machines
-from .figures import LONG, SHORT, Figures
-from .storm import Storms
 
 MINUTES = float(os.environ.get("STORM_MINUTES", "0"))
 SEED = int(os.environ.get("SEED") or secrets.randbelow(10**6))

@@ -7,12 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from random import Random
 
-from .figures import GRACE_S, Figures
-from .judge import Form, never_done, not_running
-from .kernel import VERSION
-from .machine import Answer, Machine
-from .watch import LOOK_S, Watch
-from .weather import Weather
+from tests.storms.figures import GRACE_S, Figures
+from tests.storms.judge import Form, never_done, not_running
+from tests.storms.kernel import VERSION
+from tests.storms.machine import Answer, Machine
+from tests.storms.watch import LOOK_S, Watch
+from tests.storms.weather import Weather
 
 CHANGE_TIMEOUT_S = 90.0
 BURST_TIMEOUT_S = 300.0

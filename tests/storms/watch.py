@@ -6,9 +6,9 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 
-from .judge import Disturbance, Look
-from .kernel import Kernel, Replica
-from .machine import Machine
+from tests.storms.judge import Disturbance, Look
+from tests.storms.kernel import Kernel, Replica
+from tests.storms.machine import Machine
 
 LOOK_S = 0.5
 

@@ -5,14 +5,13 @@ import contextlib
 from collections import Counter
 from random import Random
 
+from tests.storms.cluster import Cluster
+from tests.storms.faults import CHAIN, FAULTS, Fault, Scene
+from tests.storms.figures import Figures
+from tests.storms.judge import Possible
+from tests.storms.machine import Machine
+from tests.storms.watch import Watch
 from veil.errors import VeilError
-
-from .cluster import Cluster
-from .faults import CHAIN, FAULTS, Fault, Scene
-from .figures import Figures
-from .judge import Possible
-from .machine import Machine
-from .watch import Watch
 
 
 class Weather:

@@ -12,10 +12,9 @@ from pathlib import Path
 import psutil
 
 from tests import turns
-
-from .lanes import Lanes, PartRun
-from .parts import part
-from .verdict import SecondTry, judge
+from tests.suite.lanes import Lanes, PartRun
+from tests.suite.parts import part
+from tests.suite.verdict import SecondTry, judge
 
 SECOND_TRY = SecondTry.COUNTS
 """What counts unless the environment's SECOND_TRY says otherwise."""

@@ -12,8 +12,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
-from .notes import Notes, read_notes
-from .parts import Part
+from tests.suite.notes import Notes, read_notes
+from tests.suite.parts import Part
 
 TEARDOWN_S = 120.0
 """How long a part that is told to end has to take down its clusters."""

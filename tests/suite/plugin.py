@@ -6,7 +6,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from .notes import PHASES, Note, read_notes
+from tests.suite.notes import PHASES, Note, read_notes
 
 REASON_MAX = 300
 

@@ -7,9 +7,9 @@ from enum import StrEnum
 
 import pytest
 
-from .lanes import Attempt, PartRun
-from .notes import PHASES, Test
-from .parts import Part
+from tests.suite.lanes import Attempt, PartRun
+from tests.suite.notes import PHASES, Test
+from tests.suite.parts import Part
 
 SLOWEST = 20
 

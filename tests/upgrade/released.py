@@ -14,7 +14,8 @@ from pathlib import Path
 
 import psutil
 import pytest
-from e2e_cluster import ROOT, Cluster
+
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 
 RELEASES = {
     "0.1.0": "c9d81ba6c030556bd9fb2028119d0a26a6ed3f0e",

@@ -17,9 +17,9 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from e2e_cluster import Cluster, chosen_runtime, eventually
-from machine import processes_of
 
+from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.machine import processes_of
 from tests.upgrade.released import ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, node_dir, workload
 

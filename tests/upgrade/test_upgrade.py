@@ -19,9 +19,9 @@ from typing import Any
 
 import psutil
 import pytest
-from e2e_cluster import ROOT, Cluster, chosen_runtime, eventually
-from machine import Watched, cut_power, processes_of, running
 
+from tests.e2e.cluster.dev_cluster import ROOT, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.machine import Watched, cut_power, processes_of, running
 from tests.upgrade.released import EACH_RELEASE, ReleasedCluster, check_out, strangers
 from tests.upgrade.user import (
     APART,

@@ -5,8 +5,8 @@ import subprocess
 import tempfile
 from typing import Any
 
-from e2e_cluster import Cluster
-from machine import running
+from tests.e2e.cluster.dev_cluster import Cluster
+from tests.e2e.cluster.machine import running
 
 NODES = ("node-1", "node-2", "node-3")
 UP_TIMEOUT_S = 240.0

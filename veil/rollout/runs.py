@@ -7,7 +7,6 @@ had to wait, or was missed while no home node was alive, begins late, and of sev
 from collections.abc import Collection
 from typing import NamedTuple
 
-from veil.manifest.cronjobs import LABEL_CRONJOB as LABEL_CRONJOB
 from veil.manifest.schedules import Schedule
 from veil.types import Obj, rfc3339
 

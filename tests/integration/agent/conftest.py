@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from containerd_machine import Machine
 
+from tests.integration.agent.containerd_machine import Machine
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images import BUSYBOX_IMAGE
 

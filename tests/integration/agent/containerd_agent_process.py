@@ -6,8 +6,7 @@ import sys
 from dataclasses import replace
 from pathlib import Path
 
-from containerd_machine import Machine, desired
-
+from tests.integration.agent.containerd_machine import Machine, desired
 from veil.runtime.daemon import PrivateContainerd
 
 

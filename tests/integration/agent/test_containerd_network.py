@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from containerd_machine import PLUGINS, Machine, desired
 
+from tests.integration.agent.containerd_machine import PLUGINS, Machine, desired
 from veil.agent.keys import DesiredInstance
 from veil.agent.network_spec import network_of
 from veil.agent.networks import networks_in

@@ -7,9 +7,9 @@ from collections.abc import AsyncIterator, Iterable
 from ipaddress import IPv4Address
 
 import pytest
-from containerd_machine import PLUGINS, Machine
-from test_containerd_network import serving
 
+from tests.integration.agent.containerd_machine import PLUGINS, Machine
+from tests.integration.agent.test_containerd_network import serving
 from veil.agent.firewall import Attached, gateway_of
 from veil.agent.networks import networks_in
 from veil.identity import Identity

@@ -13,9 +13,22 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 import pytest
-from company import INTERNET, LINK_LOCAL, NODE, REFUSED, ROUTER, SERVER, SILENT, Company, at, company, reach, run
 
 from bench.mesh_wires import Wire
+from tests.integration.agent.company import (
+    INTERNET,
+    LINK_LOCAL,
+    NODE,
+    REFUSED,
+    ROUTER,
+    SERVER,
+    SILENT,
+    Company,
+    at,
+    company,
+    reach,
+    run,
+)
 from veil.agent.network_spec import Network
 from veil.agent.networks import Networks, networks_in
 from veil.errors import NotFound

@@ -4,8 +4,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from test_sites import a_certificate
-
+from tests.integration.services.test_sites import a_certificate
 from veil.api.fake import FakeNode
 from veil.node.sites.certified import names_in, pem_of
 

@@ -13,7 +13,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from aiohttp import web
-from liar import Answer, liar
+
+from tests.integration.chain.liar import Answer, liar
 
 
 @dataclass(frozen=True)

@@ -4,8 +4,8 @@ import asyncio
 from collections.abc import AsyncIterator, Iterator
 
 import pytest
-from deployed import Deployed, deployed_on
 
+from tests.integration.chain.deployed import Deployed, deployed_on
 from veil.chain.devchain import DevChain
 
 STATES = 600

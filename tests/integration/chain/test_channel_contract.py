@@ -3,8 +3,8 @@
 from typing import Any
 
 import pytest
-from chain_conformance.setting import join
 
+from tests.integration.chain.chain_conformance.setting import join
 from veil.channel.contract import Anchor, ChannelContract, channel_creation, check_channel
 from veil.channel.forks import Receipt
 from veil.channel.signatures import Signatures

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 from eth_account import Account
-from registry_place import DELAY_S, Place
 
+from tests.integration.cli.registry_place import DELAY_S, Place
 from veil.chain.devchain import DevChain
 from veil.chain.signer import LocalSigner
 from veil.config import write_settings

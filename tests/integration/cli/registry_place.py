@@ -8,8 +8,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from cli_ran import Ran
 
+from tests.unit.cli.invocation import Ran
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
 from veil.chain.keystore import open_signer

@@ -7,8 +7,8 @@ import sys
 from pathlib import Path
 
 import pytest
-from multisig import Multisig, compiled
 
+from tests.integration.cli.multisig import Multisig, compiled
 from tests.organisations.reader import Reader
 from veil.chain.devchain import DevChain
 from veil.chain.rpc import Rpc

@@ -11,8 +11,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from git_servers import Work
 
+from tests.integration.gitops.git_servers import Work
 from veil.api.fake import FakeNode, a_workload
 from veil.api.server import ApiServer
 from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS

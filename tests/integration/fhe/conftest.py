@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 import pytest_asyncio
-from fhe_answers import SLOTS_ASKED, answers
-from fhe_circuits import OF_TODAY, RELEASED
-from fhe_dealt import Dealt, deal
 
+from tests.integration.fhe.answers import SLOTS_ASKED, answers
+from tests.integration.fhe.circuits import OF_TODAY, RELEASED
+from tests.integration.fhe.dealt import Dealt, deal
 from veil.fhe import frames, selection
 from veil.fhe.combiner import ThresholdCombiner
 from veil.fhe.decryptor import ThresholdDecryptor

@@ -6,9 +6,9 @@ from pathlib import Path
 
 import aiohttp
 import pytest
-from git_servers import HttpsServer, SshServer, Work, ssh_server
 
 from bench.git_server import certificates
+from tests.integration.gitops.git_servers import HttpsServer, SshServer, Work, ssh_server
 from veil.gitops.checkout import checkout
 from veil.gitops.fetchd import Answer
 from veil.gitops.remote import connections

@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from http import HTTPStatus
 
-from git_servers import HttpsServer, Request, Work
+from tests.integration.gitops.git_servers import HttpsServer, Request, Work
 
 REPOSITORY = "/shop.git"
 REFS, UPLOAD_PACK = "/info/refs", "/git-upload-pack"

@@ -1,8 +1,8 @@
 """A kustomization from the push to the objects, through the child process."""
 
 import pytest
-from git_servers import Work, workload
 
+from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import ManifestInvalid
 from veil.gitops.address import Remote
 from veil.gitops.remote import Ref, resolve

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-from git_servers import Work, workload
 
+from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import LimitExceeded, ManifestInvalid, RepositoryNotFound
 from veil.gitops.remote import Ref, Remote, resolve
 

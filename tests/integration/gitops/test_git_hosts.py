@@ -1,9 +1,9 @@
 """Following repositories of hosted services, each with its own rules."""
 
 import pytest
-from git_hosts import HOSTS, Host
-from git_servers import HttpsServer, Work, names
 
+from tests.integration.gitops.git_hosts import HOSTS, Host
+from tests.integration.gitops.git_servers import HttpsServer, Work, names
 from veil.gitops.refs import Ref
 from veil.gitops.remote import resolve
 

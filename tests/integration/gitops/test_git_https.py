@@ -8,8 +8,8 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from git_servers import PASSWORD, HttpsServer, Request, Work, names
 
+from tests.integration.gitops.git_servers import PASSWORD, HttpsServer, Request, Work, names
 from veil.errors import (
     AuthenticationFailed,
     CertificateUntrusted,

@@ -3,9 +3,9 @@
 import random
 
 import pytest
-from git_hosts import FILTERS_WITHOUT_LIMIT
-from git_servers import HttpsServer, Request, SshServer, Work, names
 
+from tests.integration.gitops.git_hosts import FILTERS_WITHOUT_LIMIT
+from tests.integration.gitops.git_servers import HttpsServer, Request, SshServer, Work, names
 from veil.errors import LimitExceeded, ManifestInvalid
 from veil.gitops.large import WHOLE_MAX_BYTES
 from veil.gitops.refs import Ref

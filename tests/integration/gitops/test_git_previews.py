@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from git_servers import Work
 
+from tests.integration.gitops.git_servers import Work
 from veil.api.fake import FakeNode, a_gitsource, a_workload
 from veil.client.kinds import WORKLOADS
 from veil.errors import FetchTimeout, Forbidden, RefNotFound

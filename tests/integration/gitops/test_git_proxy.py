@@ -7,8 +7,8 @@ from contextlib import suppress
 from pathlib import Path
 
 import pytest
-from git_servers import PASSWORD, USER, HttpsServer, Work, names
 
+from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work, names
 from veil.errors import Forbidden, GitUnavailable
 from veil.gitops.refs import Resolved
 from veil.gitops.repositories import Repositories

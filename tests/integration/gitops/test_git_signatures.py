@@ -7,9 +7,9 @@ from pathlib import Path
 
 import pytest
 from dulwich.repo import Repo
-from git_servers import PASSWORD, USER, HttpsServer, Work
 
 from bench.git_server import ENVIRONMENT
+from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work
 from veil.errors import ConfigInvalid, RewriteNeedsConfirmation, SignatureRefused
 from veil.gitops.fetchd import Answer
 from veil.gitops.refs import Ref, Resolved

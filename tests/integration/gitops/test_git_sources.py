@@ -4,8 +4,8 @@ from pathlib import Path
 
 import msgspec
 import pytest
-from git_servers import PASSWORD, USER, HttpsServer, SshServer, Work, names
 
+from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, SshServer, Work, names
 from veil.errors import Forbidden, SignatureRefused
 from veil.gitops.refs import Ref, Resolved
 from veil.gitops.remote import resolve

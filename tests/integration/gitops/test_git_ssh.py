@@ -6,8 +6,8 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from git_servers import SshServer, Work, names
 
+from tests.integration.gitops.git_servers import SshServer, Work, names
 from veil.errors import AuthenticationFailed, CommitGone, FetchTimeout, HostKeyChanged, HostKeyUnknown, RepositoryNotFound
 from veil.gitops.remote import Credentials, Ref, Remote, resolve
 from veil.types import Secret

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from kustomize_folders import FOLDERS
 
+from tests.integration.gitops.kustomize_folders import FOLDERS
 from veil.gitops.working import build_folder
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validate import identity_of, read

@@ -6,9 +6,8 @@ import tempfile
 
 import pytest
 
+from tests.integration.guardian.sandbox import ROOT
 from veil.runtime.daemon import available
-
-from .sandbox import ROOT
 
 pytestmark = [
     pytest.mark.runtime,

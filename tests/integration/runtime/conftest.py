@@ -4,11 +4,11 @@ import os
 from collections.abc import AsyncIterator, Callable, Iterator
 from pathlib import Path
 
-import private_dockerd
 import pytest
-from private_dockerd import PrivateDockerd
-from unpacked import runsc
 
+from tests.integration.runtime import private_dockerd
+from tests.integration.runtime.private_dockerd import PrivateDockerd
+from tests.integration.runtime.unpacked import runsc
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd

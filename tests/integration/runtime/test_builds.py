@@ -5,8 +5,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from image_registry import LOGIN, Registry, auths
 
+from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from veil.agent import builds as builds_module
 from veil.agent.builds import Builds, by_digest
 from veil.runtime.containerd import ContainerdRuntime

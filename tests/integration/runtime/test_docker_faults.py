@@ -5,9 +5,9 @@ from collections.abc import Callable
 from pathlib import Path
 
 import pytest
-from image_registry import LOGIN, Registry, auths
-from private_dockerd import PrivateDockerd
 
+from tests.integration.runtime.image_registry import LOGIN, Registry, auths
+from tests.integration.runtime.private_dockerd import PrivateDockerd
 from veil.errors import ImageUnavailable
 from veil.runtime.credentials import Logins
 from veil.runtime.docker import DockerRuntime

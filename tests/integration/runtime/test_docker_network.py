@@ -6,10 +6,10 @@ import subprocess
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
-import private_dockerd
 import pytest
-from private_dockerd import PrivateDockerd
 
+from tests.integration.runtime import private_dockerd
+from tests.integration.runtime.private_dockerd import PrivateDockerd
 from veil.agent.networks import bridge_name
 from veil.errors import ContainerFailed
 from veil.runtime.docker import DockerRuntime

@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator, Callable
 from pathlib import Path
 
 import pytest
-from image_registry import LOGIN, Registry, auths, serving
 
+from tests.integration.runtime.image_registry import LOGIN, Registry, auths, serving
 from veil.errors import DigestMismatch, ImageUnavailable
 from veil.runtime import registry as registry_module
 from veil.runtime.containerd import ContainerdRuntime

@@ -12,9 +12,9 @@ from pathlib import Path
 
 import dns.message
 import dns.query
-from company import at
 
 from bench.mesh_wires import Wire
+from tests.integration.agent.company import at
 from veil.agent.firewall import Attached
 from veil.agent.network_spec import Network
 from veil.agent.networks import networks_in

@@ -11,8 +11,8 @@ from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
-from test_sites import Machine, a_certificate, free_port, machine
 
+from tests.integration.services.test_sites import Machine, a_certificate, free_port, machine
 from veil.errors import Refused
 from veil.node.sites.certified import names_in
 from veil.node.sites.issuing import Order, issue

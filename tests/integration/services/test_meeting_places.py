@@ -9,10 +9,10 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from carriers import CLUSTER, DOOR, ECHO, PLUGINS, SECRET, Node, Sniffer, ask, echo, receive_all
 
 from bench.mesh_wires import Wire
 from bench.nat_wires import lacks, nat_wires
+from tests.integration.services.carriers import CLUSTER, DOOR, ECHO, PLUGINS, SECRET, Node, Sniffer, ask, echo, receive_all
 from veil.services.meeting import make_token
 from veil.services.state import Door, Meeting
 

@@ -12,10 +12,10 @@ import dns.message
 import dns.query
 import dns.rcode
 import pytest
-from company import ROUTER, Company, at, company
-from resolver import SITE, WIKI, Resolver
 
 from bench.mesh_wires import Wire
+from tests.integration.agent.company import ROUTER, Company, at, company
+from tests.integration.services.resolver import SITE, WIKI, Resolver
 from veil.agent.firewall import Attached
 from veil.agent.network_spec import Network
 from veil.agent.networks import networks_in

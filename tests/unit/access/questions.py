@@ -6,8 +6,8 @@ from itertools import count
 from msgspec import inspect
 
 from tests.unit.access.whole_node import SPACE, Peer, Whole, bound
-from tests.unit.node.node_world import HELLO
-from tests.unit.wire.test_wire_vectors import example
+from tests.unit.node.world import HELLO
+from tests.unit.wire.test_vectors import example
 from veil.errors import VeilError
 from veil.placement.ranking import shard_of
 from veil.wire import rounds

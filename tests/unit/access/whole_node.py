@@ -14,8 +14,8 @@ from unittest.mock import AsyncMock, Mock, patch
 from msgspec import inspect
 from msgspec.structs import replace
 
-from tests.unit.node.node_world import HELLO, World
-from tests.unit.wire.test_wire_vectors import example
+from tests.unit.node.world import HELLO, World
+from tests.unit.wire.test_vectors import example
 from veil.access.table import Content, Party
 from veil.agent.use import Used
 from veil.chain.records import Right

@@ -3,8 +3,8 @@
 from pathlib import Path
 
 import pytest
-from test_node_epochs import others, published
 
+from tests.unit.node.epochs.test_epochs import others, published
 from veil.ceremony.dealing import next_number
 from veil.ceremony.epoch_admin import activate, retire, states
 from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, blobs_of, hand_over, load_epoch, save_epoch

@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.unit.chain.projected import operator
+from tests.unit.chain.events.projected import operator
 from veil.chain.fake import FakeChain
 from veil.chain.fake_ledger import Ledger
 

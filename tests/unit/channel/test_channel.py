@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from channel_world import API, HALF, SPACE, WEB, WORKLOAD, World, cluster, envelope
 
+from tests.unit.channel.world import API, HALF, SPACE, WEB, WORKLOAD, World, cluster, envelope
 from veil.chain.records import Right
 from veil.channel.remarks import remarks_heard
 from veil.errors import Conflict, Forbidden

@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
-from cli_ran import Ran, Veil
 
+from tests.unit.cli.invocation import Ran, Veil
 from veil.api.fake import FakeNode
 from veil.cli.main import run
 from veil.client.blocking import unix_config

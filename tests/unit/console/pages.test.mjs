@@ -1,4 +1,4 @@
-// What the console's pages make of what they are told. Run by test_console_pages.py.
+// What the console's pages make of what they are told. Run by test_pages.py.
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import test from "node:test";

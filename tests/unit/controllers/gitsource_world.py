@@ -8,8 +8,7 @@ from pathlib import Path
 from types import ModuleType
 from typing import Any
 
-from gitsource_doubles import MemoryApi, MemoryGit, OwnDoor, PeoplesDoor
-
+from tests.unit.controllers.gitsource_doubles import MemoryApi, MemoryGit, OwnDoor, PeoplesDoor
 from veil.client.kinds import GITSOURCES
 from veil.gitops.cluster import Cluster
 from veil.gitops.ending import Ending

@@ -6,8 +6,8 @@ from pathlib import Path
 from typing import Any
 
 import pytest
-from gitsource_doubles import MemoryGit
 
+from tests.unit.controllers.gitsource_doubles import MemoryGit
 from veil.api.fake import FakeNode, a_gitsource, a_workload
 from veil.client.kinds import GITSOURCES, WORKLOADS
 from veil.gitops.cluster import Cluster

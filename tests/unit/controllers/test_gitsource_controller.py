@@ -5,9 +5,9 @@ from copy import deepcopy
 from typing import Any
 
 import pytest
-from gitsource_doubles import broken, workload
-from gitsource_world import INTERVAL_S, LONG_S, Killed, World
 
+from tests.unit.controllers.gitsource_doubles import broken, workload
+from tests.unit.controllers.gitsource_world import INTERVAL_S, LONG_S, Killed, World
 from veil.errors import GitUnavailable, NodeUnavailable
 from veil.gitops.owner import OWNER
 

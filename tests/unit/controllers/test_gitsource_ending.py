@@ -3,9 +3,9 @@
 from collections.abc import AsyncIterator
 
 import pytest
-from gitsource_doubles import workload
-from gitsource_world import INTERVAL_S, Killed, World
 
+from tests.unit.controllers.gitsource_doubles import workload
+from tests.unit.controllers.gitsource_world import INTERVAL_S, Killed, World
 from veil.client.kinds import GITSOURCES
 from veil.errors import NodeUnavailable
 from veil.gitops.finalizer import FINALIZER

@@ -4,9 +4,9 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from gitsource_doubles import API_VERSION, workload
-from gitsource_world import World
 
+from tests.unit.controllers.gitsource_doubles import API_VERSION, workload
+from tests.unit.controllers.gitsource_world import World
 from veil.types import Obj
 
 pytestmark = pytest.mark.looptime

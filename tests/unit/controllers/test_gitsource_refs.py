@@ -4,8 +4,9 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from gitsource_doubles import workload
-from gitsource_world import World
+
+from tests.unit.controllers.gitsource_doubles import workload
+from tests.unit.controllers.gitsource_world import World
 
 pytestmark = pytest.mark.looptime
 

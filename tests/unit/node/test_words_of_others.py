@@ -16,8 +16,8 @@ import dns.message
 import msgspec
 from msgspec import inspect
 
-from tests.unit.agent.test_instance_fields import FULL, asked
-from tests.unit.wire.test_wire_vectors import TYPES, VECTORS, example
+from tests.unit.agent.plan.test_instance_fields import FULL, asked
+from tests.unit.wire.test_vectors import TYPES, VECTORS, example
 from veil.agent.firewall import Attached, rules
 from veil.agent.resolvers import names_conf
 from veil.errors import InvalidInput, WireInvalid

@@ -1,8 +1,8 @@
 """Key epochs and the cluster's policy are served as the registry has them, with their contents once these are here."""
 
 import pytest
-from objects_world import EPOCH, cluster
 
+from tests.unit.objects.world import EPOCH, cluster
 from veil.chain.fake import FAKE_PARTS
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader

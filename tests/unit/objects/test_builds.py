@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from objects_world import World, cluster, envelope_of, valid
 
+from tests.unit.objects.world import World, cluster, envelope_of, valid
 from veil.agent.builds import by_digest
 from veil.api.fake import a_workload
 from veil.manifest.references import Objects

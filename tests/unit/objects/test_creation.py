@@ -5,8 +5,8 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from objects_world import EPOCH, HELLO, cluster, envelope_of, valid
 
+from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
 from veil.api.fake import a_workload
 from veil.errors import ChainUnavailable, Conflict, Forbidden, VeilError
 from veil.objects import announcing as module

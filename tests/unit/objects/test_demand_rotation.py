@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 from msgspec import structs
-from objects_world import HELLO, World, valid
 
+from tests.unit.objects.world import HELLO, World, valid
 from veil.api.fake import a_workload
 from veil.fhe.encoding import default_encoding
 from veil.fhe.fake import FakeEncryptor
@@ -246,7 +246,7 @@ async def test_figures_that_the_next_epoch_cannot_encode_keep_nobody_else_waitin
 
 
 class Moments:
-    """Writes objects, and counts those of each turn of the event loop: they share a transaction (test_applying.py)."""
+    """Writes objects, and counts those of each turn of the event loop: they share a transaction (test_object_batches.py)."""
 
     def __init__(self, chain: Any) -> None:
         self._chain, self._open = chain, False

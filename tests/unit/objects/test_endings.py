@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from objects_world import HELLO, cluster, envelope_of, valid
 
+from tests.unit.objects.world import HELLO, cluster, envelope_of, valid
 from veil.api.fake import a_workload, an_instance
 from veil.manifest.ending import ended
 from veil.node.instances.endings import Endings

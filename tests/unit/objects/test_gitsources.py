@@ -6,8 +6,8 @@ from typing import Any
 from unittest.mock import ANY
 
 import pytest
-from objects_world import Node, World, cluster, namespace, valid
 
+from tests.unit.objects.world import Node, World, cluster, namespace, valid
 from veil.api.fake import a_gitsource
 from veil.errors import LimitExceeded
 from veil.gitops.finalizer import FINALIZER

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 from msgspec import structs
-from objects_world import EPOCH, HELLO, World, envelope_of, valid
 
+from tests.unit.objects.world import EPOCH, HELLO, World, envelope_of, valid
 from veil.api.fake import a_workload
 from veil.errors import FheUnavailable
 from veil.fhe.encoding import default_encoding

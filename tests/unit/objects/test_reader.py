@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 from msgspec import structs
-from node_world import FIGURES, HELLO, OPERATOR, TEMPLATE, World
 
+from tests.unit.node.world import FIGURES, HELLO, OPERATOR, TEMPLATE, World
 from veil.api.core_nodes import core_node
 from veil.errors import MeshUnavailable
 from veil.identity import Identity, peer_id_text

@@ -4,8 +4,8 @@ from collections.abc import AsyncIterator
 from typing import Any
 
 import pytest
-from objects_world import Node, World, cluster, envelope_of, valid
 
+from tests.unit.objects.world import Node, World, cluster, envelope_of, valid
 from veil.manifest.validate import read
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader

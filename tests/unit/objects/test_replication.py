@@ -1,8 +1,8 @@
 """Copies of what a workload's envelopes name: made again when members were away, and said so while they cannot be."""
 
 import pytest
-from objects_world import EPOCH, HELLO, World, cluster, envelope_of, valid
 
+from tests.unit.objects.world import EPOCH, HELLO, World, cluster, envelope_of, valid
 from veil.api.fake import a_workload
 from veil.mesh.ports import PeerState
 from veil.objects import copies

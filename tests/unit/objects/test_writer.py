@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 from eth_utils.address import to_checksum_address
-from objects_world import EPOCH, HELLO, cluster, envelope_of, valid
 
+from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
 from veil.api.fake import FakeAuditor, FakeDrainer, FakeExecs, FakeLogs, FakePreviewer, a_workload
 from veil.api.server import ApiServer
 from veil.chain.records import Right

@@ -1,17 +1,13 @@
-"""Makes the simulator beside the tests importable, and says at the end what it has looked at."""
-
-import sys
-from pathlib import Path
+"""Gives tests one round laid out on a table, and prints at the end what the simulator has looked at."""
 
 import pytest
 
-sys.path.insert(0, str(Path(__file__).parent))
+from tests.unit.placement.simulator.nodes import FIRST_SEED, TALLY
+from tests.unit.placement.simulator.table import Table
 
 
 @pytest.fixture(autouse=True, scope="session")
 def _tally():
-    from placement_nodes import FIRST_SEED, TALLY
-
     yield
     print(f"\nfrom seed {FIRST_SEED}: " + ", ".join(f"{count} {what}" for what, count in TALLY.items()))
 
@@ -19,6 +15,4 @@ def _tally():
 @pytest.fixture
 def table():
     """A cluster of four nodes with one workload, at the moment before its round."""
-    from placement_table import Table
-
     return Table()

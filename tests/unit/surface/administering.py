@@ -14,7 +14,7 @@ from msgspec import inspect
 
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
-from tests.unit.wire.test_wire_vectors import example
+from tests.unit.wire.test_vectors import example
 from veil.ceremony.dealing import Dealt
 from veil.chain.deploy import Deployment
 from veil.chain.fake import FAKE_PARTS, FAKE_REGISTRY, FakeChain

@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec import inspect
 
 from tests.unit.surface.entries import Entries, Name
-from tests.unit.wire.test_wire_vectors import example
+from tests.unit.wire.test_vectors import example
 from veil.mesh import messages
 from veil.wire.codec import Message, encode
 

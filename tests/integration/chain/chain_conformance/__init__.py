@@ -6,7 +6,7 @@ A bench gives clients of one fresh registry: ``client(i)`` is account i, account
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from chain_conformance import following, members, money, objects, rights
+from tests.integration.chain.chain_conformance import following, members, money, objects, rights
 
 CASES: list[Callable[[Any], Awaitable[None]]] = [
     objects.object_lifecycle,

@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 from eth_hash.auto import keccak
 
-from chain_conformance.setting import DEMAND, NAMESPACE, SPACE, WEB, WORKLOAD, Bench, digest, join, replay
+from tests.integration.chain.chain_conformance.setting import DEMAND, NAMESPACE, SPACE, WEB, WORKLOAD, Bench, digest, join, replay
 from veil.chain.fake import FAKE_PARTS
 from veil.chain.ports import (
     EpochPublished,

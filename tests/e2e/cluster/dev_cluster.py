@@ -1,0 +1,161 @@
+"""A cluster as a user has it: the command, the kubeconfig, the processes and containers seen from the outside."""
+
+import functools
+import json
+import os
+import signal
+import subprocess
+import sys
+import time
+import urllib.request
+from collections.abc import Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+LOG_LINES = 60
+
+
+class Cluster:
+    """What a user has: the command, the kubeconfig, the processes seen from the outside."""
+
+    def __init__(self, directory: Path, runtime: str, *, source: Path = ROOT) -> None:
+        """``source``: the checkout whose `veil` is run."""
+        self.directory = directory
+        self.runtime = runtime
+        self.source = source
+
+    def veil(
+        self, *arguments: str, check: bool = True, timeout_s: float = 120.0, at: str = ""
+    ) -> subprocess.CompletedProcess[str]:
+        """Run `veil`, with ``at`` against that node; with ``check`` a non-zero end fails the test with all that was printed."""
+        config = Path(self.members[at]["directory"]) / "api" / "kubeconfig" if at else self.directory / "kubeconfig"
+        environment = {**os.environ, "VEIL_KUBECONFIG": str(config), "NO_COLOR": "1", "PYTHONPATH": str(self.source)}
+        done = subprocess.run(
+            [sys.executable, "-m", "veil", *arguments],
+            capture_output=True,
+            text=True,
+            env=environment,
+            timeout=timeout_s,
+            cwd=self.source,
+        )
+        if check and done.returncode != 0:
+            pytest.fail(f"veil {' '.join(arguments)} ended with {done.returncode}\n{done.stdout}\n{done.stderr}")
+        return done
+
+    def get(self, kind: str, *name: str) -> Any:
+        """`veil get -o json`: one object, or the items of a list."""
+        answer = json.loads(self.veil("get", kind, *name, "-o", "json").stdout)
+        return answer if name else answer["items"]
+
+    def status(self) -> dict[str, Any]:
+        """`veil dev status -o json`."""
+        return json.loads(self.veil("dev", "status", "--dir", str(self.directory), "-o", "json").stdout)
+
+    def node(self, name: str) -> dict[str, Any]:
+        """As it is now, with the pids of its processes."""
+        return next(node for node in self.status()["nodes"] if node["name"] == name)
+
+    @functools.cached_property
+    def members(self) -> dict[str, dict[str, Any]]:
+        """What each node keeps: its directory, its operator, its runtime."""
+        return {node["name"]: {key: node[key] for key in ("directory", "operator", "runtime")} for node in self.status()["nodes"]}
+
+    def explained(self) -> str:
+        """For the reader of a failed test: what there is, why it runs or not, and the last that each node logged."""
+        asked = [("get", kind, "-A") for kind in ("workloads", "instances", "nodes")]
+        every = [one["metadata"] for one in self.get("workloads", "-A")["items"]]
+        asked += [("why", f"workload/{one['name']}", "-n", one["namespace"]) for one in every]
+        texts = [f"$ veil {' '.join(words)}\n{self.veil(*words, check=False).stdout}" for words in asked]
+        for node in self.members.values():
+            log = Path(node["directory"]) / "node.log"
+            texts.append(f"$ tail {log}\n" + "\n".join(log.read_text(errors="replace").splitlines()[-LOG_LINES:]))
+        return "\n\n".join(texts)
+
+    def clear(self, since: str) -> None:
+        """Undo what a failed test leaves for others, who count containers: its workloads, and nodes that are out of service."""
+        for workload in self.get("workloads"):
+            if workload["metadata"]["creationTimestamp"] >= since:
+                self.veil("delete", "workload", workload["metadata"]["name"], "--ignore-not-found")
+        for node in self.get("nodes"):
+            if node["status"]["phase"] == "Cordoned":
+                name = node["metadata"]["name"]
+                self.veil("node", "uncordon", name, "--dir", self.members[name]["directory"])
+
+    def logs(self) -> list[dict[str, Any]]:
+        """Every log of the registry, by eth_getLogs and nothing else."""
+        chain = self.chain
+        question = {
+            "jsonrpc": "2.0",
+            "id": 1,
+            "method": "eth_getLogs",
+            "params": [{"address": chain["contract"], "fromBlock": "0x0", "toBlock": "latest"}],
+        }
+        request = urllib.request.Request(
+            chain["rpc"], json.dumps(question).encode(), headers={"Content-Type": "application/json"}, method="POST"
+        )
+        with urllib.request.urlopen(request, timeout=10) as answer:
+            found: list[dict[str, Any]] = json.load(answer)["result"]
+        return found
+
+    @functools.cached_property
+    def chain(self) -> dict[str, Any]:
+        """Where the chain is: its port stays, also when it is started again."""
+        found: dict[str, Any] = self.status()["chain"]
+        return found
+
+    def containers(self, name: str) -> set[str]:
+        """Ids of the tasks running on a node, as the runtime itself says."""
+        node = self.members[name]
+        if self.runtime == "process":
+            return {path.name for path in (Path(node["directory"]) / "processes").glob("*") if path.is_dir()}
+        command = ["ctr", "-a", node["runtime"]["socket"], "-n", node["runtime"]["namespace"], "tasks", "ls"]
+        lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()[1:]
+        return {line.split()[0] for line in lines if line.split()[2] == "RUNNING"}
+
+    def all_containers(self) -> dict[str, set[str]]:
+        return {name: self.containers(name) for name in self.members}
+
+    def task_pids(self, name: str) -> dict[str, int]:
+        """Container id → pid on one node."""
+        node = self.members[name]
+        command = ["ctr", "-a", node["runtime"]["socket"], "-n", node["runtime"]["namespace"], "tasks", "ls"]
+        lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()[1:]
+        return {line.split()[0]: int(line.split()[1]) for line in lines}
+
+
+def restart_node(cluster: Cluster, name: str) -> subprocess.Popen[bytes]:
+    """Begins it, as a service manager does; the command itself ends once the node is ready."""
+    return subprocess.Popen(
+        [sys.executable, "-m", "veil", "dev", "start", name, "--dir", str(cluster.directory)], cwd=ROOT, stderr=subprocess.DEVNULL
+    )
+
+
+def kill(cluster: Cluster, name: str) -> None:
+    os.kill(cluster.node(name)["pids"]["node"], signal.SIGKILL)
+
+
+LOOKS_SHARE = 0.25
+"""Of the time in which something is waited for. Most looks are programs that start: they take the processor from what they look
+at."""
+
+
+def eventually(check: Callable[[], Any], *, timeout_s: float = 30.0, what: str = "", every_s: float = 0.1) -> Any:
+    """The first true value of ``check``; fails the test after ``timeout_s``."""
+    deadline = time.monotonic() + timeout_s
+    while True:
+        began_s = time.monotonic()
+        if value := check():
+            return value
+        if time.monotonic() > deadline:
+            pytest.fail(f"not within {timeout_s:.0f} s: {what or check}")
+        time.sleep(max(every_s, (time.monotonic() - began_s) * (1 / LOOKS_SHARE - 1)))
+
+
+def chosen_runtime() -> str:
+    """containerd where it can run; plain processes elsewhere."""
+    from veil.runtime.daemon import available
+
+    return "process" if available() else "containerd"

@@ -1,0 +1,51 @@
+"""A person without the command line: into a node's console by a wallet, and on with the same page when the session ends."""
+
+from pathlib import Path
+from typing import Any
+
+import pytest
+from eth_account.messages import encode_defunct
+
+from tests.browser.wallet import NAME, PAGE
+from veil.chain.records import Right
+from veil.client.kubeconfig import KubeConfig, dump
+from veil.types import Secret
+
+expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
+
+from tests.browser.look import chromium  # noqa: E402
+from tests.unit.node.access.console_listener import VIEWER, opened  # noqa: E402
+
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
+
+
+def play(method: str, params: list[str]) -> Any:
+    """A wallet that signs texts, and nothing else."""
+    if method == "eth_requestAccounts":
+        return [VIEWER.address.lower()]
+    assert method == "personal_sign", method
+    return "0x" + VIEWER.sign_message(encode_defunct(hexstr=params[0])).signature.hex().removeprefix("0x")
+
+
+async def test_a_wallet_leads_in_and_a_token_back(tmp_path: Path) -> None:
+    async with opened(tmp_path) as door, chromium() as browser:
+        door.grant(Right.VIEW)
+        address = await door.door.open()
+        context = await browser.new_context(ignore_https_errors=True)
+        page = await context.new_page()
+        await page.expose_function("playWallet", play)
+        await page.add_init_script(PAGE)
+        await page.goto(address)
+        await page.get_by_role("button", name=f"Sign in with {NAME}").click()
+        await expect(page.get_by_role("heading", name="Workloads")).to_be_visible()
+        await expect(page.get_by_role("gridcell", name="web", exact=True)).to_have_count(1)
+        await expect(page.get_by_role("link", name="Apply a manifest")).to_have_count(0)
+
+        key = "{ headers: { 'X-Veil-Key': localStorage.getItem('veil.key') }, method: 'DELETE' }"
+        await page.evaluate(f"fetch('/session', {key})")
+        own, other = (KubeConfig(server="https://node:1", token=token) for token in (door.endpoint.token(), Secret(b"x" * 64)))
+        (tmp_path / "kubeconfig").write_text(dump({"other": other, "own": own}, "other"))
+        await page.get_by_label("Kubeconfig").set_input_files(tmp_path / "kubeconfig")
+        await expect(page.get_by_role("dialog")).to_have_count(0)
+        await expect(page.get_by_role("gridcell", name="web", exact=True)).to_have_count(2)
+        await context.close()

@@ -1,0 +1,191 @@
+"""How often a chain is asked by a reader for whom nothing happens."""
+
+import asyncio
+import itertools
+from collections.abc import AsyncIterator, Iterator
+from contextlib import asynccontextmanager, suppress
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from tests.integration.chain.chain_clients import PROFILES, Endpoint, Profile, answering
+from tests.integration.chain.reader_time import ReaderTime
+from veil.chain import levels
+from veil.chain.client import RegistryChain
+from veil.chain.images import image_list_digest
+from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized
+from veil.chain.reading import read_registry
+from veil.types import Digest, Generation
+from veil.wire.objects import object_id
+
+pytestmark = pytest.mark.chain
+BLOCK_S = 12
+
+
+@asynccontextmanager
+async def reading(chain: RegistryChain) -> AsyncIterator[list[Any]]:
+    """What a follower was given."""
+    items: list[Any] = []
+
+    async def read() -> None:
+        async for item in chain.follow(from_block=0, from_head=EMPTY_HEAD):
+            items.append(item)
+
+    task = asyncio.create_task(read())
+    try:
+        yield items
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task
+
+
+class Looks:
+    """Counts those of a reader at its chain."""
+
+    def __init__(self, chain: RegistryChain) -> None:
+        self.count = 0
+        self._pause = chain._pace.pause
+        chain._pace.pause = self._pause_after_one  # type: ignore[method-assign]
+
+    async def _pause_after_one(self) -> None:
+        self.count += 1
+        await self._pause()
+
+
+async def until(said: Any, *, timeout_s: float = 20) -> None:
+    async with asyncio.timeout(timeout_s):
+        while not said():
+            await asyncio.sleep(0.02)
+
+
+@asynccontextmanager
+async def reading_in_time(deployed: Any, url: str, gaps_s: Iterator[int]) -> AsyncIterator[tuple[ReaderTime, list[float]]]:
+    """The time of a reader that asks at ``url`` and has caught up, and how long after it came each block is given out."""
+    time, late = ReaderTime(deployed, gaps_s), list[float]()
+    await time.begin()
+    chain = RegistryChain(url, deployed.registry, deployed.signers[0], deploy_block=deployed.block, clock=time)
+    await chain.start()
+    time.drive(chain)
+
+    async def read() -> None:
+        async for item in chain.follow(from_block=0, from_head=EMPTY_HEAD):
+            if isinstance(item, BlockEvents):
+                late.append(time.monotonic_s() - time.blocks[-1])
+
+    task = asyncio.create_task(read())
+    try:
+        await time.pass_by(3)
+        late.clear()
+        yield time, late
+        if task.done():
+            task.result()
+    finally:
+        task.cancel()
+        with suppress(asyncio.CancelledError):
+            await task
+        await chain.close()
+
+
+async def test_an_idle_reader_looks_once_for_each_block(deployed: Any) -> None:
+    """That is a fifth of a call a second, and each block is seen soon after it came."""
+    async with (
+        answering(PROFILES[0], deployed.chain.rpc_url) as endpoint,
+        reading_in_time(deployed, endpoint.url, itertools.repeat(BLOCK_S)) as (time, late),
+    ):
+        calls = endpoint.calls.total()
+        await time.pass_by(20)
+        assert endpoint.calls.total() - calls <= 2.4 * 20, endpoint.calls
+        assert len(late) == 20
+        assert max(late) < BLOCK_S / 4
+
+
+async def test_a_local_chain_is_seen_within_half_a_second(deployed: Any) -> None:
+    """One that makes blocks when it likes."""
+    async with reading_in_time(deployed, deployed.chain.rpc_url, itertools.cycle((1, 7, 2, 40, 3))) as (time, late):
+        await time.pass_by(10)
+        assert len(late) == 10
+        assert max(late) <= 0.5
+
+
+@pytest.mark.parametrize("profile", PROFILES, ids=lambda profile: profile.name)
+async def test_levels_are_asked_for_while_an_event_waits_for_them(profile: Profile, deployed: Any) -> None:
+    """A chain that has none is asked a few times, and then it is said."""
+    async with answering(profile, deployed.chain.rpc_url) as endpoint:
+        chain = await deployed.client(rpc_url=endpoint.url)
+        looks = Looks(chain)
+        async with reading(chain) as items:
+            await chain.apply_object(1, object_id("default", ""), Generation(0), b"space")
+            await until(lambda: any(isinstance(item, BlockEvents) and item.events for item in items))
+            newest = int(await deployed.rpc.call(str, "eth_blockNumber"), 16)
+            await deployed.mine(4)
+            if profile.levels:
+                await until(lambda: Finality.FINALIZED in {item.finality for item in _levels(items) if item.block >= newest})
+                assert chain.missing_levels == []
+            else:
+                await until(lambda: chain.missing_levels == [Finality.SAFE, Finality.FINALIZED])
+            await until(lambda before=looks.count: looks.count > before)
+            before, asked = looks.count, _asked(endpoint)
+            await until(lambda: looks.count >= before + 20)
+            assert _asked(endpoint) - asked <= looks.count - before + 5, "the newest block each time, and seldom another"
+
+
+def _levels(items: list[Any]) -> list[Finalized]:
+    return [item for item in items if isinstance(item, Finalized)]
+
+
+@pytest.mark.parametrize("profile", PROFILES, ids=lambda profile: profile.name)
+async def test_a_new_registry_is_told_what_its_nodes_can_wait_for(profile: Profile, deployed: Any) -> None:
+    async with answering(profile, deployed.chain.rpc_url) as endpoint:
+        assert await levels.deepest([endpoint.url]) == (Finality.FINALIZED if profile.levels else Finality.LATEST)
+
+
+def _asked(endpoint: Endpoint) -> int:
+    return endpoint.calls["eth_getBlockByNumber"]
+
+
+@pytest.mark.turn("searches")
+@pytest.mark.parametrize(
+    ("name", "limit", "refused_most"),
+    [("infura", 100, 1), ("alchemy", 10, 1), ("quicknode", 100, 4), ("besu", 300, 4), ("besu", 1, 8)],
+)
+async def test_how_many_blocks_are_searched_at_once_is_learnt(name: str, limit: int, refused_most: int, deployed: Any) -> None:
+    """Where the refusal names a number that works, from one; and never again with the same endpoint."""
+    await deployed.mine(550)
+    await (await deployed.client()).set_policy(b"last")
+    profile = replace(next(profile for profile in PROFILES if profile.name == name), range_max=limit)
+    async with answering(profile, deployed.chain.rpc_url) as endpoint:
+        chain = await deployed.client(rpc_url=endpoint.url)
+        for most in (refused_most, 0):
+            before = endpoint.refused_ranges
+            (await read_registry(chain)).close()
+            assert endpoint.refused_ranges - before <= most
+        if limit >= 100:
+            assert endpoint.calls["eth_getLogs"] <= 2 * (600 / limit + refused_most + 4)
+
+
+async def test_a_registry_is_read_through_an_endpoint_that_sells_few_calls(deployed: Any) -> None:
+    """One batch for the times of so many blocks is more than it ever allows: they are asked for by and by."""
+    admin = await deployed.client()
+    for index in range(30):
+        await admin.set_policy(b"%d" % index)
+    profile = replace(
+        next(profile for profile in PROFILES if profile.name == "quicknode"), calls_a_second=15, times_in_logs=False
+    )
+    async with answering(profile, deployed.chain.rpc_url) as endpoint:
+        projection = await read_registry(await deployed.client(rpc_url=endpoint.url))
+        assert projection.policy() == b"29"
+        projection.close()
+
+
+async def test_an_image_list_is_found_behind_any_limit(deployed: Any) -> None:
+    admin = await deployed.client()
+    root, images = Digest(b"\7" * 32), Digest(b"\10" * 32)
+    await admin.set_image_root(root, images)
+    await deployed.mine(100)
+    async with answering(replace(PROFILES[0], range_max=10), deployed.chain.rpc_url) as endpoint:
+        chain = await deployed.client(rpc_url=endpoint.url)
+        assert await image_list_digest(chain) == images
+        await admin.set_image_root(Digest(bytes(32)), Digest(bytes(32)))
+        assert await image_list_digest(chain) is None

@@ -1,0 +1,79 @@
+"""On a real registry: an account is a node's operator to readers once it has published the node's info itself.
+
+The contract lets a node's operator, and an administrator, name any account, and does not ask it.
+"""
+
+import pytest
+
+from tests.integration.chain.deployed import Deployed
+from veil.access.access import Access
+from veil.access.table import Party
+from veil.chain.client import RegistryChain
+from veil.chain.reading import read_registry
+from veil.channel.standing import Standing
+from veil.identity import Identity
+from veil.types import Generation
+from veil.wire.codec import encode
+from veil.wire.nodes import NodeInfo, prove_possession
+from veil.wire.objects import KINDS, object_id
+from veil.wire.signed import sign
+
+pytestmark = pytest.mark.chain
+SPACE = object_id("team", "")
+HALF = SPACE[:16]
+
+
+async def publish(client: RegistryChain, identity: Identity) -> None:
+    info = NodeInfo(peer=identity.peer_id, sequence=1, name=identity.peer_id.hex()[:8], addresses=())
+    await client.publish_node_info(identity.peer_id, encode(sign(identity, client.cluster, info)))
+
+
+async def joined(deployed: Deployed, index: int, identity: Identity) -> RegistryChain:
+    """A node with an operator of its own, which has published its info."""
+    client = await deployed.client(index)
+    proof = prove_possession(identity, client.cluster, client.operator)
+    await client.register_node_with_proof(identity.peer_id, client.operator, proof)
+    await (await deployed.client(0)).approve_node(identity.peer_id)
+    await publish(client, identity)
+    return client
+
+
+async def may_view(reader: RegistryChain, identity: Identity) -> bool:
+    """What a home node asks before it gives away keys to what is sealed."""
+    return Party.VIEWER in Access(await read_registry(reader)).parties(identity.peer_id, HALF)
+
+
+async def test_a_member_does_not_see_an_owner_s_secrets_by_naming_it_as_its_operator(deployed: Deployed) -> None:
+    home, other = Identity.generate(), Identity.generate()
+    owner, stranger = await joined(deployed, 1, home), await joined(deployed, 2, other)
+    await owner.apply_object(KINDS["Namespace"], SPACE, Generation(0), b"team")
+    await owner.set_home_peers(HALF, [home.peer_id])
+    assert not await may_view(stranger, other)
+    await stranger.set_operator(other.peer_id, owner.operator, prove_possession(other, stranger.cluster, owner.operator))
+    assert not await may_view(stranger, other)
+    await publish(owner, other)
+    assert await may_view(stranger, other)
+
+
+async def test_an_administrator_does_not_see_an_owner_s_secrets_by_registering_a_node_for_it(deployed: Deployed) -> None:
+    home, other = Identity.generate(), Identity.generate()
+    owner, admin = await joined(deployed, 1, home), await deployed.client(0)
+    await owner.apply_object(KINDS["Namespace"], SPACE, Generation(0), b"team")
+    await owner.set_home_peers(HALF, [home.peer_id])
+    proof = prove_possession(other, admin.cluster, owner.operator)
+    await admin.register_node_with_proof(other.peer_id, owner.operator, proof)
+    await admin.approve_node(other.peer_id)
+    assert not await may_view(admin, other)
+
+
+async def test_a_home_node_does_not_take_another_s_seat_by_naming_its_operator(deployed: Deployed) -> None:
+    homes = [Identity.generate() for _ in range(3)]
+    clients = [await joined(deployed, index + 1, identity) for index, identity in enumerate(homes)]
+    await clients[2].apply_object(KINDS["Namespace"], SPACE, Generation(0), b"team")
+    await clients[2].set_home_peers(HALF, [one.peer_id for one in homes])
+    proof = prove_possession(homes[0], clients[0].cluster, clients[1].operator)
+    await clients[0].set_operator(homes[0].peer_id, clients[1].operator, proof)
+    projection = await read_registry(clients[0])
+    tip = projection.tip()
+    assert tip is not None
+    assert [seat.peer for seat in Standing(projection, tip.number).seats(HALF)] == [one.peer_id for one in homes[1:]]

@@ -1,0 +1,109 @@
+"""`veil image load`: an archive or the machine's busybox into a node's runtime, under the names that manifests have."""
+
+import io
+import json
+import re
+import tarfile
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from veil.cli.main import run
+from veil.config import write_settings
+from veil.node import runtimes
+from veil.runtime.fake import FakeMachine, FakeRuntime
+from veil.runtime.images import BUSYBOX_IMAGE, EXAMPLES_IMAGE, build_busybox
+from veil.types import SystemClock
+
+ROOT = Path(__file__).parents[4]
+Load = Callable[..., tuple[int, str]]
+
+
+@pytest.fixture
+def machine(monkeypatch: pytest.MonkeyPatch) -> FakeMachine:
+    one = FakeMachine(SystemClock())
+    monkeypatch.setattr(runtimes, "make_image_store", lambda settings: FakeRuntime(one))
+    return one
+
+
+@pytest.fixture
+def load(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> Load:
+    settings = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
+
+    def call(*arguments: str, runtime: str = "containerd") -> tuple[int, str]:
+        write_settings(tmp_path, settings | {"VEIL_RUNTIME": runtime})
+        code = run(["image", "load", *arguments, "--dir", str(tmp_path)])
+        captured = capsys.readouterr()
+        return code, captured.out + captured.err
+
+    return call
+
+
+def named(path: Path, *entries: dict[str, str]) -> Path:
+    """The busybox archive with the annotations of these entries in its index, each as if of another image."""
+    build_busybox(path)
+    changed = path.with_suffix(".named")
+    with tarfile.open(path) as old, tarfile.open(changed, "w") as new:
+        for member in old:
+            file = old.extractfile(member)
+            assert file is not None
+            data = file.read()
+            if member.name == "index.json":
+                index = json.loads(data)
+                first = index["manifests"][0]
+                index["manifests"] = [
+                    first | {"annotations": entry, "digest": first["digest"] if not number else f"sha256:{number:064x}"}
+                    for number, entry in enumerate(entries)
+                ]
+                data = json.dumps(index).encode()
+                member.size = len(data)
+            new.addfile(member, io.BytesIO(data))
+    return changed
+
+
+def test_busybox_is_loaded_as_examples_and_old_manifests_name_it(machine: FakeMachine, load: Load) -> None:
+    assert load("busybox") == (0, f"{EXAMPLES_IMAGE} loaded\n{BUSYBOX_IMAGE} loaded\n")
+    assert set(machine.images) == {EXAMPLES_IMAGE, BUSYBOX_IMAGE}
+    assert load("busybox") == (0, "it is there already\n")
+    assert load("busybox", "--name", "mine:1")[0] == 0
+    assert "mine:1" in machine.images
+
+
+def test_an_image_of_that_name_is_left_alone(machine: FakeMachine, load: Load) -> None:
+    machine.images[EXAMPLES_IMAGE] = "sha256:theirs"
+    assert load("busybox") == (0, f"{BUSYBOX_IMAGE} loaded\n")
+    assert machine.images[EXAMPLES_IMAGE] == "sha256:theirs"
+
+
+@pytest.mark.parametrize(
+    ("annotations", "name"),
+    [
+        ({"io.containerd.image.name": "r.io/app:2", "org.opencontainers.image.ref.name": "2"}, "r.io/app:2"),
+        ({"org.opencontainers.image.ref.name": "r.io/app:3"}, "r.io/app:3"),
+    ],
+)
+def test_an_archive_says_what_it_is_called(
+    machine: FakeMachine, load: Load, tmp_path: Path, annotations: dict[str, str], name: str
+) -> None:
+    assert load(str(named(tmp_path / "a.tar", annotations))) == (0, f"{name} loaded\n")
+    assert list(machine.images) == [name]
+
+
+def test_what_cannot_be_loaded_is_refused_with_what_to_do(machine: FakeMachine, load: Load, tmp_path: Path) -> None:
+    nameless = named(tmp_path / "a.tar", {"org.opencontainers.image.ref.name": "2"})
+    code, said = load(str(nameless))
+    assert (code, "--name" in said) == (1, True)
+    assert load(str(nameless), "--name", "r.io/app:2")[0] == 0
+    two = named(tmp_path / "b.tar", {"io.containerd.image.name": "r.io/a:1"}, {"io.containerd.image.name": "r.io/b:1"})
+    code, said = load(str(two))
+    assert (code, "several images: r.io/a:1, r.io/b:1" in said) == (1, True)
+    assert load(str(tmp_path / "none.tar"))[0] == 1
+    code, said = load("busybox", runtime="process")
+    assert (code, "have no images" in said) == (1, True)
+
+
+def test_veils_own_manifests_name_the_image_that_can_be_loaded() -> None:
+    with_a_registry = {"visits.yaml"}
+    texts = [path.read_text() for path in (ROOT / "manifests").rglob("*.yaml") if path.name not in with_a_registry]
+    assert {image for text in texts for image in re.findall(r"image: *(\S+)", text)} == {EXAMPLES_IMAGE}

@@ -1,0 +1,149 @@
+"""The narrow proof: as sound as the wide one, it tells as little, and what it lets by is quiet enough for products."""
+
+import cmath
+import math
+
+import numpy as np
+import pytest
+from msgspec import structs
+
+from tests.unit.fhe.committee import KEY, SECRET
+from tests.unit.fhe.pads.verifier import Answer, accepts
+from veil.errors import CiphertextInvalid
+from veil.fhe import product, ring, vectors
+from veil.fhe.encoding import default_encoding
+from veil.fhe.encryptor import PublicKeyEncryptor
+from veil.fhe.pads import blinding, parameters, proof
+from veil.fhe.pads.batch import Made, check, make, remake
+from veil.fhe.pads.blinding import NARROW, WIDE
+from veil.fhe.pads.openings import Openings, drawn
+from veil.fhe.pads.proof import Proof
+
+OWN = b"cluster|node"
+DEGREE = vectors.DIMENSION
+
+
+@pytest.fixture(scope="module")
+def made() -> Made:
+    return make(KEY, OWN, NARROW)
+
+
+def test_members_take_it_and_a_wide_one_is_none(made: Made) -> None:
+    assert check(KEY, OWN, made.content, NARROW) == made.pads
+    wide = make(KEY, OWN).content
+    for content, kind in ((made.content, WIDE), (wide, NARROW), (wide[:4] + b"\2" + wide[5:], NARROW)):
+        with pytest.raises(CiphertextInvalid):
+            check(KEY, OWN, content, kind)
+    with pytest.raises(CiphertextInvalid):
+        check(KEY, b"cluster|another", made.content, NARROW)
+
+
+def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: Made) -> None:
+    text = structs.replace(default_encoding(), telemetry="pads", demands="pads").to_json()
+    assert PublicKeyEncryptor(KEY.to_bytes(), text).check_pads(OWN, made.content) == made.pads
+    earlier = structs.replace(default_encoding(), telemetry="pads", demands="repeated").to_json()
+    with pytest.raises(CiphertextInvalid):
+        PublicKeyEncryptor(KEY.to_bytes(), earlier).check_pads(OWN, made.content)
+
+
+def test_whoever_has_a_pads_seed_makes_it_again(made: Made) -> None:
+    for place in (0, 255):
+        pad, table = remake(KEY, made.seeds[place])
+        assert pad == made.pads[place]
+        assert table.tolist() == made.tables[place].tolist()
+    assert len(set(made.seeds)) == 256
+
+
+def second_opinion(pads: np.ndarray, shown: Proof) -> bool:
+    parts = zip(shown.answers.r, shown.answers.errors, shown.answers.tables, strict=True)
+    answers = [Answer(r.tolist(), errors[0].tolist(), errors[1].tolist(), table.tolist()) for r, errors, table in parts]
+    sent = [(pad[0].tolist(), pad[1].tolist()) for pad in pads]
+    return accepts(KEY.to_bytes(), OWN, sent, shown.seed, answers, bounded=False)
+
+
+def test_a_pad_with_a_bit_of_the_key_is_found_unless_the_challenge_leaves_it_out(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Here with two rows instead of 128, so that one of four gets by. The two verifiers agree each time."""
+    monkeypatch.setattr(proof, "ROWS", 2)
+    openings = drawn(KEY, tuple(bytes([number]) * 32 for number in range(8)))
+    exact = openings.encrypt(KEY)
+    pads = exact & ~np.uint64(0xFFFF)
+    openings = Openings(openings.r, openings.errors + (pads - exact).view(np.int64), openings.tables)
+    pads[3, 0, :1] += np.uint64(1 << 59)
+    taken: list[bool] = []
+    while len(set(taken)) < 2:
+        shown = proof.prove(KEY, OWN, pads, openings, NARROW)
+        taken.append(proof.is_sound(KEY, OWN, pads, shown, NARROW))
+        is_left_out = not proof._matrix(shown.seed, len(pads))[:, 3].any()
+        assert taken[-1] == is_left_out == second_opinion(pads, shown)
+        assert len(taken) < 150
+
+
+def test_answers_do_not_lean_towards_what_they_hide(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Blinds alone would, by half of a deviation here: what is thrown away is what evens it out."""
+    deviation = parameters.DEVIATIONS[0]
+    monkeypatch.setattr(blinding, "LENGTHS", (deviation / 2, 1.0, 1.0))
+    monkeypatch.setattr(blinding, "TAIL", 3.0)
+    r = np.zeros((1, DEGREE), np.int64)
+    r[0, ::2] = round(deviation / 2 / math.sqrt(DEGREE / 2) * 0.999)
+    hidden = Openings(r, np.zeros((1, 2, DEGREE), np.int64), r * 0)
+    leaning: dict[bool, list[float]] = {True: [], False: []}
+    for _ in range(2500):
+        blinds = NARROW.draw(1)
+        answers = Openings(blinds.r + r, blinds.errors, blinds.tables)
+        along = float((answers.r * r).sum()) / deviation / math.sqrt(float((r * r).sum()))
+        leaning[NARROW.keeps(answers, hidden)].append(along)
+    shown = leaning[True]
+    print(f"{len(shown)} of 2500 shown, lean {np.mean(shown):.3f}; all of them {np.mean(shown + leaning[False]):.3f}")
+    assert abs(np.mean(shown)) < 5 / math.sqrt(len(shown)) < 0.3
+    assert np.mean(shown + leaning[False]) > 0.4
+
+
+def test_answers_that_are_a_few_waves_or_too_long_are_refused(made: Made, monkeypatch: pytest.MonkeyPatch) -> None:
+    """However right: errors of one wave would add up where a key or another table has that wave, too."""
+    monkeypatch.setattr(proof, "ROWS", 2)
+    nothing = np.zeros((8, 2, DEGREE), np.uint64)
+    for part, deviation in enumerate(parameters.DEVIATIONS):
+        bound = parameters.AMPLITUDE_MAX * deviation
+        for amplitude, is_taken in ((0.98, True), (1.02, False)):
+            wave = np.rint(2 * bound * amplitude / DEGREE * np.cos(math.pi * 5 * np.arange(DEGREE) / DEGREE)).astype(np.int64)
+            r, errors = np.zeros((2, DEGREE), np.int64), np.zeros((2, 2, DEGREE), np.int64)
+            (r if part == 0 else errors[:, part - 1])[0] = wave
+            answers = Openings(r, errors, np.zeros((2, DEGREE), np.int64))
+            seed = proof._seed(proof._statement(KEY, OWN, nothing), answers.encrypt(KEY))
+            assert proof.is_sound(KEY, OWN, nothing, Proof(seed, answers), NARROW) is is_taken
+
+
+def test_transforms_are_values_at_the_roots() -> None:
+    numbers = np.random.default_rng(3).integers(-1000, 1000, DEGREE)
+    root = cmath.exp(-1j * math.pi * 5 / DEGREE)
+    assert abs(sum(int(number) * root**power for power, number in enumerate(numbers)) - ring.transformed(numbers)[1]) < 1e-3
+
+
+def test_the_figures_are_those_that_the_argument_needs() -> None:
+    """docs/internals/pads.md derives each of them."""
+    own = math.hypot(KEY.deviation * 2.0**64, 2.0 ** (64 - parameters.PAD_BITS) / math.sqrt(12))
+    coefficients = parameters.ROWS * DEGREE
+    usual = (math.sqrt(coefficients * parameters.PADS / 3), own * math.sqrt(coefficients * parameters.PADS / 2))
+    for length, mean in zip(parameters.LENGTHS, (usual[0], usual[1], usual[1]), strict=True):
+        assert 1.1 < length / mean < 1.2
+
+    least = sum((length / one) ** 2 for length, one in zip(parameters.LENGTHS, parameters.DEVIATIONS, strict=True))
+    assert math.exp(parameters.TAIL * math.sqrt(least) + least / 2) < 3, "tries for a proof"
+    assert math.erfc(parameters.TAIL / math.sqrt(2)) < 2.0**-106
+    waves = 3 * coefficients / 2 * math.exp(-(parameters.AMPLITUDE_MAX**2) / DEGREE)
+    assert waves < 1 / 180_000
+
+    # What can be extracted, times the secret and the key's error: the noise of a whole pad as one vector
+    error = (KEY.b - ring.negacyclic_product(KEY.a, SECRET)).view(np.int64)
+    met = (math.sqrt(float((error.astype(float) ** 2).sum())), math.sqrt(float(SECRET.sum())), 1.0)
+    noise = parameters.narrow_noise_length(KEY)
+    assert (
+        sum(2 * parameters.AMPLITUDE_MAX * one * length for one, length in zip(parameters.DEVIATIONS, met, strict=True)) < noise
+    )
+    assert noise < 2.0**46.4 < 2.0**58, "so a pad has one table"
+
+    # A product meets that of both ciphertexts, and a look-up has 9.2 deviations in 2^58
+    of_product = 32 * product.multiples_deviation() * noise * math.sqrt(2)
+    left = 2.0**58 / math.hypot(2.0**58 / 9.2, of_product)
+    print(f"noise of a product at most 2^{math.log2(of_product):.2f}, {left:.1f} deviations left")
+    assert math.erfc(left / math.sqrt(2)) < 2.0**-38

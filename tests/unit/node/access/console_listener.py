@@ -1,0 +1,74 @@
+"""A node's console in front of a real API, whose guests are those that a registry in memory names."""
+
+import ssl
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+from eth_account import Account
+
+from tests.unit.node.world import OPERATOR, World
+from veil.api.fake import FakeNode, a_node, a_workload, an_instance
+from veil.chain.records import Right
+from veil.config import load_settings, write_settings
+from veil.node.console import ConsoleDoor
+from veil.node.endpoint import Endpoint
+from veil.node.guests import Guests
+from veil.types import Address, SystemClock, SystemRandom
+from veil.wire.objects import object_id
+
+SPACE, OTHER = object_id("default", "")[:16], "secret-plans"
+VIEWER = Account.create()
+
+
+class Clock(SystemClock):
+    ahead_s = 0.0
+
+    def monotonic_s(self) -> float:
+        return super().monotonic_s() + self.ahead_s
+
+
+class Door:
+    """A node's console in front of a real API; the registry's word comes from ``world``."""
+
+    def __init__(self, world: World, node: FakeNode, directory: Path) -> None:
+        values = {"VEIL_NODE_NAME": "berlin", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": OPERATOR}
+        write_settings(directory, {**values, "VEIL_CONSOLE_LISTEN": "127.0.0.1:0"})
+        self.settings = load_settings(directory, {})
+        self.endpoint = Endpoint(self.settings)
+        self.endpoint.socket = node.socket
+        self.world, self.node, self.clock = world, node, Clock()
+        guests = Guests(node.server, node.store, world.projection, world.view.access, directory / "guests", OPERATOR)
+        self.door = ConsoleDoor(
+            self.settings,
+            self.endpoint,
+            guests,
+            chain_id=lambda: 7,
+            words=dict,
+            access_log=node.access_log,
+            clock=self.clock,
+            random=SystemRandom(),
+        )
+        self.trusted = ssl.create_default_context(cadata=self.endpoint.certificates().ca_pem)
+
+    def grant(self, rights: Right) -> None:
+        self.world.write(lambda writer: writer.put_rights(SPACE, OPERATOR, Address(VIEWER.address), int(rights)))
+
+
+@asynccontextmanager
+async def opened(directory: Path) -> AsyncIterator[Door]:
+    """With a workload of a namespace that somebody may view, and one of another."""
+    world = await World().start()
+    await world.namespace(world.identity.peer_id)
+    node = FakeNode(directory)
+    await node.start()
+    door = Door(world, node, directory)
+    for name in ("default", OTHER):
+        for obj in (a_workload("web"), an_instance("web-1-0"), {**a_workload("key"), "kind": "Secret", "spec": {"data": {}}}):
+            node.store.put({**obj, "metadata": {**obj["metadata"], "namespace": name}})
+    own = a_node("berlin")
+    own["status"]["conditions"].append({"type": "DiskFree", "status": "False", "reason": "DiskShort", "message": "5 MiB left"})
+    node.store.put(own)
+    yield door
+    await door.door.close()
+    await node.close()

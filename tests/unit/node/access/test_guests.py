@@ -1,0 +1,115 @@
+"""Each account that may look into a node has a socket of its own, whoever comes at the same moment."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+
+import aiohttp
+import pytest
+from eth_account import Account
+from eth_account.messages import encode_defunct
+from eth_account.signers.local import LocalAccount
+
+from tests.unit.console.tab import Tab
+from tests.unit.node.access.console_listener import OTHER, SPACE, Door, opened
+from tests.unit.node.world import OPERATOR
+from veil.api import logs as api_logs
+from veil.chain.records import Right
+from veil.client.kinds import INSTANCES, WORKLOADS
+from veil.errors import Forbidden
+from veil.node import guests
+from veil.types import Address
+from veil.wire.objects import KINDS, object_id
+
+VIEWERS: dict[str, LocalAccount] = {namespace: Account.create() for namespace in ("default", OTHER)}
+"""By the namespace that each may view."""
+
+
+@pytest.fixture
+async def door(tmp_path: Path) -> AsyncIterator[Door]:
+    async with opened(tmp_path) as door:
+        row = door.world.projection.object(KINDS["Namespace"], object_id("default", ""))
+        assert row is not None
+        door.world.anchor("Namespace", object_id(OTHER, ""), row.envelope)
+        for space, namespace in ((SPACE, "default"), (object_id(OTHER, "")[:16], OTHER)):
+            viewer = Address(VIEWERS[namespace].address)
+            door.world.write(lambda writer, of=space, to=viewer: writer.put_rights(of, OPERATOR, to, int(Right.VIEW)))
+            manifest = {"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": namespace}, "spec": {}}
+            door.node.store.put(manifest)
+        yield door
+
+
+async def signed(tab: Tab, account: LocalAccount) -> dict[str, str]:
+    asked = await (await tab.enter({"account": account.address})).json()
+    signature = account.sign_message(encode_defunct(text=asked["text"])).signature
+    return {"nonce": asked["nonce"], "signature": "0x" + signature.hex().removeprefix("0x")}
+
+
+async def seen(tab: Tab) -> set[str]:
+    listed = await (await tab.ask(WORKLOADS.path())).json()
+    return {one["metadata"]["namespace"] for one in listed["items"]}
+
+
+async def test_two_who_sign_in_at_once_see_each_what_is_theirs(door: Door) -> None:
+    address = await door.door.open()
+    async with Tab(address, door.trusted) as first, Tab(address, door.trusted) as second:
+        tabs = {"default": first, OTHER: second}
+        proofs = {namespace: await signed(tab, VIEWERS[namespace]) for namespace, tab in tabs.items()}
+        answers = await asyncio.gather(*(tab.enter(proofs[namespace]) for namespace, tab in tabs.items()))
+        assert [answer.status for answer in answers] == [200, 200]
+        assert {namespace: await seen(tab) for namespace, tab in tabs.items()} == {one: {one} for one in tabs}
+
+
+async def test_one_account_has_one_socket_however_often_it_comes(door: Door) -> None:
+    accounts = [Address(one.address) for one in VIEWERS.values()] * 3
+    sockets = await asyncio.gather(*map(door.door._guests.door, accounts))
+    assert sockets == sockets[:2] * 3
+    assert len({*sockets}) == 2
+
+
+async def test_a_log_that_is_followed_ends_with_the_right_to_view_it(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Before its next line, and soon where nothing more comes."""
+    monkeypatch.setattr(api_logs, "LOOK_S", 0.05)
+    logs, account = door.node.logs, Address(VIEWERS["default"].address)
+    socket = await door.door._guests.door(account)
+    path = f"http://node{INSTANCES.path('default', 'web-1-0')}/log?follow=true"
+
+    def let(right: Right) -> None:
+        door.world.write(lambda writer: writer.put_rights(SPACE, OPERATOR, account, int(right)))
+
+    for speaks in (True, False):
+        let(Right.VIEW)
+        logs.lines["web-1-0"] = [b"before\n"]
+        async with (
+            aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(socket))) as session,
+            session.get(path) as answer,
+        ):
+            assert await answer.content.readline() == b"before\n"
+            let(Right.NONE)
+            if speaks:
+                logs.lines["web-1-0"].append(b"of the day after\n")
+                logs.more.set()
+            assert await answer.content.read() == api_logs.ENDED
+            assert (await session.get(path)).status == 404
+
+
+async def test_a_guest_is_told_no_figures_of_the_node(door: Door) -> None:
+    socket = await door.door._guests.door(Address(VIEWERS["default"].address))
+    async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(socket))) as session:
+        assert (await session.get("http://node/metrics")).status == 403
+        assert (await session.get("http://node/readyz")).status == 200
+
+
+async def test_of_too_many_guests_one_without_a_session_leaves_its_socket(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(guests, "DOORS_MAX", 1)
+    first, second = (Address(one.address) for one in VIEWERS.values())
+    mine = door.door._guests
+    mine.visiting = lambda: {first}
+    path = await mine.door(first)
+    with pytest.raises(Forbidden, match="DOORS_MAX=1"):
+        await mine.door(second)
+    mine.visiting = tuple
+    other = await mine.door(second)
+    assert (path.exists(), other.exists()) == (False, True)
+    assert await mine.door(first) == path
+    assert (path.exists(), other.exists()) == (True, False)

@@ -1,0 +1,336 @@
+"""What home nodes tell of services, to whom, and what is made of it."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from tests.unit.node.world import HELLO, OPERATOR, LoopClock, World
+from veil.errors import MeshUnavailable
+from veil.identity import Identity
+from veil.mesh.fake import FakeMesh
+from veil.mesh.ports import PeerState
+from veil.node.instances.reports import InstanceReports
+from veil.node.peers.doors import Doors
+from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
+from veil.services.policies import policies_of
+from veil.services.running import Running
+from veil.services.state import Served, State, StateFile
+from veil.store.objects import ObjectStore
+from veil.types import Address, Generation, Obj, PeerId
+from veil.wire.codec import decode, encode, sha256
+from veil.wire.objects import Envelope, object_id
+from veil.wire.rounds import Bound, InstanceStatus, Leaf
+from veil.wire.services import ServicesAnswer, ServicesQuestion
+
+pytestmark = pytest.mark.looptime
+
+SPACE = object_id("default", "")[:16]
+READY = InstanceStatus(phase="Running", ready=True, observed_s=5)
+WEB = Served(address="10.88.0.2", namespace="default", names=("web-1-0", "web"), own=False)
+
+
+class Scene:
+    """A home node with one workload, and another node that runs its replica 0 and an Instance that asks for it."""
+
+    def __init__(self, directory: Path) -> None:
+        self.directory = directory
+        self.doors: dict[str, Doors] = {}
+        self.shut: set[tuple[str, int]] = set()
+        self.world = world = World()
+        self.reports = world.reports
+        self.home = self.site(world.identity, world.mesh, "home", world.store, world.reports)
+        far = World()
+        self.far = self.site(world.other, world.far, "far", far.store, InstanceReports(far.store, world.projection, LoopClock()))
+
+    def site(
+        self, identity: Identity, mesh: FakeMesh, name: str, store: ObjectStore, reports: InstanceReports
+    ) -> ServiceDirectory:
+        (self.directory / name).mkdir()
+        running = Running(self.directory / name, address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
+        (self.directory / name / "services.port").write_text("4002")
+
+        async def answers(host: str, port: int) -> bool:
+            return (host, port) not in self.shut
+
+        self.doors[name] = Doors(mesh, self.world.projection, LoopClock(), port=lambda: running.port, answers=answers)
+        return ServiceDirectory(
+            identity=identity,
+            cluster=self.world.chain.cluster,
+            mesh=mesh,
+            projection=self.world.projection,
+            access=self.world.view.access,
+            store=store,
+            reports=reports,
+            clock=LoopClock(),
+            running=running,
+            doors=self.doors[name],
+        )
+
+    async def start(self) -> "Scene":
+        world = self.world
+        await world.start()
+        world.register(world.identity, name="home", addresses=("/ip4/10.0.0.1/tcp/4001", "/ip4/127.0.0.1/tcp/4001"))
+        world.register(world.other, name="far", addresses=("/dns4/far.example/tcp/4001",))
+        await world.workload()
+        await world.namespace(world.identity.peer_id)
+        world.network.set_state(world.identity.peer_id, PeerState.ALIVE)
+        await world.reader.sync()
+        hello = world.store.get("Workload", "default", "hello")
+        ports = [{"containerPort": 5432}, {"containerPort": 53, "protocol": "UDP"}]
+        template = {"containers": [{"name": "main", "image": "busybox", "ports": ports}]}
+        world.store.put({**hello, "spec": {**hello["spec"], "template": template}})
+        self.ready(0, world.other.peer_id)
+        return self
+
+    def ready(self, replica: int, peer: PeerId, status: InstanceStatus = READY) -> None:
+        fields = {"object_id": HELLO, "generation": 1, "replica": replica, "epoch": 1, "checked": True}
+        leaf = Leaf(salt=bytes(32), round=bytes(16), transcript=bytes(32), peer=peer, **fields)
+        bound = Bound(leaf=leaf, shard=0, sequence=1, root=bytes(32), proof=())
+        self.reports.report(HELLO, Generation(1), replica, status, bound)
+
+    def put(self, kind: str, name: str, spec: Obj) -> None:
+        self.world.store.put({"kind": kind, "metadata": {"namespace": "default", "name": name}, "spec": spec})
+
+    def addresses(self, service: str) -> Obj:
+        """At which it says that it is reached from outside."""
+        status = self.world.store.get("Service", "default", service).get("status") or {}
+        found: Obj = status.get("loadBalancer", {})
+        return found
+
+    def said(
+        self, kind: str, name: str, condition: str = "Reachable", *, store: ObjectStore | None = None
+    ) -> tuple[str, str, str]:
+        """Status, reason and message of a condition; empty for none."""
+        conditions = ((store or self.world.store).get(kind, "default", name).get("status") or {}).get("conditions") or []
+        return next(
+            ((one["status"], one["reason"], one["message"]) for one in conditions if one["type"] == condition), ("", "", "")
+        )
+
+    def state(self, name: str = "far") -> State:
+        return StateFile(self.directory / name / "services.json").read()
+
+
+@pytest.fixture
+async def scene(tmp_path: Path) -> Scene:
+    return await Scene(tmp_path).start()
+
+
+async def test_a_node_learns_where_the_others_of_its_namespace_are(scene: Scene) -> None:
+    world = scene.world
+    scene.ready(1, world.identity.peer_id)
+    scene.ready(2, world.identity.peer_id, InstanceStatus(phase="Creating"))
+    assert scene.far._running is not None
+    scene.far._running.tell([WEB])
+    await scene.far.sync()
+    state = scene.state()
+    (service,) = state.services
+    (behind,) = service.workloads
+    assert (service.name, service.ports, behind.object_id, behind.targets) == ("hello", (5432,), HELLO, (5432,))
+    assert [(one.peer, one.replica) for one in behind.ready] == [(world.other.peer_id, 0), (world.identity.peer_id, 1)]
+    assert set(state.members) == {world.identity.peer_id, world.other.peer_id}
+    assert state.spaces[0].homes == (world.identity.peer_id,)
+    assert state.spaces[0].ticket
+    assert [(door.peer, door.hosts, door.port) for door in state.doors] == [(world.identity.peer_id, ("10.0.0.1",), 4002)]
+    assert set(state.addresses) == {"default/hello", "default/hello/hello-0", "default/hello/hello-1"}
+
+
+async def test_a_node_that_lets_nobody_in_is_named_until_it_does(scene: Scene) -> None:
+    scene.ready(1, scene.world.identity.peer_id)
+    scene.shut = {("10.0.0.1", 4002)}
+    assert scene.far._running is not None
+    scene.far._running.tell([WEB])
+    await scene.far.sync()
+    assert scene.doors["far"].closed == ["home (10.0.0.1:4002)"]
+    scene.shut.clear()
+    await scene.far.sync()
+    assert scene.doors["far"].closed == []
+
+
+async def test_a_service_for_programs_that_find_each_other_before_they_serve(scene: Scene) -> None:
+    scene.ready(1, scene.world.identity.peer_id, InstanceStatus(phase="Running"))
+    spec = {"selector": {"app": "hello"}, "clusterIP": "None", "publishNotReadyAddresses": True}
+    scene.world.store.put({"kind": "Service", "metadata": {"namespace": "default", "name": "peers"}, "spec": spec})
+    assert scene.home._running is not None
+    scene.home._running.tell([WEB])
+    await scene.home.sync()
+    ready = {one.name: [replica.replica for replica in one.workloads[0].ready] for one in scene.state("home").services}
+    assert ready == {"hello": [0], "peers": [0, 1]}
+
+
+async def test_a_load_balancer_is_entered_at_home_nodes_of_its_owner_alone(scene: Scene) -> None:
+    """Also where nothing of the namespace runs."""
+    spec = {"type": "LoadBalancer", "selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]}
+    scene.world.store.put({"kind": "Service", "metadata": {"namespace": "default", "name": "front"}, "spec": spec})
+    entrances = []
+    for owner in (Address("0x" + "77" * 20), OPERATOR):
+        scene.world.transfer(owner)
+        await scene.home.sync()
+        entrances.append({one.name: one.entrance for one in scene.state("home").services})
+    assert entrances == [{}, {"front": True, "hello": False}]
+    assert scene.addresses("front") == {}, "nobody listens yet"
+    (scene.directory / "home" / "services.entrances").write_text("[80, 443]")
+    await scene.home.sync()
+    assert scene.addresses("front") == {"ingress": [{"ip": "10.0.0.1"}]}
+    (scene.directory / "home" / "services.entrances").write_text("[443]")
+    await scene.home.sync()
+    assert scene.addresses("front") == {}, "another program took the port"
+
+
+async def test_a_node_port_is_entered_there_alone(scene: Scene) -> None:
+    ports = [{"port": 80, "targetPort": 5432, "nodePort": 30080}, {"port": 53, "protocol": "UDP", "nodePort": 30053}]
+    spec = {"type": "NodePort", "selector": {"app": "hello"}, "ports": ports}
+    scene.world.store.put({"kind": "Service", "metadata": {"namespace": "default", "name": "front"}, "spec": spec})
+    await scene.home.sync()
+    opened = {one.name: (one.entrance, one.node_ports) for one in scene.state("home").services}
+    assert opened == {"front": (False, ((30080, 80),)), "hello": (False, ())}
+    (scene.directory / "home" / "services.entrances").write_text("[80, 30080]")
+    await scene.home.sync()
+    assert scene.addresses("front") == {}, "only a LoadBalancer has some"
+
+
+async def test_a_service_gives_another_name_and_port(scene: Scene) -> None:
+    spec = {"selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]}
+    scene.world.store.put({"kind": "Service", "metadata": {"namespace": "default", "name": "front"}, "spec": spec})
+    assert scene.home._running is not None
+    scene.home._running.tell([WEB])
+    await scene.home.sync()
+    front, _ = scene.state("home").services
+    assert (front.name, front.ports, front.workloads[0].object_id, front.workloads[0].targets) == ("front", (80,), HELLO, (5432,))
+
+
+async def test_whether_a_name_leads_anywhere_is_told_where_it_is_known(scene: Scene) -> None:
+    await scene.home.sync()
+    assert scene.said("Workload", "hello") == ("True", "EndpointsReady", "1 replica takes connections")
+    scene.ready(0, scene.world.other.peer_id, InstanceStatus(phase="Running"))
+    await scene.home.sync()
+    assert scene.said("Workload", "hello") == ("False", "NoneReady", "nobody is ready behind hello")
+    since = scene.world.store.get("Workload", "default", "hello")["status"]["conditions"]
+    await asyncio.sleep(100)
+    await scene.home.sync()
+    scene.reports.refresh_workloads()
+    kept = scene.world.store.get("Workload", "default", "hello")["status"]["conditions"]
+    assert [one for one in kept if one["type"] == "Reachable"] == since, "others write theirs beside it"
+
+
+async def test_why_a_service_leads_nowhere(scene: Scene) -> None:
+    for name, port, reason in (("good", 5432, "EndpointsReady"), ("bad", 80, "PortNotListed"), ("names", "sql", "PortNotListed")):
+        scene.put("Service", name, {"selector": {"app": "hello"}, "ports": [{"port": 1, "targetPort": port}]})
+        await scene.home.sync()
+        await asyncio.sleep(LISTED_S)
+        await scene.home.sync()
+        assert scene.said("Service", name)[1] == reason
+    scene.put("Service", "empty", {"selector": {"app": "x"}, "ports": [{"port": 1}]})
+    await asyncio.sleep(LISTED_S)
+    await scene.home.sync()
+    assert scene.said("Service", "empty") == ("False", "NoneSelected", "no pods have the labels app=x")
+
+
+async def test_a_taken_port_is_told_at_its_service(scene: Scene) -> None:
+    """It is not said while the process has had no time to open it."""
+    for name in ("first", "second"):
+        spec = {"type": "LoadBalancer", "selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]}
+        scene.put("Service", name, spec)
+    await scene.home.sync()
+    assert scene.said("Service", "first", "EntranceOpen") == ("", "", "")
+    await asyncio.sleep(OPENED_S + 1)
+    await scene.home.sync()
+    assert scene.said("Service", "first", "EntranceOpen")[:2] == ("False", "EntranceTaken")
+    assert "that of another program" in scene.said("Service", "first", "EntranceOpen")[2]
+    (scene.directory / "home" / "services.entrances").write_text("[80]")
+    await scene.home.sync()
+    assert scene.said("Service", "first", "EntranceOpen")[:2] == ("True", "PortsOpen")
+    assert "that of Service default/first" in scene.said("Service", "second", "EntranceOpen")[2]
+
+
+async def test_a_node_that_hears_from_no_home_node_says_so(scene: Scene) -> None:
+    assert scene.far._running is not None
+    scene.far._running.tell([WEB])
+    scene.far._store.put(scene.world.store.get("Workload", "default", "hello"))
+    await scene.far.sync()
+    assert scene.said("Workload", "hello", store=scene.far._store) == ("", "", ""), "it is for home nodes to say"
+    scene.world.network.set_state(scene.world.identity.peer_id, PeerState.DEAD)
+    await scene.far.sync()
+    assert scene.said("Workload", "hello", store=scene.far._store)[:2] == ("False", "HomesSilent")
+
+
+async def test_policies_reach_whoever_runs_an_instance_and_its_firewall(scene: Scene) -> None:
+    """Where the chain has some and nobody has said what they come to, nothing is allowed."""
+    calls: list[bool] = []
+
+    running = scene.far._running
+    assert running is not None
+    running.narrow = lambda: calls.append(bool(running.policies("default")))
+    assert not running.policies("default")
+    envelope = Envelope(kind="NetworkPolicy", namespace="default", name="closed", uid=bytes(16), template=bytes(32))
+    scene.world.anchor("NetworkPolicy", object_id("default", "closed"), encode(envelope))
+    assert running.policies("default").entering("hello") == ()
+    scene.far._running.tell([WEB])
+    await scene.far.sync()
+    assert calls == [True]
+    (space,) = scene.state().spaces
+    known = policies_of(space.policies)
+    assert known.entering("hello") == (), "it is on the chain, and the home node has not read it yet"
+    scene.put("NetworkPolicy", "closed", {"podSelector": {"matchLabels": {"app": "other"}}, "ingress": []})
+    await asyncio.sleep(LISTED_S)
+    await scene.far.sync()
+    known = running.policies("default")
+    assert known.entering("hello") is None
+    assert known.entering("new") == (), "no home node has read it for that one"
+    assert known.runs(scene.world.other.peer_id, "hello")
+    assert not known.runs(scene.world.identity.peer_id, "hello")
+    await scene.far.sync()
+    assert calls == [True, True], "only when they change"
+
+
+async def test_what_is_known_holds_while_no_home_node_answers_and_over_a_restart(scene: Scene) -> None:
+    assert scene.far._running is not None
+    scene.far._running.tell([WEB])
+    await scene.far.sync()
+    before = scene.state()
+    scene.world.network.set_state(scene.world.identity.peer_id, PeerState.DEAD)
+    await scene.far.sync()
+    assert scene.state() == before
+    scene.far._running = Running(scene.directory / "far", address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
+    scene.far._heard.clear()
+    await scene.far.sync()
+    assert (scene.state().services, scene.state().addresses) == (before.services, before.addresses)
+    assert scene.state().spaces == before.spaces
+
+
+async def test_a_new_namespace_is_asked_for_again_soon_but_not_for_ever(scene: Scene) -> None:
+    """While its home node does not know yet that an Instance runs here."""
+    scene.ready(0, scene.world.identity.peer_id)
+    assert scene.far._running is not None
+    assert not scene.far.waits
+    scene.far._running.tell([WEB])
+    await scene.far.sync()
+    assert scene.far.waits
+    for _ in range(TRIES_MAX):
+        await scene.far.sync()
+    assert not scene.far.waits
+
+
+async def test_a_home_node_knows_without_asking(scene: Scene) -> None:
+    assert scene.home._running is not None
+    scene.home._running.tell([WEB])
+    await scene.home.sync()
+    assert [one.name for one in scene.state("home").services] == ["hello"]
+    scene.home._running.tell([])
+    await scene.home.sync()
+    assert scene.state("home").services == ()
+
+
+async def test_who_runs_nothing_there_is_told_nothing(scene: Scene) -> None:
+    """Nor is who asks a node that is no home; what the asker has already is not sent again."""
+    world, question = scene.world, encode(ServicesQuestion(namespace=SPACE))
+    answer = await world.far.request(world.identity.peer_id, SERVICES, question)
+    known = ServicesQuestion(namespace=SPACE, known=sha256(answer))
+    again = await world.far.request(world.identity.peer_id, SERVICES, encode(known))
+    assert decode(again, ServicesAnswer).services is None
+    assert (len(answer) % 1024, len(again) % 1024) == (0, 0)
+    scene.ready(0, world.identity.peer_id)
+    nothing = decode(await world.far.request(world.identity.peer_id, SERVICES, question), ServicesAnswer)
+    assert (nothing.services, nothing.ticket) == (None, None)
+    with pytest.raises(MeshUnavailable):
+        await world.mesh.request(world.other.peer_id, SERVICES, question)

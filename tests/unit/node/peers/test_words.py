@@ -1,0 +1,129 @@
+"""Why a replica does not run is told in full to its namespace's home nodes, and to nobody else."""
+
+import asyncio
+
+import pytest
+
+from tests.unit.node.world import HELLO, LoopClock, World
+from veil.identity import Identity
+from veil.node.instances.reports import InstanceReports
+from veil.node.peers.words import ASKED_AGAIN_S, WORDS, MeshWords
+from veil.objects.contents import Contents
+from veil.objects.reader import ChainReader
+from veil.types import Generation, PeerId, ReplicaKey
+from veil.wire.codec import decode, encode
+from veil.wire.rounds import Bound, InstanceStatus, Leaf
+from veil.wire.words import WordsAnswer, WordsQuestion
+
+pytestmark = pytest.mark.looptime
+
+KEY = ReplicaKey(HELLO, Generation(1), 0)
+PLAIN = "an image cannot be fetched"
+IN_FULL = "image shop.example/typo:1: not found"
+TROUBLE = InstanceStatus(phase="Pending", reason="ImagePullBackOff", message=PLAIN)
+
+
+class Site:
+    """A node with its own words for KEY."""
+
+    def __init__(self, world: World, identity: Identity) -> None:
+        self.told = {KEY: ("ImagePullBackOff", IN_FULL)}
+        self.mesh = world.network.mesh(identity.peer_id)
+        self.reports = InstanceReports(world.store, world.projection, LoopClock())
+        self.words = MeshWords(
+            identity=identity,
+            mesh=self.mesh,
+            access=world.view.access,
+            clock=LoopClock(),
+            here=lambda: self.told,
+            reports=self.reports,
+        )
+
+
+class Scene:
+    """One replica in trouble on ``far``; ``home`` is the home node."""
+
+    def __init__(self, world: World) -> None:
+        self.world = world
+        self.home, self.far = Site(world, world.identity), Site(world, world.other)
+
+    def say(self, status: InstanceStatus, replica: int = 0, peer: PeerId | None = None) -> None:
+        leaf = Leaf(
+            salt=bytes(32),
+            object_id=HELLO,
+            generation=1,
+            replica=replica,
+            round=bytes(16),
+            epoch=1,
+            transcript=bytes(32),
+            peer=peer or self.world.other.peer_id,
+            checked=True,
+        )
+        self.home.reports.report(*KEY[:2], replica, status, Bound(leaf=leaf, shard=1, sequence=1, root=bytes(32), proof=()))
+
+    @property
+    def message(self) -> str:
+        (instance,) = self.world.store.list("Instance")
+        return str(instance["status"]["message"])
+
+
+@pytest.fixture
+async def scene() -> Scene:
+    world = await World().start()
+    await world.workload()
+    await world.namespace(world.identity.peer_id)
+    scene = Scene(world)
+    await ChainReader(world.store, world.projection, Contents(scene.home.mesh, world.identity), scene.home.mesh).sync()
+    scene.say(TROUBLE)
+    return scene
+
+
+async def test_the_owner_reads_the_registry_s_own_words(scene: Scene) -> None:
+    assert scene.message == PLAIN
+    await scene.home.words.sync()
+    assert scene.message == IN_FULL
+    scene.say(TROUBLE)
+    assert scene.message == IN_FULL, "the next renewal says the same as the last one"
+    warnings = {event["message"] for event in scene.world.store.list("Event") if event["type"] == "Warning"}
+    assert warnings == {PLAIN, IN_FULL}
+    assert scene.home.reports.said_of(HELLO)[1, 0][0].message == IN_FULL, "what viewers are shown"
+    scene.say(InstanceStatus(phase="Pending", reason="DiskPressure", message="the disk is full"))
+    assert scene.message == "the disk is full"
+
+
+async def test_a_winner_is_asked_once_for_each_trouble(scene: Scene) -> None:
+    def asked() -> int:
+        return sum((one.protocol, one.leg) == (WORDS, "request") for one in scene.world.network.passed)
+
+    for _ in range(3):
+        await scene.home.words.sync()
+    assert asked() == 1
+    scene.say(InstanceStatus(phase="Creating", reason="ContainerError", message="a container cannot be started"))
+    await scene.home.words.sync()
+    assert asked() == 2
+    scene.far.told = {KEY: ("ContainerError", "it has other words by now")}
+    await asyncio.sleep(ASKED_AGAIN_S)
+    await scene.home.words.sync()
+    assert scene.message == "it has other words by now"
+
+
+async def test_a_winner_speaks_for_its_own_replicas_alone(scene: Scene) -> None:
+    other = KEY._replace(replica=1)
+    scene.say(TROUBLE, replica=1, peer=scene.world.identity.peer_id)
+    scene.home.told = {}
+    scene.far.told = {KEY: ("ImagePullBackOff", IN_FULL), other: ("ImagePullBackOff", "its own words for another's")}
+    await scene.home.words.sync()
+    messages = {one["spec"]["replica"]: one["status"]["message"] for one in scene.world.store.list("Instance")}
+    assert messages == {0: IN_FULL, 1: PLAIN}
+
+
+async def test_nobody_else_is_told(scene: Scene) -> None:
+    asker = scene.far.mesh
+    answer = await asker.request(scene.home.mesh.peer_id, WORDS, encode(WordsQuestion(objects=(HELLO,))))
+    assert decode(answer, WordsAnswer).replicas == ()
+
+
+async def test_a_winner_of_an_earlier_release_is_not_waited_for(scene: Scene) -> None:
+    del scene.far.mesh._handlers[WORDS]
+    await scene.home.words.sync()
+    assert scene.message == PLAIN

@@ -1,0 +1,132 @@
+"""A node's log: its two forms, no flood, and a condition for what nobody foresaw."""
+
+import asyncio
+import json
+import logging
+import sys
+from collections.abc import Iterator
+
+import pytest
+
+from veil.errors import MeshUnavailable
+from veil.node import faults
+from veil.node.faults import Faults
+from veil.node.log_lines import BURST, QUIET_S, Json, Sparing
+
+
+class VirtualClock:
+    time_s = 100.0
+
+    def __call__(self) -> float:
+        return self.time_s
+
+
+@pytest.fixture
+def clock() -> VirtualClock:
+    return VirtualClock()
+
+
+class Kept(logging.Handler):
+    def __init__(self) -> None:
+        super().__init__()
+        self.lines: list[str] = []
+
+    def emit(self, record: logging.LogRecord) -> None:
+        self.lines.append(self.format(record))
+
+
+@pytest.fixture
+def log(clock: VirtualClock) -> Iterator[tuple[logging.Logger, list[str], Faults]]:
+    """A logger, what is written of it, and what is remembered."""
+    logger, kept, found = logging.getLogger("veil.test"), Kept(), Faults(clock)
+    kept.addFilter(Sparing(clock))
+    logger.setLevel(logging.INFO)
+    for handler in (kept, found):
+        logger.addHandler(handler)
+    yield logger, kept.lines, found
+    for handler in (kept, found):
+        logger.removeHandler(handler)
+
+
+Log = tuple[logging.Logger, list[str], Faults]
+
+
+def test_the_same_text_comes_once_a_second(log: Log, clock: VirtualClock) -> None:
+    logger, lines, _ = log
+    for _ in range(351):
+        logger.info("meshd: the same")
+        clock.time_s += 1 / 349.5
+    assert lines == ["meshd: the same", "meshd: the same (and 349 lines like this one)"]
+
+
+def test_a_text_that_keeps_coming_comes_ever_more_rarely(log: Log, clock: VirtualClock) -> None:
+    logger, lines, _ = log
+    for _ in range(600):
+        logger.info("containerd does not answer")
+        clock.time_s += 1.4
+    assert 15 <= len(lines) <= 22
+    clock.time_s += QUIET_S
+    logger.info("containerd does not answer")
+    assert len(lines) <= 23
+
+
+def test_warnings_that_differ_come_in_bursts_and_then_once_a_second(log: Log, clock: VirtualClock) -> None:
+    logger, lines, _ = log
+    for number in range(1000):
+        logger.warning("round %d failed", number)
+        clock.time_s += 0.01
+    assert BURST + 9 <= len(lines) <= BURST + 11
+    assert "lines like this one" in lines[-1]
+    logger.warning("something else")
+    assert lines[-1] == "something else"
+
+
+def test_ordinary_lines_that_differ_all_come(log: Log) -> None:
+    logger, lines, _ = log
+    for number in range(200):
+        logger.info("round %d bound", number)
+    assert len(lines) == 200
+
+
+def test_json_is_one_object_a_line_with_the_traceback() -> None:
+    try:
+        raise KeyError("config")
+    except KeyError:
+        record = logging.LogRecord("veil.x", logging.ERROR, "x.py", 1, "image %s:\nü\x9b2J", ("a:1",), sys.exc_info())
+    (line,) = Json().format(record).splitlines()
+    told = json.loads(line)
+    assert (told["level"], told["logger"], told["message"]) == ("ERROR", "veil.x", "image a:1:\nü\x9b2J")
+    assert line.isprintable()
+    assert "ü" in line
+    assert told["exception"].endswith("KeyError: 'config'")
+    assert told["time"][19] == "."
+
+
+def test_what_nobody_foresaw_is_a_problem_for_a_while(log: Log, clock: VirtualClock) -> None:
+    logger, _, found = log
+    logger.error("away", exc_info=MeshUnavailable("away"))
+    assert found.problem == ""
+    for _ in range(3):
+        try:
+            raise KeyError("a secret")
+        except KeyError:
+            logger.exception("it failed")
+    assert found.problem.startswith("KeyError in test_what_nobody_foresaw_is_a_problem_for_a_while (test_log_lines.py:")
+    assert ", 3 times: " in found.problem
+    assert "secret" not in found.problem
+    clock.time_s += faults.SHOWN_S + 1
+    assert found.problem == ""
+
+
+async def test_a_task_whose_result_nobody_takes_is_one_too(clock: VirtualClock) -> None:
+    async def fails() -> None:
+        raise KeyError("config")
+
+    found = Faults(clock)
+    logging.getLogger().addHandler(found)
+    try:
+        asyncio.get_running_loop().create_task(fails())
+        await asyncio.sleep(0.01)
+    finally:
+        logging.getLogger().removeHandler(found)
+    assert found.problem.startswith("KeyError in fails")

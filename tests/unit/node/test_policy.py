@@ -1,0 +1,13 @@
+"""What placement sees of the cluster's policy."""
+
+from tests.unit.node.world import World
+from veil.wire.codec import encode
+from veil.wire.policy import ClusterPolicy, changed
+
+
+async def test_a_cluster_has_a_channel_while_its_policy_names_one() -> None:
+    world = await World().start()
+    assert not world.view.has_channel()
+    for channel in (b"c" * 20, b""):
+        world.write(lambda writer, named=channel: writer.put_policy(encode(changed(ClusterPolicy(), {"channel": named}))))
+        assert world.view.has_channel() == bool(channel)

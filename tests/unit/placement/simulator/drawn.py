@@ -1,0 +1,42 @@
+"""The table of one round in a cluster whose least version is 0.3.0: its rounds leave their coordinator no choice."""
+
+import msgspec
+
+from tests.unit.placement.simulator.table import Table
+from veil.placement.draws import drawn
+from veil.placement.eligibility import anchored, circuit_of, eligible
+from veil.wire.policy import STRICT_SINCE
+from veil.wire.rounds import DrawnOpen, Exclusion, Open, round_name
+
+
+class DrawnTable(Table):
+    def __init__(self, **more):
+        super().__init__(**more)
+        self.view.least = STRICT_SINCE
+
+    def opened(self, *, by=None, draw=0, **changes):
+        """Named as its contents and its coordinator want it; :attr:`round` is its name from then on."""
+        plain = super().opened(**changes)
+        fields = {name: getattr(plain, name) for name in Open.__struct_fields__}
+        if "candidates" not in changes:
+            found, circuit = anchored(self.view, self.workload.id), circuit_of(self.key_epoch, plain.circuit)
+            able = eligible(self.view, found.envelope) - set(plain.excluded)
+            fields["candidates"] = drawn(self.view, found, plain.term, draw, able, circuit)
+        made = DrawnOpen(**(fields | {"round": bytes(16)}), draw=draw)
+        name = round_name(made, self.peers[self.coordinator if by is None else by])
+        self.round = name
+        return msgspec.structs.replace(made, round=name)
+
+    def request(self, *, opened=None, by=None, **more):
+        """As that of the table; telemetry is fresh for each round."""
+        names = {"committed", "members", "evaluation", "exclusions"}
+        changes = {name: more.pop(name) for name in list(more) if name not in names}
+        opened = opened or self.opened(by=by, **changes)
+        self.telemetry = {number: one for number, one in self.telemetry.items() if one.round == opened.round}
+        return super().request(opened=opened, by=by, **more)
+
+    def without(self, *numbers, reason, round, words=()):
+        """What a request takes to leave those nodes out; ``words`` by number."""
+        left = sorted(numbers, key=lambda number: self.peers[number])
+        why = tuple(Exclusion(peer=self.peers[one], reason=reason, round=round, word=dict(words).get(one)) for one in left)
+        return {"excluded": tuple(self.peers[one] for one in left), "exclusions": why}

@@ -1,0 +1,89 @@
+"""What a node renews goes out in one message for each receiver; who does not take such messages is sent one for each."""
+
+import asyncio
+
+import pytest
+
+from tests.unit.placement.simulator.cluster import Cluster
+from veil.placement.effects import RENEW
+from veil.placement.letters import LETTER, ONE_BY_ONE_S, PADDED
+
+pytestmark = pytest.mark.looptime
+REST_S = 10
+
+
+async def count(cluster, during_s=REST_S):
+    """Messages by protocol that others got in that time."""
+    found = {PADDED: 0, LETTER: 0, RENEW: 0}
+    handlers = []
+    for member in cluster.members:
+        for protocol in found:
+            serve = member.mesh._handlers.get(protocol)
+
+            async def counted(peer, payload, serve=serve, protocol=protocol):
+                found[protocol] += 1
+                return await serve(peer, payload)
+
+            if serve is not None:
+                handlers.append((member.mesh, protocol, serve))
+                member.mesh.serve(protocol, counted)
+    await asyncio.sleep(during_s)
+    for mesh, protocol, serve in handlers:
+        mesh.serve(protocol, serve)
+    return found
+
+
+async def at_rest(cluster, replicas=8):
+    await cluster.all_bound(await cluster.apply("web", replicas))
+    await asyncio.sleep(2)
+
+
+async def test_many_renewals_are_one_message(tmp_path):
+    async with Cluster(tmp_path) as cluster:
+        await at_rest(cluster)
+        holders = sum(bool(member.held()) for member in cluster.members)
+        found = await count(cluster)
+        renew_s, others = cluster.settings.renew_s, len(cluster.members) - 1
+        assert found[RENEW] == found[LETTER] == 0
+        assert found[PADDED] <= holders * others * (REST_S / renew_s + 1)
+
+
+async def test_the_size_of_a_letter_does_not_count_replicas(tmp_path):
+    sizes = []
+    async with Cluster(tmp_path) as cluster:
+        await cluster.all_bound(await cluster.apply("one", 1))
+        for member in cluster.members:
+            serve = member.mesh._handlers[PADDED]
+
+            async def seen(peer, payload, serve=serve):
+                answer = await serve(peer, payload)
+                sizes.append((len(payload), len(answer)))
+                return answer
+
+            member.mesh.serve(PADDED, seen)
+        await asyncio.sleep(REST_S)
+        with_one = set(sizes)
+        await cluster.all_bound(await cluster.apply("more", 2))
+        await asyncio.sleep(REST_S)
+    assert set(sizes) == with_one == {(4096, 4096)}
+
+
+async def test_a_node_of_the_version_before_is_sent_letters_as_it_takes_them(tmp_path):
+    async with Cluster(tmp_path) as cluster:
+        for member in cluster.members:
+            member.mesh._handlers.pop(PADDED)
+        await at_rest(cluster)
+        found = await count(cluster)
+        assert found[LETTER] > 0
+        assert found[RENEW] == 0
+
+
+async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
+    async with Cluster(tmp_path) as cluster:
+        for member in cluster.members:
+            member.mesh._handlers.pop(PADDED)
+            member.mesh._handlers.pop(LETTER)
+        await at_rest(cluster)
+        found = await count(cluster, ONE_BY_ONE_S / 2)
+        assert found[RENEW] >= 8 * 2 * (ONE_BY_ONE_S / 2 / cluster.settings.renew_s - 2)
+        assert all(len(cluster.holders(key)) == 1 for key in cluster.keys(cluster.workloads[0]))

@@ -1,0 +1,293 @@
+"""Pads between a node and the committee: held before they are used, each used once, and only those that were proven."""
+
+from random import Random
+
+import msgspec
+import pytest
+
+from tests.unit.placement.simulator.doubles import (
+    CLUSTER,
+    PADDED,
+    DiceRandom,
+    Liveness,
+    StaticView,
+    VirtualClock,
+    identity_of,
+    key_epoch_of,
+    parts_of,
+)
+from veil.errors import CiphertextInvalid, WireInvalid
+from veil.fhe.encoding import default_encoding
+from veil.fhe.fake import PADS
+from veil.placement.committee.pads import CHECKED_MAX, CHECKED_WITHIN_S, WANTED_S, HeldPads, Missing, name_of
+from veil.placement.effects import AskPads, CheckPads, Drop, Fetch, MakePads
+from veil.placement.local import Local
+from veil.placement.settings import DEV
+from veil.placement.winner.pads import ASKED_AGAIN_S, FAILED_S, PATIENCE_S, OwnPads, maker
+from veil.store.pads import PadFiles
+from veil.types import Digest, Figures
+from veil.wire.codec import decode, encode, sha256
+from veil.wire.pads import Difference, PadsAnswer, PadsQuestion
+
+FREE = Figures(cpu_milli=2000, memory_bytes=8 << 30, disk_bytes=1 << 40, gpu_count=0)
+COMMITTEE = [identity_of(number).peer_id for number in range(3)]
+KEY_EPOCH = key_epoch_of(COMMITTEE, 2)
+CANDIDATE = identity_of(7)
+
+
+def local_of(identity, clock, *, encoding=PADDED):
+    parts = parts_of(KEY_EPOCH, identity.peer_id, encoding)
+    return Local(
+        identity=identity,
+        cluster=CLUSTER,
+        view=StaticView([*COMMITTEE, CANDIDATE.peer_id], key_epoch=KEY_EPOCH),
+        clock=clock,
+        random=DiceRandom(Random(5)),
+        liveness=Liveness(),
+        settings=DEV,
+        epoch=parts,
+    )
+
+
+def asked(effects):
+    """Whom a node asks to hold its pads."""
+    return {effect.peer for effect in effects if isinstance(effect, AskPads)}
+
+
+class Pair:
+    """One candidate and one member that holds its pads."""
+
+    def __init__(self, tmp_path):
+        self.clock = VirtualClock()
+        self.own = OwnPads(local_of(CANDIDATE, self.clock))
+        self.member = local_of(identity_of(0), self.clock)
+        self.files = PadFiles(tmp_path / "pads")
+        self.held = HeldPads(self.member, self.files)
+
+    def make(self):
+        """A batch, made and announced."""
+        assert MakePads(1) in self.own.tick()
+        made = self.own.local.epoch.encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
+        batch = sha256(made.content)
+        return made, batch, self.own.on_made(1, batch, made)
+
+    def check(self, asked):
+        """What the node does with a CheckPads."""
+        context = maker(CLUSTER, asked.maker)
+        return self.held.on_checked(asked.maker, asked.batch, self.member.epoch.encryptor.check_pads(context, asked.content))
+
+    def ask(self, peer, batch):
+        """The member's answer, and what it does then."""
+        return self.held.on_question(peer, PadsQuestion(epoch=1, batch=batch))
+
+    def hold(self):
+        made, batch, _ = self.make()
+        assert self.ask(CANDIDATE.peer_id, batch) == (PadsAnswer(held=False), [Fetch(batch)])
+        (asked,) = self.held.on_content(batch, made.content)
+        assert self.ask(CANDIDATE.peer_id, batch) == (PadsAnswer(held=False), [])
+        self.check(asked)
+        assert self.ask(CANDIDATE.peer_id, batch) == (PadsAnswer(held=True), [])
+        for peer in COMMITTEE:
+            self.own.on_held(peer, batch)
+        return batch
+
+    def read(self, signer, sent):
+        return self.held.read(self.member.epoch, signer, sent)
+
+
+@pytest.fixture
+def pair(tmp_path):
+    return Pair(tmp_path)
+
+
+def test_a_difference_becomes_the_telemetry_that_was_committed_to(pair) -> None:
+    pair.hold()
+    told = pair.own.tell(pair.own.local.epoch, FREE, 0.5)
+    read = pair.read(CANDIDATE.peer_id, told.sent)
+    assert sha256(read.vector) == told.digest
+    assert read.vector[-2048:] == PADDED.table(FREE, 0.5).tobytes()
+    assert read.pad == name_of(decode(told.sent, Difference))
+
+
+def test_nothing_counts_under_another_nodes_pad_or_none(pair) -> None:
+    """Nor does a ciphertext that nobody proved."""
+    pair.hold()
+    sent = decode(pair.own.tell(pair.own.local.epoch, FREE, 0.5).sent, Difference)
+    for signer, changed in (
+        (COMMITTEE[1], sent),
+        (CANDIDATE.peer_id, msgspec.structs.replace(sent, place=PADS.to_bytes(2, "big"))),
+        (CANDIDATE.peer_id, msgspec.structs.replace(sent, batch=bytes(32))),
+    ):
+        assert pair.read(signer, encode(changed)) == Missing(Digest(changed.batch))
+    for refused in (
+        encode(msgspec.structs.replace(sent, difference=b"short")),
+        pair.member.epoch.encryptor.telemetry(FREE, 0.5),
+        b"",
+    ):
+        with pytest.raises((CiphertextInvalid, WireInvalid)):
+            pair.read(CANDIDATE.peer_id, refused)
+
+
+def test_cover_looks_like_telemetry_and_uses_up_no_pad(pair) -> None:
+    pair.hold()
+    parts = pair.own.local.epoch
+    cover = pair.own.cover(parts, FREE)
+    told = pair.own.tell(parts, FREE, 0.5)
+    assert len(cover) == len(told.sent)
+    assert decode(told.sent, Difference).place == bytes(2)
+
+
+def test_each_pad_is_given_once_and_the_next_batch_is_made_in_time(pair) -> None:
+    pair.hold()
+    given = [pair.own.take(1) for _ in range(PADS // 2)]
+    (asked,) = pair.own.tick()
+    assert asked == MakePads(1)
+    assert pair.own.tick() == [], "one at a time"
+    given += [pair.own.take(1) for _ in range(PADS // 2)]
+    assert pair.own.take(1) is None
+    assert len({(pad.batch, pad.place) for pad in given}) == PADS
+    assert Drop(given[0].batch) in pair.own.tick()
+
+
+def test_a_restarted_node_has_no_old_pads(pair) -> None:
+    pair.hold()
+    again = OwnPads(pair.own.local)
+    assert again.take(1) is None
+    assert again.tick() == [MakePads(1)]
+
+
+def test_pads_wait_until_enough_members_hold_them(pair) -> None:
+    """More than can decrypt; or as many, if the others are gone."""
+    _, batch, effects = pair.make()
+    assert asked(effects) == set(COMMITTEE)
+    assert pair.own.take(1) is None
+    pair.own.on_held(CANDIDATE.peer_id, batch)
+    pair.own.on_held(COMMITTEE[0], batch)
+    pair.own.on_held(COMMITTEE[1], batch)
+    assert pair.own.take(1) is None
+    pair.own.local.liveness.dead.add(COMMITTEE[2])
+    assert pair.own.take(1) is not None
+    pair.clock.time += ASKED_AGAIN_S
+    assert pair.own.tick() == [], "who is gone is not asked"
+    pair.own.local.liveness.dead.clear()
+    assert asked(pair.own.tick()) == {COMMITTEE[2]}
+    assert pair.own.tick() == []
+    pair.clock.time += ASKED_AGAIN_S
+    assert asked(pair.own.tick()) == {COMMITTEE[2]}, "those that do not hold it are asked again"
+
+
+def test_nobody_waits_for_ever_for_a_member_that_was_never_heard(pair) -> None:
+    """After a power cut it is not held dead: nobody saw it alive."""
+    _, batch, _ = pair.make()
+    pair.clock.time += PATIENCE_S
+    assert pair.own.problem == ""
+    pair.own.on_held(COMMITTEE[0], batch)
+    assert pair.own.take(1) is None, "one member cannot decrypt"
+    pair.own.on_held(COMMITTEE[1], batch)
+    assert pair.own.take(1) is not None
+
+
+def test_a_node_says_what_its_pads_wait_for(pair) -> None:
+    assert pair.own.problem == "this node's first pads are being made"
+    _, batch, _ = pair.make()
+    assert pair.own.problem == "too few members of the committee hold this node's pads"
+    pair.own.local.liveness.dead.update(COMMITTEE)
+    assert pair.own.problem == "", "a node that comes back first is not what is missing"
+    assert pair.own.take(1) is None
+    pair.own.local.liveness.dead.clear()
+    for peer in COMMITTEE:
+        pair.own.on_held(peer, batch)
+    assert pair.own.problem == ""
+    assert OwnPads(local_of(CANDIDATE, pair.clock, encoding=default_encoding())).problem == ""
+
+
+def test_a_node_holds_its_own_pads_without_a_check_and_drops_those_of_before_a_restart(pair) -> None:
+    made = pair.member.epoch.encryptor.make_pads(b"whoever")
+    batches = [Digest(bytes([number]) * 32) for number in range(3)]
+    dropped = [pair.held.keep(1, batch, made.pads) for batch in batches]
+    assert dropped == [[], [], [Drop(batches[0])]]
+    assert pair.ask(COMMITTEE[0], batches[2]) == (PadsAnswer(held=True), [])
+
+
+def test_a_batch_that_did_not_come_about_is_made_later(pair) -> None:
+    assert pair.own.tick() == [MakePads(1)]
+    assert pair.own.on_made(1, Digest(bytes(32)), None) == []
+    assert pair.own.tick() == []
+    pair.clock.time += FAILED_S
+    assert pair.own.tick() == [MakePads(1)]
+
+
+def test_epochs_without_pads_ask_for_none(pair) -> None:
+    before = local_of(CANDIDATE, pair.clock, encoding=default_encoding())
+    assert OwnPads(before).tick() == []
+    member = HeldPads(local_of(identity_of(0), pair.clock, encoding=default_encoding()), pair.files)
+    assert member.on_question(CANDIDATE.peer_id, PadsQuestion(epoch=1, batch=bytes(32))) == (PadsAnswer(held=False), [])
+
+
+def test_pads_are_there_when_the_next_epoch_takes_over(pair) -> None:
+    """Members hold them before it does, and give nothing else in it."""
+    pair.hold()
+    following = key_epoch_of(COMMITTEE, 2, epoch=2)
+    for local in (pair.own.local, pair.member):
+        local.next_epoch = lambda peer=local.peer: parts_of(following, peer, PADDED)
+    assert pair.own.tick() == [MakePads(2)]
+    made = pair.own.local.prepared(2).encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
+    batch = sha256(made.content)
+    assert asked(pair.own.on_made(2, batch, made)) == set(COMMITTEE)
+    assert pair.held.on_question(CANDIDATE.peer_id, PadsQuestion(epoch=2, batch=batch))[1] == [Fetch(batch)]
+    (check,) = pair.held.on_content(batch, made.content)
+    pair.held.on_checked(check.maker, batch, made.pads)
+    for peer in COMMITTEE:
+        pair.own.on_held(peer, batch)
+    assert pair.own.take(2) is None
+    pair.own.local.last_epoch, pair.own.local.epoch = pair.own.local.epoch, pair.own.local.next_epoch()
+    assert pair.own.problem == ""
+    assert pair.own.take(2).batch == batch
+    assert pair.own.take(1).batch != batch, "rounds of the last epoch are answered, too"
+
+
+def test_pads_of_an_epoch_that_is_over_go(pair) -> None:
+    batch = pair.hold()
+    pair.own.local.epoch = None
+    assert pair.own.take(1) is None
+    assert pair.own.tick() == [Drop(batch)]
+
+
+def test_who_says_that_anothers_batch_is_its_own_neither_has_it_nor_keeps_it_from_its_maker(pair) -> None:
+    made, batch, _ = pair.make()
+    thief = COMMITTEE[2]
+    for peer in (thief, CANDIDATE.peer_id):
+        pair.ask(peer, batch)
+    stolen, own = pair.held.on_content(batch, made.content)
+    assert stolen == CheckPads(1, thief, batch, made.content)
+    assert pair.held.on_checked(thief, batch, None) == [Drop(batch)]
+    pair.check(own)
+    assert not pair.files.has(thief, batch)
+    assert pair.files.has(CANDIDATE.peer_id, batch)
+
+
+def test_a_member_asks_again_for_what_does_not_come_and_then_gives_up(pair) -> None:
+    _, batch, _ = pair.make()
+    pair.ask(CANDIDATE.peer_id, batch)
+    assert pair.held.on_content(batch, None) == []
+    assert pair.held.tick() == [Fetch(batch)]
+    pair.clock.time += WANTED_S + 1
+    assert pair.held.tick() == []
+
+
+def test_a_flood_of_batches_is_bounded(pair) -> None:
+    """A batch costs its maker a second and each member a quarter."""
+    encryptor = pair.member.epoch.encryptor
+    checked = 0
+    for _ in range(CHECKED_MAX + 5):
+        made = encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
+        batch = sha256(made.content)
+        pair.ask(CANDIDATE.peer_id, batch)
+        for asked in pair.held.on_content(batch, made.content):
+            checked += 1
+            pair.check(asked)
+    assert checked == CHECKED_MAX
+    other = COMMITTEE[1]
+    assert pair.ask(other, bytes(32))[1] == [Fetch(Digest(bytes(32)))], "others are served"
+    pair.clock.time += CHECKED_WITHIN_S + 1
+    assert pair.ask(CANDIDATE.peer_id, b"\1" * 32)[1] == [Fetch(Digest(b"\1" * 32))]
