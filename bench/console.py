@@ -21,7 +21,7 @@ from typing import Any
 
 import msgspec
 
-from veil.api.fake import FakeNode, a_workload, an_instance
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.client.blocking import unix_config
 from veil.console.server import Console
 from veil.types import Obj

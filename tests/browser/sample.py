@@ -5,8 +5,8 @@ from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any
 
+from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil import __version__
-from veil.api.fake import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil.console.entrance import Visitor
 from veil.errors import Forbidden
 from veil.objects.assemble import API_VERSION

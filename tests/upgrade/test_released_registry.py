@@ -14,13 +14,13 @@ import pytest
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
+from tests.doubles.chain.registry import FAKE_PARTS
 from tests.upgrade.released import EACH_RELEASE, check_out
 from veil.chain import artifacts
 from veil.chain.binding import calldata
 from veil.chain.client import RegistryChain
 from veil.chain.deploy import deploy_code, sending
 from veil.chain.devchain import DevChain
-from veil.chain.fake import FAKE_PARTS
 from veil.chain.governance import execute_upgrade, schedule_upgrade
 from veil.chain.records import Right, StakeTerms, role_id
 from veil.chain.signer import LocalSigner

@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from veil.api.fake import FakeNode, an_instance
+from tests.doubles.api import FakeNode, an_instance
 from veil.cli.main import run
 from veil.errors import ContainerFailed
 from veil.runtime.ports import ExecSession

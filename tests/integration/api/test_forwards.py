@@ -11,8 +11,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, an_instance
 from veil.agent.connections import connect
-from veil.api.fake import FakeNode, an_instance
 from veil.runtime.netns import tcp_socket
 from veil.runtime.ports import ExecSession
 from veil.types import Obj

@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.api import FakeNode, an_instance
 from tests.unit.docs.proofs import ROOT
-from veil.api.fake import FakeNode, an_instance
 from veil.objects import revisions
 from veil.rollout.status import workload_status
 from veil.types import rfc3339

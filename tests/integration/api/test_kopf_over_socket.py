@@ -9,7 +9,7 @@ import aiohttp
 import kopf
 import pytest
 
-from veil.api.fake import FakeNode, a_workload
+from tests.doubles.api import FakeNode, a_workload
 from veil.client.kinds import WORKLOADS
 
 GROUP = ("veil.dev", "v1alpha1", "workloads")

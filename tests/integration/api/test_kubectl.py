@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 import yaml
 
-from veil.api.fake import FakeNode, a_gitsource, a_node, a_workload, an_instance
+from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
 from veil.identity import Identity, peer_id_text
 from veil.manifest.cronjobs import workload_for

@@ -4,8 +4,8 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
+from tests.doubles.api import FakeNode
 from tests.integration.services.test_sites import a_certificate
-from veil.api.fake import FakeNode
 from veil.node.sites.certified import names_in, pem_of
 
 Run = Callable[..., Awaitable[Any]]

@@ -4,7 +4,7 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
 
-from veil.api.fake import FakeNode
+from tests.doubles.api import FakeNode
 
 Run = Callable[..., Awaitable[Any]]
 

@@ -5,7 +5,7 @@ from typing import Any
 
 import yaml
 
-from veil.api.fake import FakeNode, an_instance
+from tests.doubles.api import FakeNode, an_instance
 from veil.services.addresses import assign
 
 Run = Callable[..., Awaitable[Any]]

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 import yaml
 
-from veil.api.fake import FakeNode, a_workload
+from tests.doubles.api import FakeNode, a_workload
 
 Run = Callable[..., Awaitable[Any]]
 

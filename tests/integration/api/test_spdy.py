@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 from aiohttp import ClientSession, UnixConnector, web
 
-from veil.api.fake import FakeNode, an_instance
+from tests.doubles.api import FakeNode, an_instance
 from veil.errors import ContainerFailed
 
 Run = Callable[..., Awaitable[Any]]

@@ -9,13 +9,13 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.client import RegistryChain
 from veil.chain.projector import follow
 from veil.chain.records import Right
 from veil.channel.channel import Channel
 from veil.channel.contract import ChannelContract, channel_creation
 from veil.identity import Identity
-from veil.mesh.fake import FakeMesh, FakeNetwork
 from veil.mesh.ports import PeerState
 from veil.store.projection import Projection
 from veil.types import Address, Generation, ObjectId, SystemClock

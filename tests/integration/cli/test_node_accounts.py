@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.chain.registry import FAKE_PARTS
 from tests.integration.cli.registry_place import Place, make
 from veil.chain.client import RegistryChain
-from veil.chain.fake import FAKE_PARTS
 from veil.chain.signer import LocalSigner
 from veil.identity import Identity
 from veil.store.journal import Journal

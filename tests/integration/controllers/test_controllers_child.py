@@ -12,8 +12,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.integration.gitops.git_servers import Work
-from veil.api.fake import FakeNode, a_workload
 from veil.api.server import ApiServer
 from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS
 from veil.errors import Forbidden

@@ -10,8 +10,8 @@ from pathlib import Path
 import aiohttp
 from aiohttp import web
 
+from tests.doubles.api import FakeNode
 from tests.integration.gitops.git_servers import Work
-from veil.api.fake import FakeNode
 from veil.api.tls import ensure_certificates, server_context
 from veil.client.kinds import GITSOURCES
 from veil.client.kubeconfig import KubeConfig, write

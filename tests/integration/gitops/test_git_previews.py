@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.integration.gitops.git_servers import Work
-from veil.api.fake import FakeNode, a_gitsource, a_workload
 from veil.client.kinds import WORKLOADS
 from veil.errors import FetchTimeout, Forbidden, RefNotFound
 from veil.gitops.owner import OWNER, mark

@@ -9,9 +9,9 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
+from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
-from veil.mesh.fake import FakeMesh, FakeNetwork
 from veil.mesh.ports import PeerState
 from veil.types import ClusterId, Digest, PeerId
 

@@ -11,8 +11,8 @@ from typing import TypeVar
 
 import pytest
 
+from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from veil.errors import ContainerFailed, DeadlineExceeded, ImageUnavailable, LimitExceeded, NotFound, VeilError
-from veil.runtime.fake import Behaviour, FakeMachine, FakeRuntime
 from veil.runtime.images import BUSYBOX_IMAGE
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, EventKind, ExecResult, Runtime, RuntimeEvent
 from veil.runtime.process import ProcessRuntime

@@ -14,6 +14,8 @@ from unittest.mock import AsyncMock, Mock, patch
 from msgspec import inspect
 from msgspec.structs import replace
 
+from tests.doubles.mesh.network import FakeMesh
+from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, World
 from tests.unit.wire.test_vectors import example
 from veil.access.table import Content, Party
@@ -23,14 +25,12 @@ from veil.chain.signer import LocalSigner
 from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
-from veil.mesh.fake import FakeMesh
 from veil.node.guests import Guests
 from veil.node.node import Node
 from veil.node.parts import knowing
 from veil.placement.coordinator.notes import Noted
 from veil.placement.ranking import shard_of
 from veil.placement.service import PlacementService
-from veil.runtime.fake import FakeSession
 from veil.runtime.ports import ExecSession
 from veil.store.journal import Binding
 from veil.store.rows import NodeRow

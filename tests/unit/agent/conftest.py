@@ -10,6 +10,7 @@ from typing import Any, cast
 
 import pytest
 
+from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.agent import Agent
 from veil.agent.consent import Consent
 from veil.agent.firewall import Attached
@@ -21,7 +22,6 @@ from veil.agent.runtime_classes import RUNC_ALONE
 from veil.agent.volumes import Volumes
 from veil.errors import VeilError
 from veil.runtime.cni import Attachment, Plugins
-from veil.runtime.fake import FakeMachine, FakeRuntime
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, PortMapping
 from veil.services.policies import Policies
 from veil.store.journal import RestartRow

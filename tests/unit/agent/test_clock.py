@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.errors import ContainerFailed
-from veil.runtime.fake import Behaviour
 
 pytestmark = pytest.mark.looptime
 

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.agent.grace import Grace
-from veil.runtime.fake import Behaviour
 
 pytestmark = pytest.mark.looptime
 

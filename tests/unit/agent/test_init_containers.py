@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from veil.runtime.fake import Behaviour, FakeRuntime
+from tests.doubles.runtime import Behaviour, FakeRuntime
 from veil.wire.objects import ContainerResources, Resources
 
 pytestmark = pytest.mark.looptime

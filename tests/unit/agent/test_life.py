@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour, FakeRuntime
 from veil.agent.queue import WorkQueue
 from veil.errors import ContainerFailed, DigestMismatch, RuntimeUnavailable
-from veil.runtime.fake import Behaviour, FakeRuntime
 from veil.runtime.ports import ContainerSpec
 from veil.types import LogOptions
 from veil.wire.rounds import REASON_MAX_CHARS

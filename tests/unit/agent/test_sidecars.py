@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.errors import InvalidInput
-from veil.runtime.fake import Behaviour
 from veil.runtime.ports import ExecResult
 from veil.types import LogOptions
 from veil.wire.objects import ContainerResources, Resources

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.agent.evictions import Eviction
 from veil.agent.status import BACKOFF_LIMIT_EXCEEDED, DEADLINE_EXCEEDED, EVICTED, POD_FAILURE_POLICY
-from veil.runtime.fake import Behaviour
 
 pytestmark = pytest.mark.looptime
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from veil.runtime.fake import Behaviour
+from tests.doubles.runtime import Behaviour
 
 pytestmark = pytest.mark.looptime
 

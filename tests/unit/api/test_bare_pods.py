@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from veil.api.fake import FakeNode, an_instance
+from tests.doubles.api import FakeNode, an_instance
 from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, PODS, WORKLOADS
 from veil.errors import AlreadyExists, NotFound

@@ -7,9 +7,9 @@ from pathlib import Path
 import aiohttp
 import pytest
 
+from tests.doubles.api import FakeNode
 from tests.unit.console.tab import Tab
 from veil.api.access import ensure_token
-from veil.api.fake import FakeNode
 from veil.api.tls import ensure_certificates, server_context
 from veil.client.kinds import WORKLOADS
 from veil.console.guards import KEY_HEADER

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from veil.api.fake import FakeNode, a_gitsource
+from tests.doubles.api import FakeNode, a_gitsource
 from veil.api.kinds import GITSOURCE
 from veil.api.tables import table
 from veil.client.kinds import GITSOURCES

@@ -11,9 +11,9 @@ import aiohttp
 import pytest
 from cryptography import x509
 
+from tests.doubles.api import FakeNode, a_node, an_instance
 from veil.api import logs as api_logs
 from veil.api.access import ensure_token, review, rules
-from veil.api.fake import FakeNode, a_node, an_instance
 from veil.api.kinds import INSTANCE, NODE, POD
 from veil.api.ports import Caller
 from veil.api.rights import allowed, check_cordon, check_create, check_update

@@ -7,8 +7,8 @@ import aiohttp
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
+from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil import metrics
-from veil.api.fake import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil.api.metrics import Metrics
 from veil.client.kinds import INSTANCES, WORKLOADS
 from veil.errors import NotFound

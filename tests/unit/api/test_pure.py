@@ -7,8 +7,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.doubles.api import a_workload, an_instance
 from veil.api import discovery, openapi, protobuf
-from veil.api.fake import a_workload, an_instance
 from veil.api.field_managers import apply, noted
 from veil.api.kinds import INSTANCE, NODE, POD, WORKLOAD, Column
 from veil.api.pods import pod

@@ -6,7 +6,7 @@ import aiohttp
 import msgspec
 import pytest
 
-from veil.api.fake import FakeNode, a_workload, an_instance
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.client.kinds import CORE_NAMESPACES, INSTANCES, NAMESPACES, NODES, PODS, WORKLOADS
 from veil.client.requests import JSON_PATCH, Call
 from veil.errors import (

@@ -6,12 +6,12 @@ from typing import Any
 
 import pytest
 
-from veil.api.fake import FakeNode, a_node, an_instance
+from tests.doubles.api import FakeNode, a_node, an_instance
+from tests.doubles.runtime import FakeSession
 from veil.client.api import ApiClient
 from veil.client.kinds import INSTANCES, PODS
 from veil.client.requests import Call, subresource
 from veil.errors import Conflict, Forbidden, InvalidInput, NodeUnavailable, VeilError
-from veil.runtime.fake import FakeSession
 from veil.runtime.ports import ExecSession
 from veil.types import Obj
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.api.fake import FakeNode, a_workload
+from tests.doubles.api import FakeNode, a_workload
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kinds import WORKLOADS

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.api.defaults import with_defaults
-from veil.api.fake import FakeNode, a_workload, an_instance
 from veil.api.fields import check_fields
 from veil.api.kinds import KINDS, find_kind
 from veil.api.pods import BEGUN_ANEW

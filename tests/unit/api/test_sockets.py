@@ -6,8 +6,8 @@ from collections.abc import AsyncIterator
 import aiohttp
 import pytest
 
+from tests.doubles.api import FakeNode, an_instance
 from veil.api import sockets
-from veil.api.fake import FakeNode, an_instance
 from veil.client.kinds import PODS
 
 EXEC = PODS.path("default", "hello-1-0", "exec") + "?command=cat&stdin=1&stdout=1"

@@ -10,7 +10,7 @@ import aiohttp
 import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
-from veil.api.fake import FakeNode, an_instance
+from tests.doubles.api import FakeNode, an_instance
 from veil.cli.connection import Connection
 from veil.cli.top import top
 from veil.client.api import ApiClient

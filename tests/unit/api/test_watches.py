@@ -8,8 +8,8 @@ from typing import Any
 import msgspec
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.api import watches
-from veil.api.fake import FakeNode, a_workload, an_instance
 from veil.api.kinds import INSTANCE
 from veil.api.watches import Watch
 from veil.client.answers import Change

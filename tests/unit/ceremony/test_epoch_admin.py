@@ -4,12 +4,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.unit.node.epochs.test_epochs import others, published
 from veil.ceremony.dealing import next_number
 from veil.ceremony.epoch_admin import activate, retire, states
 from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, blobs_of, hand_over, load_epoch, save_epoch
-from veil.chain.fake import FAKE_PARTS, FakeChain
-from veil.chain.fake_ledger import Ledger
 from veil.chain.reading import read_registry
 from veil.errors import ConfigInvalid, NotFound
 from veil.identity import Identity

@@ -2,9 +2,9 @@
 
 import pytest
 
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import operator
-from veil.chain.fake import FakeChain
-from veil.chain.fake_ledger import Ledger
 
 
 @pytest.fixture

@@ -8,8 +8,9 @@ from pathlib import Path
 
 from eth_utils.address import to_checksum_address
 
-from veil.chain.fake import FakeChain
-from veil.chain.fake_ledger import Ledger
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FakeChain
+from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.projector import follow
 from veil.chain.records import Right
 from veil.chain.signer import LocalSigner
@@ -18,7 +19,6 @@ from veil.channel.contract import Anchor
 from veil.channel.forks import Receipt
 from veil.errors import Conflict
 from veil.identity import Identity
-from veil.mesh.fake import FakeMesh, FakeNetwork
 from veil.mesh.ports import PeerState
 from veil.store.projection import Projection
 from veil.types import Address, Generation, ObjectId, PeerId

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.api import FakeNode
 from tests.unit.cli.invocation import Ran, Veil
-from veil.api.fake import FakeNode
 from veil.cli.main import run
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write

@@ -8,8 +8,8 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.unit.cli.invocation import Ran, Veil
-from veil.api.fake import FakeNode, a_gitsource, a_workload
 from veil.errors import RefNotFound
 from veil.gitops.owner import OWNER, mark
 

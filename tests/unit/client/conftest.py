@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.api.fake import FakeNode
+from tests.doubles.api import FakeNode
 
 
 @pytest.fixture

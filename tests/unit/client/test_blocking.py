@@ -7,8 +7,8 @@ from typing import Any, TypeVar
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.api import watches
-from veil.api.fake import FakeNode, a_workload, an_instance
 from veil.channel.remarks import remark
 from veil.client import blocking
 from veil.client.blocking import BlockingClient, unix_config

@@ -6,8 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload
 from veil.api.access import ensure_token
-from veil.api.fake import FakeNode, a_workload
 from veil.api.server import bind_private
 from veil.api.tls import ensure_certificates, server_context
 from veil.client import api, blocking

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.api import FakeNode
 from tests.unit.console.tab import Tab
-from veil.api.fake import FakeNode
 from veil.client.blocking import unix_config
 from veil.console.server import Console
 

@@ -4,8 +4,8 @@ from typing import Any
 
 import yaml
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.unit.console.tab import Tab
-from veil.api.fake import FakeNode, a_workload
 from veil.errors import Forbidden
 
 

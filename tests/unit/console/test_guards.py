@@ -3,8 +3,8 @@
 import aiohttp
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.unit.console.tab import Tab
-from veil.api.fake import FakeNode, a_workload
 from veil.client.blocking import unix_config
 from veil.client.kinds import WORKLOADS
 from veil.console.guards import KEY_HEADER

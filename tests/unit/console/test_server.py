@@ -9,9 +9,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.console.tab import Tab
 from veil.api.access import ensure_token
-from veil.api.fake import FakeNode, a_workload, an_instance
 from veil.api.tls import ensure_certificates, server_context
 from veil.client.blocking import token_config, unix_config
 from veil.client.kinds import INSTANCES, PODS, WORKLOADS

@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.unit.controllers.gitsource_doubles import MemoryGit
-from veil.api.fake import FakeNode, a_gitsource, a_workload
 from veil.client.kinds import GITSOURCES, WORKLOADS
 from veil.gitops.cluster import Cluster
 from veil.gitops.sync import Syncer

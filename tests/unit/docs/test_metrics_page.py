@@ -6,7 +6,7 @@ from pathlib import Path
 
 import yaml
 
-from veil.api.fake import FakeNode, a_gitsource, a_node, a_workload, an_instance
+from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil.api.metrics import Metrics
 
 ROOT = Path(__file__).parents[3]

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.chain.ledger import REORG_MAX_BLOCKS, Ledger
+from tests.doubles.chain.registry import FakeChain
 from tests.integration.chain.chain_conformance import CASES
-from veil.chain.fake import FakeChain
-from veil.chain.fake_ledger import REORG_MAX_BLOCKS, Ledger
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.errors import ChainUnavailable, HeadMismatch, Refused
 from veil.types import Address, Generation

@@ -1,13 +1,9 @@
-"""The fakes decide as the circuit's reference does, and product code cannot reach them."""
-
-import re
-from pathlib import Path
+"""The fakes decide as the circuit's reference does."""
 
 import pytest
 
-import veil
+from tests.doubles.fhe import FakeCombiner, FakeDecryptor, FakeEncryptor, FakeEvaluator
 from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid
-from veil.fhe.fake import FakeCombiner, FakeDecryptor, FakeEncryptor, FakeEvaluator
 from veil.fhe.ports import Combiner, Decryptor, Encryptor, Evaluator, Opened
 from veil.types import Epoch, Figures
 
@@ -69,11 +65,3 @@ async def test_a_lie_is_disputed_by_three_and_named_by_four_of_two(lie_in: list[
     named = combiner.open(result, (1, 2, 3, 4), {member: members[member].partial(result, (1, 2, 3, 4)) for member in members})
     alone = lie_in == [(1, 2)]
     assert named == Opened([1, 0, 0, 0, 0], checked=True, liars=() if alone else (2,))
-
-
-def test_nothing_in_the_product_imports_the_fakes() -> None:
-    root = Path(veil.__file__).parent
-    mention = re.compile(r"fhe\.fake|fhe import .*\bfake\b|\bFake(Encryptor|Evaluator|Decryptor|Combiner)\b")
-    sources = [path for path in root.rglob("*.py") if path != root / "fhe" / "fake.py"]
-    assert len(sources) > 10
-    assert [path for path in sources if mention.search(path.read_text())] == []

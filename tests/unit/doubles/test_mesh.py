@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from tests.doubles.mesh.faults import Delay, Drop, Hold
+from tests.doubles.mesh.network import BLOB_PUSH, FakeNetwork
 from veil.errors import DeadlineExceeded, MeshUnavailable
-from veil.mesh.fake import BLOB_PUSH, FakeNetwork
-from veil.mesh.faults import Delay, Drop, Hold
 from veil.mesh.ports import PeerState
 
 A, B, C = (bytes([number]) * 32 for number in (1, 2, 3))

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from veil.errors import ContainerFailed, ImageUnavailable, RuntimeUnavailable
-from veil.runtime.fake import Behaviour, FakeMachine, FakeRuntime
 from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, Runtime, RuntimeEvent
 
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.api.fake import a_node
+from tests.doubles.api import a_node
 from veil.manifest.earlier_releases import warning
 from veil.types import Obj
 

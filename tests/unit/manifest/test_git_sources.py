@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.api.fake import a_gitsource
+from tests.doubles.api import a_gitsource
 from veil.errors import InvalidInput, ManifestInvalid
 from veil.manifest.duration import parse_duration
 from veil.manifest.git_sources import masked, masked_beside, unmasked

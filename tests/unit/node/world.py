@@ -6,11 +6,11 @@ import random
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from veil.chain.fake import FakeChain
-from veil.chain.fake_ledger import Ledger
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FakeChain
+from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import leads_away, parse_place
-from veil.mesh.fake import FakeMesh, FakeNetwork
 from veil.node.instances.reports import InstanceReports
 from veil.node.view import NodeView
 from veil.objects.contents import Contents

@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.doubles.chain.registry import FAKE_PARTS
 from tests.unit.objects.world import EPOCH, cluster
-from veil.chain.fake import FAKE_PARTS
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
 from veil.types import Epoch, Obj

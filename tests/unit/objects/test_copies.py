@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
+from tests.doubles.mesh.faults import Drop
+from tests.doubles.mesh.network import BLOB_PUSH, FakeMesh, FakeNetwork
 from veil.errors import CopyRefused, DeadlineExceeded, MeshUnavailable
-from veil.mesh.fake import BLOB_PUSH, FakeMesh, FakeNetwork
-from veil.mesh.faults import Drop
 from veil.mesh.ports import PeerState
 from veil.objects.copies import TRIED_FOR_S, Copies
 from veil.objects.pushes import AT_ONCE, SILENCE_MAX_S

@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import a_workload
 from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
-from veil.api.fake import a_workload
 from veil.errors import ChainUnavailable, Conflict, Forbidden, VeilError
 from veil.objects import announcing as module
 from veil.objects.announcing import Announcing

@@ -8,10 +8,10 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from tests.doubles.api import a_workload
+from tests.doubles.fhe import FakeEncryptor
 from tests.unit.objects.world import HELLO, World, valid
-from veil.api.fake import a_workload
 from veil.fhe.encoding import default_encoding
-from veil.fhe.fake import FakeEncryptor
 from veil.fhe.sharing import join_secret
 from veil.identity import Identity
 from veil.mesh.ports import PeerState

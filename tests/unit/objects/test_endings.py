@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import a_workload, an_instance
 from tests.unit.objects.world import HELLO, cluster, envelope_of, valid
-from veil.api.fake import a_workload, an_instance
 from veil.manifest.ending import ended
 from veil.node.instances.endings import Endings
 from veil.objects.contents import Contents

@@ -7,8 +7,8 @@ from unittest.mock import ANY
 
 import pytest
 
+from tests.doubles.api import a_gitsource
 from tests.unit.objects.world import Node, World, cluster, namespace, valid
-from veil.api.fake import a_gitsource
 from veil.errors import LimitExceeded
 from veil.gitops.finalizer import FINALIZER
 from veil.identity import peer_id_text

@@ -2,8 +2,8 @@
 
 from unittest.mock import Mock
 
+from tests.doubles.api import a_gitsource, a_workload
 from tests.unit.objects.world import HELLO, World, cluster, envelope_of, valid
-from veil.api.fake import a_gitsource, a_workload
 from veil.objects.outdated import KEPT_S, Outdated
 from veil.store.envelopes import envelope_of as read
 from veil.types import Digest, Obj

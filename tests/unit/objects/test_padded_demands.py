@@ -7,11 +7,11 @@ from typing import Any
 import pytest
 from msgspec import structs
 
+from tests.doubles.api import a_workload
+from tests.doubles.fhe import FakeEncryptor
 from tests.unit.objects.world import EPOCH, HELLO, World, envelope_of, valid
-from veil.api.fake import a_workload
 from veil.errors import FheUnavailable
 from veil.fhe.encoding import default_encoding
-from veil.fhe.fake import FakeEncryptor
 from veil.objects.padded import ProvenPad, open_padded
 from veil.objects.sealing import EpochKeys
 from veil.types import Digest, Epoch

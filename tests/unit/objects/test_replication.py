@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.doubles.api import a_workload
 from tests.unit.objects.world import EPOCH, HELLO, World, cluster, envelope_of, valid
-from veil.api.fake import a_workload
 from veil.mesh.ports import PeerState
 from veil.objects import copies
 from veil.objects.copies import KEPT_PROTOCOL

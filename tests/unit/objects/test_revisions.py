@@ -1,6 +1,6 @@
 """What a Workload ran before: the last ten templates of the one that is there."""
 
-from veil.api.fake import a_workload
+from tests.doubles.api import a_workload
 from veil.objects.revisions import KIND, REVISIONS_KEPT, forget, keep
 from veil.store.objects import ObjectStore
 from veil.types import Obj

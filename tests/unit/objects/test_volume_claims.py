@@ -2,8 +2,8 @@
 
 from typing import Any
 
+from tests.doubles.api import a_workload
 from tests.unit.objects.world import cluster, valid
-from veil.api.fake import a_workload
 from veil.manifest.volume_claims import KIND
 from veil.objects.claims import keep, placed, shown
 from veil.objects.contents import Contents

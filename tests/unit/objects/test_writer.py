@@ -10,8 +10,9 @@ from typing import Any
 import pytest
 from eth_utils.address import to_checksum_address
 
+from tests.doubles.api import FakeAuditor, FakeDrainer, FakeExecs, FakeLogs, FakePreviewer, a_workload
+from tests.doubles.mesh.faults import Drop
 from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
-from veil.api.fake import FakeAuditor, FakeDrainer, FakeExecs, FakeLogs, FakePreviewer, a_workload
 from veil.api.server import ApiServer
 from veil.chain.records import Right
 from veil.channel.remarks import remarks_heard
@@ -35,7 +36,6 @@ from veil.fhe.sharing import join_secret
 from veil.identity import Identity, peer_id_text
 from veil.manifest.services import UNLISTED
 from veil.manifest.split import join, split
-from veil.mesh.faults import Drop
 from veil.mesh.ports import PeerState
 from veil.objects import copies, pushes, sealing
 from veil.types import Address, Digest, Generation, Obj, Secret

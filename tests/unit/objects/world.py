@@ -6,14 +6,14 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from dataclasses import dataclass, field
 
-from veil.chain.fake import FAKE_PARTS, FakeChain
-from veil.chain.fake_ledger import Ledger
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
+from tests.doubles.fhe import FakeEncryptor
+from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.projector import follow
-from veil.fhe.fake import FakeEncryptor
 from veil.identity import Identity
 from veil.manifest.references import Objects
 from veil.manifest.validate import validate_object
-from veil.mesh.fake import FakeMesh, FakeNetwork
 from veil.objects.canonical import Admitted
 from veil.objects.sealing import EpochKeys
 from veil.objects.writer import BuildsOf, ChainWriter

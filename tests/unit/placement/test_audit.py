@@ -6,10 +6,10 @@ from dataclasses import replace
 import msgspec
 import pytest
 
+from tests.doubles.fhe import FakeDecryptor
 from tests.unit.placement.simulator.doubles import CLUSTER, evaluate_now, key_epoch_of, parts_of
 from tests.unit.placement.simulator.table import NODE, Asked, Table
 from veil.errors import DecryptionDisputed, WireInvalid
-from veil.fhe.fake import FakeDecryptor
 from veil.placement.audit import Evidence, State, audit
 from veil.placement.decision import candidates_in_order
 from veil.placement.draws import places_of

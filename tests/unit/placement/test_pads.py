@@ -5,6 +5,7 @@ from random import Random
 import msgspec
 import pytest
 
+from tests.doubles.fhe import PADS
 from tests.unit.placement.simulator.doubles import (
     CLUSTER,
     PADDED,
@@ -18,7 +19,6 @@ from tests.unit.placement.simulator.doubles import (
 )
 from veil.errors import CiphertextInvalid, WireInvalid
 from veil.fhe.encoding import default_encoding
-from veil.fhe.fake import PADS
 from veil.placement.committee.pads import CHECKED_MAX, CHECKED_WITHIN_S, WANTED_S, HeldPads, Missing, name_of
 from veil.placement.effects import AskPads, CheckPads, Drop, Fetch, MakePads
 from veil.placement.local import Local

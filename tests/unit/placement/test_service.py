@@ -6,14 +6,14 @@ from contextlib import suppress
 
 import pytest
 
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FakeChain
+from tests.doubles.mesh.faults import Drop
 from tests.unit.placement.simulator.cluster import Cluster, LoopClock
 from tests.unit.placement.simulator.doubles import GIB, identity_of
 from veil.chain.administration import TURN_S
-from veil.chain.fake import FakeChain
-from veil.chain.fake_ledger import Ledger
 from veil.errors import StorageUnavailable, VeilError
 from veil.identity import Identity
-from veil.mesh.faults import Drop
 from veil.mesh.ports import PeerState
 from veil.placement.coordinator.appends import LOST_MAX
 from veil.placement.core import Core

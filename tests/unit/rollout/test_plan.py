@@ -8,8 +8,8 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.doubles.api import an_instance
 from veil.agent.status import PORT_TAKEN
-from veil.api.fake import an_instance
 from veil.rollout.instance import observed_of
 from veil.rollout.plan import Desired, Observed, Plan, plan
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of

@@ -12,13 +12,13 @@ from unittest.mock import AsyncMock, Mock, patch
 
 from msgspec import inspect
 
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FAKE_PARTS, FAKE_REGISTRY, FakeChain
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.test_vectors import example
 from veil.ceremony.dealing import Dealt
 from veil.chain.deploy import Deployment
-from veil.chain.fake import FAKE_PARTS, FAKE_REGISTRY, FakeChain
-from veil.chain.fake_ledger import Ledger
 from veil.chain.governance import Status
 from veil.chain.governor import Proposal
 from veil.chain.logs import STATUSES

@@ -13,12 +13,12 @@ from unittest.mock import AsyncMock, Mock, patch
 
 from msgspec import inspect
 
+from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.unit.node.test_draining import FakePlaced, binding
 from tests.unit.node.world import HELLO, OPERATOR, World
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.test_vectors import example
-from veil.api.fake import FakeNode, a_gitsource, a_workload
 from veil.cli.output import without_notes
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Resource

@@ -8,13 +8,13 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.agent import evictions
 from veil.agent.disk_use import EVICTED_MIN_BYTES, Held, most_over
 from veil.agent.image_gc import MIN_AGE_S
 from veil.agent.keys import DesiredInstance
 from veil.agent.pressure import Pressure, Reading
 from veil.agent.status import EVICTED
-from veil.runtime.fake import Behaviour
 from veil.runtime.ports import Stats
 from veil.wire.objects import ContainerResources, Resources
 

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import FakeRuntime
 from veil.agent.image_gc import HIGH_PERCENT, LOW_PERCENT, MIN_AGE_S, PERIOD_S, percent
 from veil.errors import ContainerFailed, RuntimeUnavailable
-from veil.runtime.fake import FakeRuntime
 from veil.runtime.ports import Disk
 
 pytestmark = pytest.mark.looptime

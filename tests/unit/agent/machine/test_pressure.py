@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.capacity import NOTHING, MeasuredCapacity
 from veil.agent.pressure import (
     DISK_FREE_MIN_BYTES,
@@ -17,7 +18,6 @@ from veil.agent.pressure import (
     read_machine,
 )
 from veil.errors import ContainerFailed, RuntimeUnavailable
-from veil.runtime.fake import FakeMachine, FakeRuntime
 from veil.runtime.ports import Disk
 from veil.types import Figures
 

@@ -5,9 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.keys import container_id, container_labels
 from veil.agent.use import WINDOW_S, Measuring, Used
-from veil.runtime.fake import FakeMachine, FakeRuntime
 from veil.runtime.ports import ContainerSpec, Stats
 from veil.types import Generation, ObjectId, ReplicaKey
 

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.agent import after_start
 from veil.errors import ContainerFailed, RuntimeUnavailable
-from veil.runtime.fake import Behaviour
 from veil.runtime.ports import ExecResult
 
 pytestmark = pytest.mark.looptime

@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.agent.lifecycle import Hook, SleepAction, hook_of
 from veil.agent.probes import ExecAction, HttpAction
-from veil.runtime.fake import Behaviour
 from veil.runtime.ports import ExecResult
 
 pytestmark = pytest.mark.looptime

@@ -7,10 +7,10 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import Behaviour
 from veil.agent.claims import KEPT_S, MARK, Claims
 from veil.agent.references import in_place
 from veil.agent.volumes import claims_name
-from veil.runtime.fake import Behaviour
 from veil.wire.objects import object_id
 
 DATA = {"name": "data", "claim": {"size": "1Mi"}}

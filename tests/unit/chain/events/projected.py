@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager, suppress
 from typing import Any
 
-from veil.chain.fake import FAKE_PARTS, FakeChain
+from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from veil.chain.ports import (
     NodeStatus,
 )

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.unit.chain.events.projected import WORKLOAD, History, caught_up, content, envelope, following, replayed
-from veil.chain.fake import FAKE_PARTS, FakeChain
 from veil.chain.ports import (
     BlockEvents,
     Finality,

@@ -1,7 +1,7 @@
 """Whose workload a round is for, and who may ask any node alone: as the registry's events say."""
 
+from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import NAMESPACE, caught_up, following
-from veil.chain.fake import FakeChain
 from veil.chain.records import role_id
 from veil.node.view import ASK_FREELY, NodeView
 from veil.placement.ports import Asker

@@ -2,6 +2,8 @@
 
 import pytest
 
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import (
     NAMESPACE,
     caught_up,
@@ -13,8 +15,6 @@ from tests.unit.chain.events.projected import (
     register,
     replayed,
 )
-from veil.chain.fake import FakeChain
-from veil.chain.fake_ledger import Ledger
 from veil.chain.ports import (
     Block,
     BlockEvents,

@@ -6,9 +6,9 @@ from math import ceil
 
 import pytest
 
+from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import WORKLOAD, caught_up, content, following
 from veil import metrics
-from veil.chain.fake import FakeChain
 from veil.chain.ports import (
     Block,
     BlockEvents,

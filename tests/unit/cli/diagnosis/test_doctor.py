@@ -13,7 +13,7 @@ import msgspec
 import psutil
 import pytest
 
-from veil.api.fake import FakeNode
+from tests.doubles.api import FakeNode
 from veil.chain.rpc import Answer, _Response
 from veil.chain.signer import LocalSigner
 from veil.cli import local_checks

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload, an_instance
 from veil.cli.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
 from veil.cli.why import (
     data_notes,

@@ -7,8 +7,8 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload
 from veil.objects import revisions
 
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.api.fake import FakeNode, a_node
+from tests.doubles.api import FakeNode, a_node
 from veil.cli import leaving
 from veil.errors import Conflict, DeadlineExceeded
 from veil.store.journal import Binding, Journal

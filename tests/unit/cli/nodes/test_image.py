@@ -9,10 +9,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.cli.main import run
 from veil.config import write_settings
 from veil.node import runtimes
-from veil.runtime.fake import FakeMachine, FakeRuntime
 from veil.runtime.images import BUSYBOX_IMAGE, EXAMPLES_IMAGE, build_busybox
 from veil.types import SystemClock
 

@@ -11,8 +11,8 @@ from typing import Any
 import pytest
 import yaml
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload
 from veil.cli import several
 from veil.cli.several import AT_ONCE, IN_VAIN_MAX
 from veil.client.blocking import BlockingClient

@@ -7,8 +7,8 @@ from pathlib import Path
 import pytest
 from click.shell_completion import ShellComplete
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload, an_instance
 
 
 @pytest.fixture

@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.api import FakeNode
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode
 
 WORKLOAD = """\
 apiVersion: veil.dev/v1alpha1

@@ -2,8 +2,8 @@
 
 import pytest
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload
 from veil.client.kinds import WORKLOADS
 
 

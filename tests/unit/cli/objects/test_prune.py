@@ -12,8 +12,8 @@ from urllib.request import Request
 import pytest
 import yaml
 
+from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload
 from veil.cli.addresses import Redirects
 from veil.client.kinds import WORKLOADS
 from veil.manifest.parse import MANIFEST_MAX_BYTES

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 import yaml
 
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, a_workload, an_instance
 
 
 async def test_the_number_alone_changes(veil: Veil, served: FakeNode, tmp_path: Path) -> None:

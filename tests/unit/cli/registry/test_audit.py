@@ -3,8 +3,8 @@
 import json
 from typing import Any
 
+from tests.doubles.api import FakeNode, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.api.fake import FakeNode, an_instance
 
 NODE = {"node": "node-2", "peer": "12D3KooWx"}
 

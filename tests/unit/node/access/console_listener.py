@@ -7,8 +7,8 @@ from pathlib import Path
 
 from eth_account import Account
 
+from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.unit.node.world import OPERATOR, World
-from veil.api.fake import FakeNode, a_node, a_workload, an_instance
 from veil.chain.records import Right
 from veil.config import load_settings, write_settings
 from veil.node.console import ConsoleDoor

@@ -9,10 +9,10 @@ import pytest
 from eth_account import Account
 from eth_account.messages import encode_defunct
 
+from tests.doubles.api import a_workload
 from tests.unit.console.tab import Tab
 from tests.unit.node.access.console_listener import OTHER, VIEWER, Door, opened
 from tests.unit.node.world import OPERATOR
-from veil.api.fake import a_workload
 from veil.chain.records import Right
 from veil.client.kinds import CLUSTERPOLICIES, INSTANCES, NODES, PODS, SECRETS, WORKLOADS
 from veil.config import load_settings

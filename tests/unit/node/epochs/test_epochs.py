@@ -7,6 +7,7 @@ from pathlib import Path
 import numpy as np
 import pytest
 
+from tests.doubles.mesh.faults import Hold
 from tests.unit.node.world import World
 from veil.ceremony.publication import material_digests, material_of, publication
 from veil.errors import CiphertextInvalid, ClassUnreachable, ConfigInvalid, FheUnavailable, Untrusted
@@ -17,7 +18,6 @@ from veil.fhe.evaluator import ReadAgain
 from veil.fhe.keyshare import KeyShare
 from veil.fhe.material import CircuitMaterial, EpochMaterial
 from veil.identity import Identity, seal
-from veil.mesh.faults import Hold
 from veil.node.epochs import loading
 from veil.node.epochs.claims import Claim, ShareClaims
 from veil.node.epochs.evaluating import BUSY_RETRY_S, EVALUATOR_RETRY_S

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import a_gitsource
 from tests.unit.node.world import OPERATOR, World
-from veil.api.fake import a_gitsource
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.ports import PeerState

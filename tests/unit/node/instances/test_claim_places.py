@@ -5,9 +5,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.api import a_workload
 from tests.unit.node.instances.test_reports import binding
 from tests.unit.node.world import World
-from veil.api.fake import a_workload
 from veil.errors import Conflict
 from veil.identity import Identity, peer_id_text
 from veil.manifest.marks import APART, marked_places, place_of

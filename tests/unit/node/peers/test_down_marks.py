@@ -10,14 +10,14 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.chain.ledger import Ledger
+from tests.doubles.chain.registry import FakeChain, fake_signature
+from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.node.world import LoopClock, SeededRandom
-from veil.chain.fake import FakeChain, fake_signature
-from veil.chain.fake_ledger import Ledger
 from veil.chain.ports import NodeMarkedDown, NodeMarkedUp
 from veil.chain.projector import follow
 from veil.errors import ChainUnavailable
 from veil.identity import Identity
-from veil.mesh.fake import FakeNetwork
 from veil.mesh.ports import PeerState
 from veil.node.peers.down_marks import CHECK_S, MARK_DOWN, MARKS_OF_PEER, DownMarks
 from veil.node.view import NodeView

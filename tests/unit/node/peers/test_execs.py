@@ -6,11 +6,11 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, SeededRandom, World
 from veil.errors import ContainerFailed, Forbidden, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.node.peers.execs import INPUT, NEXT, OPEN, SESSION_IDLE_S, SESSIONS_MAX, MeshExecs
-from veil.runtime.fake import FakeSession
 from veil.runtime.ports import ExecSession
 from veil.types import Generation, Obj, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode

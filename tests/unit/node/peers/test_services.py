@@ -5,10 +5,10 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.mesh.network import FakeMesh
 from tests.unit.node.world import HELLO, OPERATOR, LoopClock, World
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
-from veil.mesh.fake import FakeMesh
 from veil.mesh.ports import PeerState
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.doors import Doors

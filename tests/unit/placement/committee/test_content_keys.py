@@ -4,9 +4,9 @@ from dataclasses import replace
 
 import msgspec
 
+from tests.doubles.fhe import FakeDecryptor
 from tests.unit.placement.simulator.doubles import CLUSTER
 from tests.unit.placement.simulator.table import NODE, Asked, Table, body_of
-from veil.fhe.fake import FakeDecryptor
 from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.coordinator.outcome import Proof, key_request
 from veil.placement.decision import candidates_in_order

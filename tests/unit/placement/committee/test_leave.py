@@ -3,9 +3,9 @@
 import msgspec
 import pytest
 
+from tests.doubles.chain.registry import FakeChain
 from tests.unit.placement.simulator import cluster as simulated_cluster
 from tests.unit.placement.simulator.cluster import ADMIN, Cluster
-from veil.chain.fake import FakeChain
 from veil.node.view import ASK_FREELY, NodeView
 from veil.placement import reasons
 from veil.types import Generation

@@ -8,10 +8,10 @@ from dataclasses import dataclass, field
 import msgspec
 
 import veil.wire.signed
+from tests.doubles.fhe import FakeCombiner, FakeDecryptor, FakeEncryptor, FakeEvaluator
 from veil.errors import SignatureInvalid
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import default_encoding
-from veil.fhe.fake import FakeCombiner, FakeDecryptor, FakeEncryptor, FakeEvaluator
 from veil.fhe.sharing import split_secret
 from veil.identity import Identity, seal
 from veil.manifest.machine_needs import with_needs

@@ -2,8 +2,8 @@
 
 import asyncio
 
+from tests.doubles.fhe import FakeEncryptor
 from tests.unit.placement.simulator.doubles import ALL_PADDED, CLUSTER, Workload, identity_of
-from veil.fhe.fake import FakeEncryptor
 from veil.objects.padded import ProvenPad
 from veil.objects.sealing import EpochKeys, encrypt_demand
 from veil.types import Digest

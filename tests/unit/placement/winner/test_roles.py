@@ -7,11 +7,11 @@ import msgspec
 import pytest
 from msgspec import structs
 
+from tests.doubles.fhe import FakeEncryptor
 from tests.unit.placement.simulator.doubles import CLUSTER, GIB, MemoryJournal, SimpleCapacity, Workload, parts_of
 from tests.unit.placement.simulator.table import NODE, SMALL, Asked, body_of
 from veil.errors import StorageUnavailable
 from veil.fhe.encoding import default_encoding
-from veil.fhe.fake import FakeEncryptor
 from veil.manifest.split import Parts
 from veil.objects.sealing import EpochKeys, seal_parts
 from veil.placement import reasons

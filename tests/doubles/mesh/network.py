@@ -9,9 +9,9 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Sequence
 from typing import TypeVar
 
+from tests.doubles.mesh.faults import Delay, Drop, Fault, Hold, Passage
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
 from veil.identity import peer_id_text
-from veil.mesh.faults import Delay, Drop, Fault, Hold, Passage
 from veil.mesh.feed import Feed
 from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach
 from veil.types import Digest, PeerId

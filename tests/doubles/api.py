@@ -1,4 +1,4 @@
-"""TEST ONLY: the ports of the API without a chain and without containers, with faults on demand.
+"""The ports of the API without a chain and without containers, with faults on demand.
 
 Nothing in ``veil`` imports this module. What is written is given generations and uids as a chain would, at once.
 """
@@ -10,6 +10,7 @@ from collections.abc import AsyncIterator, Callable, Sequence
 from pathlib import Path
 from typing import Any
 
+from tests.doubles.runtime import FakeSession
 from veil.access.log import AccessLog
 from veil.api.server import ApiServer
 from veil.client.api import ApiClient
@@ -18,7 +19,6 @@ from veil.errors import NotFound, VeilError
 from veil.gitops.finalizer import is_held
 from veil.objects.assemble import API_VERSION
 from veil.objects.canonical import Admitted
-from veil.runtime.fake import FakeSession
 from veil.runtime.ports import ExecSession
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.types import LogOptions, Obj, SystemClock

@@ -1,4 +1,4 @@
-"""What a test does to the messages of a :class:`veil.mesh.fake.FakeNetwork`: lose them, hold them back, delay them.
+"""What a test does to the messages of a :class:`tests.doubles.mesh.network.FakeNetwork`: lose them, hold them back, delay them.
 
 A request has two legs, the request and its reply, and each can suffer alone: a reply that is lost after the handler did its
 work is the fault that finds most bugs.

@@ -233,7 +233,7 @@ class FakeBlock:
 
 
 class Ledger:
-    """One chain with one registry, shared by the :class:`~veil.chain.fake.FakeChain` of every account.
+    """One chain with one registry, shared by the :class:`~tests.doubles.chain.registry.FakeChain` of every account.
 
     Each write is mined at once. ``admin`` holds every role. With ``acl=False`` namespaces and membership are not asked for.
     ``away`` makes the endpoint vanish; ``hide(rv)`` makes it drop that event from what followers see.

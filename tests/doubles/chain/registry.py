@@ -1,6 +1,6 @@
 """The Chain port in memory, for the unit tests of other parts: same rules and errors, blocks under the test's control.
 
-Several accounts share one :class:`~veil.chain.fake_ledger.Ledger`. Faults: ``ledger.reorg(depth)``, ``ledger.mine()``,
+Several accounts share one :class:`~tests.doubles.chain.ledger.Ledger`. Faults: ``ledger.reorg(depth)``, ``ledger.mine()``,
 ``ledger.hide(rv)``, ``ledger.away``, ``ledger.paused``. It passes the conformance tests that the real client passes.
 """
 
@@ -10,9 +10,8 @@ from dataclasses import dataclass, replace
 
 from eth_utils.address import to_checksum_address
 
-from veil.chain import ports
-from veil.chain.fake_administration import FakeAdministration
-from veil.chain.fake_ledger import (
+from tests.doubles.chain.administration import FakeAdministration
+from tests.doubles.chain.ledger import (
     DOWN_SIGNERS_MAX,
     INCARNATION_AHEAD_MAX_S,
     NAMESPACE,
@@ -25,6 +24,7 @@ from veil.chain.fake_ledger import (
     require_generation,
     require_proof,
 )
+from veil.chain import ports
 from veil.chain.ports import (
     EMPTY_HEAD,
     ENVELOPE_MAX_BYTES,

@@ -6,9 +6,9 @@ from dataclasses import replace
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
+from tests.doubles.chain.ledger import MEMBERS, NONE, Ledger, State, forbidden
 from veil.chain import ports
 from veil.chain.administration import PAUSE_MAX_S, PERIOD_MAX_S
-from veil.chain.fake_ledger import MEMBERS, NONE, Ledger, State, forbidden
 from veil.chain.ports import ChainEvent, NodeStatus
 from veil.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound

@@ -1,4 +1,4 @@
-"""TEST ONLY: the ports of this package on CLEAR tables, for tests of rounds in virtual time. Hides nothing.
+"""The ports of this package on CLEAR tables, for tests of rounds in virtual time. Hides nothing.
 
 Nothing in ``veil`` imports this module (a test asserts it). Tables, slots and decisions are those of the real circuit, the
 errors are those of the real ports, and each fake can be made to fail on purpose. A fake vector differs each time, as a real

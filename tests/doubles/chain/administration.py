@@ -6,10 +6,10 @@ from dataclasses import replace
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
+from tests.doubles.chain.ledger import NONE, State, forbidden, require_proof
+from tests.doubles.chain.liability import FakeLiability
 from veil.chain import ports
 from veil.chain.administration import COMMITTEE_MAX, EPOCH_AHEAD_MAX, HOME_PEERS_MAX, TURN_S
-from veil.chain.fake_ledger import NONE, State, forbidden, require_proof
-from veil.chain.fake_liability import FakeLiability
 from veil.chain.ports import ChainEvent, NodeStatus
 from veil.chain.records import (
     EpochParts,

@@ -1,0 +1,1 @@
+"""A registry in memory, with the rules and errors of the contract."""

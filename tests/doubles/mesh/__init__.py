@@ -1,0 +1,1 @@
+"""A mesh in one process, with faults on demand."""
