@@ -27,7 +27,7 @@ from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS, Obj
 from veil.dev.layout import Layout
 from veil.dev.status import status_of
-from veil.gitops.repositories import Repositories
+from veil.gitops.fetch.repositories import Repositories
 from veil.rollout.instance import observed_of
 from veil.runtime.daemon import PrivateContainerd
 

@@ -29,8 +29,8 @@ from veil.agent.firewall import Attached, gateway_of
 from veil.agent.network_spec import Network
 from veil.agent.networks import networks_in
 from veil.identity import Identity
-from veil.services.running import STATE, Running
-from veil.services.state import Behind, Door, Replica, Served, Service, Space
+from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
+from veil.services.supervisor import STATE, Running
 from veil.services.tickets import give
 from veil.types import ClusterId, Generation, ReplicaKey
 from veil.wire.codec import encode
@@ -87,7 +87,7 @@ class Node:
 
     def _tell(self, attached: Sequence[Attached]) -> None:
         self.told.tell(
-            Served(
+            ServedInstance(
                 address=str(one.address),
                 namespace=NAMESPACE,
                 names=(),
@@ -109,7 +109,7 @@ def connect(nodes: Sequence[Node]) -> str:
     """Tell each where the other is; gives back the address of the second's workload on the first."""
     _, server = nodes
     replica = Replica(server.identity.peer_id, server.key.generation, server.key.replica)
-    behind = Behind(name="server", object_id=server.key.object_id, targets=(PORT,), udp_targets=(PORT,), ready=(replica,))
+    behind = ServiceBackend(name="server", object_id=server.key.object_id, targets=(PORT,), udp_targets=(PORT,), ready=(replica,))
     space = server.key.object_id[:16]
     for node in nodes:
         ticket = encode(give(server.identity, CLUSTER, space, node.identity.peer_id, time.time()))
@@ -118,7 +118,7 @@ def connect(nodes: Sequence[Node]) -> str:
             members=[one.identity.peer_id for one in nodes],
             spaces=[Space(name=NAMESPACE, id=space, homes=(server.identity.peer_id,), ticket=ticket)],
             services=[Service(namespace=NAMESPACE, name="it", ports=(PORT,), udp_ports=(PORT,), workloads=(behind,))],
-            doors=[Door(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in nodes],
+            doors=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in nodes],
         )
     return nodes[0].told.addresses[f"{NAMESPACE}/it"]
 
@@ -130,7 +130,7 @@ def processes(nodes: Sequence[Node]) -> Iterator[list[psutil.Process]]:
     for node in nodes:
         arguments = [str(node.directory / STATE), str(node.directory / "peer.key"), str(gateway_of(SUBNET)), f"0.0.0.0:{DOOR}"]
         with node.wire.inside():
-            started.append(subprocess.Popen([sys.executable, "-m", "veil.services.process", *arguments]))
+            started.append(subprocess.Popen([sys.executable, "-m", "veil.services.carrier.process", *arguments]))
     try:
         yield [psutil.Process(one.pid) for one in started]
     finally:

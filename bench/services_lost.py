@@ -24,8 +24,8 @@ from pathlib import Path
 from bench.mesh_wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
 from veil.agent.firewall import gateway_of
-from veil.services.running import STATE
-from veil.services.state import Behind, Door, Replica, Service, Space
+from veil.services.state import Replica, Service, ServiceAddress, ServiceBackend, Space
+from veil.services.supervisor import STATE
 from veil.services.tickets import give
 from veil.types import ReplicaKey
 from veil.wire.codec import encode
@@ -96,7 +96,7 @@ class Carrier(Node):
     def start(self) -> None:
         arguments = [str(self.directory / STATE), str(self.directory / "peer.key"), str(gateway_of(SUBNET)), f"0.0.0.0:{DOOR}"]
         with self.wire.inside():
-            self._processes.append(subprocess.Popen([sys.executable, "-m", "veil.services.process", *arguments]))
+            self._processes.append(subprocess.Popen([sys.executable, "-m", "veil.services.carrier.process", *arguments]))
 
     def kill(self) -> None:
         for process in self._processes:
@@ -144,7 +144,7 @@ class Lab:
                 await node.attach()
         home, space = self.client.identity, self.client.key.object_id[:16]
         ready = tuple(Replica(node.identity.peer_id, node.key.generation, node.key.replica) for node in self.servers)
-        behind = Behind(name="server", object_id=self.servers[0].key.object_id, targets=(PORT,), ready=ready)
+        behind = ServiceBackend(name="server", object_id=self.servers[0].key.object_id, targets=(PORT,), ready=ready)
         for node in self.nodes:
             ticket = encode(give(home, CLUSTER, space, node.identity.peer_id, time.time()))
             node.told.learn(
@@ -152,7 +152,7 @@ class Lab:
                 members=[one.identity.peer_id for one in self.nodes],
                 spaces=[Space(name=NAMESPACE, id=space, homes=(home.peer_id,), ticket=ticket)],
                 services=[Service(namespace=NAMESPACE, name="it", ports=(PORT,), workloads=(behind,))],
-                doors=[Door(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in self.servers],
+                doors=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in self.servers],
             )
             node.start()
         self.address = self.client.told.addresses[f"{NAMESPACE}/it"]

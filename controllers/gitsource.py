@@ -28,8 +28,8 @@ from veil.client import kubeconfig
 from veil.client.api import ApiClient
 from veil.client.kinds import GITSOURCES, GROUP, VERSION, Obj
 from veil.errors import InvalidInput
-from veil.gitops.cluster import Api, Cluster, owned_by
-from veil.gitops.ending import Ending
+from veil.gitops.cluster import Cluster, SyncApi, owned_by
+from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
 from veil.gitops.unforeseen import foreseen
 from veil.manifest.duration import parse_duration
@@ -72,7 +72,9 @@ class Turn(NamedTuple):
 class Followers:
     """One task for each source that is not suspended. ``sources`` is the API's door for those that this node acts for."""
 
-    def __init__(self, sources: Api, syncer: Syncer[Any], ending: Ending, *, chance: Callable[[], float] = random.random) -> None:
+    def __init__(
+        self, sources: SyncApi, syncer: Syncer[Any], ending: SourceDeletion, *, chance: Callable[[], float] = random.random
+    ) -> None:
         self._sources = sources
         self._syncer = syncer
         self._ending = ending
@@ -183,7 +185,7 @@ def _followers(memo: kopf.Memo) -> Followers:
     ``memo.client``, ``memo.everybody`` and ``memo.folder`` come from ``connection.py`` where a node has started the controllers.
     """
     if "git_followers" not in memo:
-        from veil.gitops.repositories import Repositories
+        from veil.gitops.fetch.repositories import Repositories
 
         sources = memo.get("client") or _own_client()
         everybody = memo.get("everybody") or sources
@@ -192,7 +194,7 @@ def _followers(memo: kopf.Memo) -> Followers:
         owns = owned_by(os.environ.get("VEIL_CONTROLLERS_OPERATOR", ""), everybody)
         memo.git_repositories = Repositories(folder, local=local, hosts=servers, owns=owns)
         syncer = Syncer(sources, Cluster(everybody), memo.git_repositories, _now)
-        memo.git_followers = Followers(sources, syncer, Ending(sources, syncer, _now))
+        memo.git_followers = Followers(sources, syncer, SourceDeletion(sources, syncer, _now))
     followers: Followers = memo.git_followers
     return followers
 

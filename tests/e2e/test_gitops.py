@@ -161,7 +161,7 @@ def reached(phase: str, node: psutil.Process, writes: Writes) -> bool:
 def _fetches(node: psutil.Process) -> bool:
     for process in node.children(recursive=True):
         with contextlib.suppress(psutil.NoSuchProcess):
-            if "veil.gitops.fetchd" in process.cmdline():
+            if "veil.gitops.fetch.fetchd" in process.cmdline():
                 return True
     return False
 

@@ -34,7 +34,7 @@ def described(files: Sequence[str], kustomize: str | None, *, recursive: bool) -
     if files or recursive:
         raise click.UsageError("-k builds one directory: it takes neither -f nor -R.")
     from veil.errors import ConfigInvalid, NotFound
-    from veil.gitops.working import build_folder
+    from veil.gitops.build.working_tree import build_folder
 
     folder = Path(kustomize)
     if not folder.is_dir():

@@ -22,7 +22,7 @@ from veil.runtime.detached import kill_session, read_record
 from veil.runtime.mounts import unmount_below
 from veil.runtime.ports import Container, ContainerState, Runtime
 from veil.runtime.process import ProcessRuntime
-from veil.services.running import end
+from veil.services.supervisor import end
 
 log = logging.getLogger(__name__)
 

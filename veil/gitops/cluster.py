@@ -17,7 +17,7 @@ AT_ONCE = 16
 T = TypeVar("T")
 
 
-class Api(Protocol):
+class SyncApi(Protocol):
     """What is asked of an API (:class:`veil.client.api.ApiClient`)."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
@@ -38,13 +38,13 @@ def resource_of(kind: str) -> Resource:
     return next(resource for resource in RESOURCES if (resource.group, resource.kind) == (GROUP, kind))
 
 
-class Finding(Protocol):
-    """The part of an :class:`Api` that looks one object up."""
+class ObjectLookup(Protocol):
+    """The part of an :class:`SyncApi` that looks one object up."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
 
 
-def owned_by(operator: str, api: Finding) -> Callable[[str], Awaitable[bool]]:
+def owned_by(operator: str, api: ObjectLookup) -> Callable[[str], Awaitable[bool]]:
     """Whether a namespace belongs to ``operator``. Without one the controllers are no node's, and whoever runs them has all."""
 
     async def owns(namespace: str) -> bool:
@@ -57,7 +57,7 @@ def owned_by(operator: str, api: Finding) -> Callable[[str], Awaitable[bool]]:
 class Cluster:
     """The objects that sources describe, behind one API."""
 
-    def __init__(self, api: Api) -> None:
+    def __init__(self, api: SyncApi) -> None:
         self._api = api
 
     async def read(self, namespaces: Collection[str]) -> dict[Identity, Obj]:

@@ -4,7 +4,7 @@ The registry has it as a bit of the object, and every node shows it by name. The
 is done. A person who takes it away ends the deletion at once, and what was applied stays.
 """
 
-from veil.gitops.status import Finding, conditions
+from veil.gitops.status import SyncState, conditions
 from veil.types import Obj
 
 FINALIZER = "veil.dev/applied-objects"
@@ -51,6 +51,6 @@ def terminating(source: Obj, now: str) -> Obj:
         return source
     finalizers = list(dict.fromkeys([*(metadata.get("finalizers") or ()), FINALIZER]))
     marks = {"deletionTimestamp": now, "deletionGracePeriodSeconds": 0, "finalizers": finalizers}
-    found = Finding(False, BEING_DELETED, _MESSAGE)
+    found = SyncState(False, BEING_DELETED, _MESSAGE)
     shown = conditions(status.get("conditions") or (), found, generation=metadata.get("generation", 0), now=now)
     return {**source, "metadata": {**metadata, **marks}, "status": {**status, "conditions": shown}}

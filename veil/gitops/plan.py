@@ -39,7 +39,7 @@ class Neighbour:
     describes: frozenset[Identity] | None = None
 
 
-class Wanted(NamedTuple):
+class DescribedObject(NamedTuple):
     """An object that the commit describes."""
 
     obj: Obj
@@ -63,7 +63,7 @@ class Facts:
 
     uid: str
     """The source's own."""
-    wanted: Mapping[Identity, Wanted]
+    wanted: Mapping[Identity, DescribedObject]
     """In the order in which they are applied."""
     live: Mapping[Identity, Obj]
     """What there is of the wanted objects and of the inventory, and perhaps more."""
@@ -78,7 +78,7 @@ class Facts:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class SyncPlan:
     """In the order of the commit. Objects are whole, as they are to be sent."""
 
     create: tuple[Obj, ...] = ()
@@ -132,7 +132,7 @@ def contested(facts: Facts) -> frozenset[str]:
     return frozenset(facts.neighbours) if _candidates(facts) else frozenset(uid for uid in owners if uid)
 
 
-def plan(facts: Facts) -> Plan:
+def plan(facts: Facts) -> SyncPlan:
     """Compare. ``facts.neighbours`` know what those of :func:`contested` describe."""
     create, change, drifted, left, unchanged, claimed = [], [], [], [], {}, {}
     for identity, wanted in facts.wanted.items():
@@ -170,7 +170,7 @@ def plan(facts: Facts) -> Plan:
             waiting[identity] = uid
         else:
             remove[identity] = uid
-    return Plan(
+    return SyncPlan(
         create=tuple(create),
         change=tuple(change),
         drifted=tuple(drifted),

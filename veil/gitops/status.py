@@ -13,7 +13,7 @@ MESSAGE_MAX_CHARS = 2000
 DIGEST_DIGITS = 12
 
 
-class Finding(NamedTuple):
+class SyncState(NamedTuple):
     """How a sync stands. ``ready`` None: it goes on, and what was known before still holds."""
 
     ready: bool | None
@@ -23,7 +23,7 @@ class Finding(NamedTuple):
     """Whether it goes on only after somebody has done something."""
 
 
-def conditions(before: Iterable[Obj], found: Finding, *, generation: int, now: str) -> list[Obj]:
+def conditions(before: Iterable[Obj], found: SyncState, *, generation: int, now: str) -> list[Obj]:
     """``Ready``, ``Reconciling`` and ``Stalled``; the time of a condition is when its status last changed."""
     old = {entry["type"]: entry for entry in before}
     message = found.message[:MESSAGE_MAX_CHARS]

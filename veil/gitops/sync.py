@@ -19,12 +19,12 @@ from veil.errors import (
     RemovalWaits,
     VeilError,
 )
-from veil.gitops.cluster import Api, Cluster, together
+from veil.gitops.cluster import Cluster, SyncApi, together
+from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, read_as, with_defaults
 from veil.gitops.owner import Identity
-from veil.gitops.plan import Facts, Neighbour, Plan, Wanted, contested, plan, whole
-from veil.gitops.reading import Git, Known, R, Reading, read_as, with_defaults
+from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan, whole
+from veil.gitops.reports import SHORT_DIGITS, Synced, Telling
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
-from veil.gitops.telling import SHORT_DIGITS, Synced, Telling
 from veil.manifest.schemas import APPLIED_TOGETHER
 from veil.manifest.validate import identity_of, validate_object
 from veil.manifest.withheld import withheld_from
@@ -36,7 +36,7 @@ NEIGHBOUR_MAX_S = 10.0
 """How long a sync waits for what another source of the namespace describes."""
 
 
-class Outcome(NamedTuple):
+class SyncOutcome(NamedTuple):
     """``retry_soon``: it failed by something that may be over in a moment."""
 
     done: bool
@@ -55,26 +55,26 @@ class Preview(NamedTuple):
 class Syncer(Generic[R]):
     """Syncs sources, each by itself. ``sources`` is the API's door for GitSources and events, ``cluster`` has the objects."""
 
-    def __init__(self, sources: Api, cluster: Cluster, git: Git[R], now: Callable[[], str]) -> None:
+    def __init__(self, sources: SyncApi, cluster: Cluster, git: Git[R], now: Callable[[], str]) -> None:
         self._sources = sources
         self._cluster = cluster
         self._git = git
-        self._reading = Reading(git, cluster)
+        self._reading = CommitReader(git, cluster)
         self._now = now
 
     def forget(self, uid: str) -> None:
         """The source is gone."""
         self._reading.forget(uid)
 
-    async def sync(self, source: Obj) -> Outcome:
+    async def sync(self, source: Obj) -> SyncOutcome:
         """Bring the cluster to the newest commit. Failures are in the status; raises only when that cannot be written."""
         told = Telling(self._sources, source, self._now)
         try:
             _require_valid(source)
             await self._sync(source, told)
         except Exception as error:  # noqa: BLE001 - told and logged; the source is followed on
-            return Outcome(done=False, retry_soon=await told.failed(error))
-        return Outcome(done=True)
+            return SyncOutcome(done=False, retry_soon=await told.failed(error))
+        return SyncOutcome(done=True)
 
     async def preview(self, source: Obj) -> Preview:
         """What the newest commit would change. Nothing is written. Raises what keeps a sync back."""
@@ -141,8 +141,8 @@ class Syncer(Generic[R]):
     # reading
 
     async def _plan(
-        self, source: Obj, wanted: Mapping[Identity, Wanted], resolved: R | None = None, *, is_new: bool = True
-    ) -> Plan:
+        self, source: Obj, wanted: Mapping[Identity, DescribedObject], resolved: R | None = None, *, is_new: bool = True
+    ) -> SyncPlan:
         """Sources that this node cannot read yet count as others that cannot be read."""
         metadata, inventory = source["metadata"], inventory_of(source)
         live, readable = await self._live(source, (*wanted, *inventory))
@@ -193,7 +193,7 @@ class Syncer(Generic[R]):
 
     # writing
 
-    async def _apply(self, described: Known, step: Plan) -> dict[Identity, str]:
+    async def _apply(self, described: ReadCommit, step: SyncPlan) -> dict[Identity, str]:
         """Send what differs; gives back the new inventory. Raises ApplyFailed when some of it could not be written."""
         changed = {identity_of(obj): (obj, False) for obj in step.create} | {identity_of(obj): (obj, True) for obj in step.change}
         written: dict[Identity, Obj] = {}
@@ -213,7 +213,7 @@ class Syncer(Generic[R]):
             )
         return inventory
 
-    async def _remove(self, step: Plan) -> None:
+    async def _remove(self, step: SyncPlan) -> None:
         gone, failed = await together(lambda one: self._cluster.remove(one, step.remove[one]), step.remove)
         if failed:
             raise RemovalFailed(f"{counted(len(failed))} could not be removed: {_reasons(failed)}", hint=_hint(failed))

@@ -42,7 +42,7 @@ from veil.node.sites.certificates import PERIOD_S as CERTIFICATES_S
 from veil.node.sources import SOURCES_S
 from veil.node.starting import until_available
 from veil.placement.eligibility import WORKLOAD
-from veil.services.running import PERIOD_S as SERVICES_S
+from veil.services.supervisor import PERIOD_S as SERVICES_S
 from veil.store.envelopes import envelope_of
 from veil.store.objects import Gone
 from veil.types import Obj

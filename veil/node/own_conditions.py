@@ -23,7 +23,7 @@ from veil.node.health import Condition, Verdict
 from veil.node.images_given import ImagesGiven
 from veil.node.peers.doors import Doors
 from veil.runtime.ports import Runtime
-from veil.services.running import Running
+from veil.services.supervisor import Running
 from veil.store.projection import Projection
 from veil.types import Address, PeerId
 

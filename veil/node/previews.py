@@ -47,7 +47,7 @@ class Previews:
     async def preview(self, namespace: str, name: str) -> Obj:
         """See :class:`veil.api.ports.Previewer`. What reads repositories is loaded with the first question."""
         from veil.gitops.cluster import Cluster, owned_by
-        from veil.gitops.repositories import Repositories
+        from veil.gitops.fetch.repositories import Repositories
         from veil.gitops.sync import Syncer
 
         source = self._store.get("GitSource", namespace, name)

@@ -19,8 +19,8 @@ from veil.runtime.ports import Runtime
 from veil.runtime.process import ProcessRuntime
 from veil.runtime.registries import Registries
 from veil.services.policies import FREE
-from veil.services.running import Running
-from veil.services.state import Served
+from veil.services.state import ServedInstance
+from veil.services.supervisor import Running
 from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75
@@ -161,8 +161,8 @@ def make_networks(settings: NodeSettings, services: Running | None = None) -> Ne
     return networks
 
 
-def _served(one: Attached) -> Served:
-    return Served(
+def _served(one: Attached) -> ServedInstance:
+    return ServedInstance(
         address=str(one.address),
         namespace=one.namespace,
         names=one.names,

@@ -15,7 +15,7 @@ from collections.abc import Callable
 from veil.errors import Forbidden, LimitExceeded, VeilError
 from veil.identity import Identity, peer_id_text, seal
 from veil.mesh.budget import Buckets
-from veil.services.relaying import Failed, join
+from veil.services.relay import Failed, join
 from veil.services.sockets import CONNECT_S, is_silent, stream
 from veil.types import ClusterId, PeerId
 from veil.wire.codec import decode, encode

@@ -1,7 +1,8 @@
 """Whether the NetworkPolicies of a namespace let somebody through. Pure.
 
 Whoever connects is judged where it is, by what leaves; and where it wants to go, by what enters. On one node the firewall asks
-the same of these rules as the process that carries connections (:mod:`veil.agent.narrowing`, :mod:`veil.services.known`).
+the same of these rules as the process that carries connections (:mod:`veil.agent.narrowing`,
+:mod:`veil.services.carrier.lookups`).
 """
 
 import logging
@@ -75,7 +76,7 @@ def policies_of(said: bytes) -> Policies:
         return SHUT
 
 
-class Source(NamedTuple):
+class ConnectionSource(NamedTuple):
     """Who connects: an Instance of a workload, or a client from outside. Of nobody known, only rules for everybody hold."""
 
     workload: str = ""

@@ -22,10 +22,10 @@ ASKED_MAX, ENDS_S = 5, 1.0
 LOOK_S = 0.05
 
 TOLD = "services.sites"
-"""There as well: a :class:`Told`, as JSON."""
+"""There as well: a :class:`ProxyStatus`, as JSON."""
 
 
-class Told(msgspec.Struct, frozen=True):
+class ProxyStatus(msgspec.Struct, frozen=True):
     """How the sites fare. ``ports`` are open; ``reason`` and ``message`` say why not all of them are.
 
     ``serves`` is the :func:`mark` of what is served there.
@@ -42,14 +42,14 @@ def mark(sites: Sequence[Site], certificates: Sequence[Certificate]) -> str:
     return hashlib.sha256(msgspec.json.encode((sites, certificates))).hexdigest()[:16]
 
 
-def read_told(beside: Path) -> Told:
+def read_told(beside: Path) -> ProxyStatus:
     """Nothing is said before there was a site."""
     with contextlib.suppress(OSError, msgspec.DecodeError):
-        return msgspec.json.decode((beside / TOLD).read_bytes(), type=Told)
-    return Told()
+        return msgspec.json.decode((beside / TOLD).read_bytes(), type=ProxyStatus)
+    return ProxyStatus()
 
 
-def tell(beside: Path, told: Told) -> None:
+def tell(beside: Path, told: ProxyStatus) -> None:
     (beside / TOLD).write_bytes(msgspec.json.encode(told))
 
 

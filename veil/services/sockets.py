@@ -6,7 +6,7 @@ import ssl
 from asyncio.sslproto import SSLProtocol
 from collections.abc import Iterable
 
-from veil.services.relaying import LIMIT_BYTES, Stream
+from veil.services.relay import LIMIT_BYTES, Stream
 
 CONNECT_S = 2.0
 """For each step until a connection is of use."""

@@ -17,7 +17,7 @@ ENTRANCES = "services.entrances"
 """There as well: the ports at which clients from outside are let in now, as JSON."""
 
 
-class Served(msgspec.Struct, frozen=True, kw_only=True):
+class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
     """One Instance of this node."""
 
     address: str
@@ -50,7 +50,7 @@ class Replica(msgspec.Struct, frozen=True):
     replica: int
 
 
-class Behind(msgspec.Struct, frozen=True, kw_only=True):
+class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
     """A workload to which a service leads."""
 
     name: str
@@ -71,7 +71,7 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
     udp_ports: tuple[int, ...] = ()
     called: tuple[tuple[str, Protocol, int], ...] = ()
     """Names of ports."""
-    workloads: tuple[Behind, ...] = ()
+    workloads: tuple[ServiceBackend, ...] = ()
     entrance: bool = False
     """Whether clients from outside reach it at its ports of this machine."""
     node_ports: tuple[tuple[int, int], ...] = ()
@@ -82,7 +82,7 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
         return _hears(self, protocol, port)
 
 
-def _hears(one: Served | Service, protocol: Protocol, port: int) -> bool:
+def _hears(one: ServedInstance | Service, protocol: Protocol, port: int) -> bool:
     ports = one.udp_ports if protocol == "UDP" else one.ports
     return port in ports or not (one.ports or one.udp_ports)
 
@@ -102,7 +102,7 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
     """Whether its Instances reach each other at ports that they do not list."""
 
 
-class Door(msgspec.Struct, frozen=True, kw_only=True):
+class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):
     """Where another node takes connections."""
 
     peer: bytes
@@ -122,7 +122,7 @@ class Meeting(msgspec.Struct, frozen=True, kw_only=True):
     token: bytes
 
 
-class Way(msgspec.Struct, frozen=True):
+class SiteRoute(msgspec.Struct, frozen=True):
     """A path of a site, and where requests for it go."""
 
     path: str
@@ -140,7 +140,7 @@ class Site(msgspec.Struct, frozen=True, kw_only=True):
     host: str
     """``*.example.org`` for all with one more part; empty for all that are nobody's."""
     namespace: str
-    ways: tuple[Way, ...]
+    ways: tuple[SiteRoute, ...]
     redirect: bool = False
     """Whether clients are sent from HTTP to HTTPS."""
     thumbprint: str = ""
@@ -154,17 +154,17 @@ class Certificate(msgspec.Struct, frozen=True):
     pem: str
 
 
-class State(msgspec.Struct, frozen=True, kw_only=True):
+class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     """Everything. Fields that are added have defaults: a process of another version may read it."""
 
-    served: tuple[Served, ...] = ()
+    served: tuple[ServedInstance, ...] = ()
     node: tuple[int, int] = (0, 0)
     """The process that wrote it last (:class:`veil.runtime.detached.ProcessId`)."""
     cluster: bytes = b""
     members: tuple[bytes, ...] = ()
     spaces: tuple[Space, ...] = ()
     services: tuple[Service, ...] = ()
-    doors: tuple[Door, ...] = ()
+    doors: tuple[ServiceAddress, ...] = ()
     meetings: tuple[Meeting, ...] = ()
     sites: tuple[Site, ...] = ()
     certificates: tuple[Certificate, ...] = ()
@@ -181,19 +181,19 @@ class StateFile:
     def __init__(self, path: Path) -> None:
         self._path = path
         self._seen: tuple[int, int] = (0, 0)
-        self._state = State()
+        self._state = CarrierState()
 
-    def write(self, state: State) -> None:
+    def write(self, state: CarrierState) -> None:
         """For its owner alone. Raises OSError."""
         new = self._path.with_name(f".{self._path.name}.new")
         new.touch(mode=0o600)
         new.write_bytes(msgspec.json.encode(state))
         new.replace(self._path)
 
-    def read(self) -> State:
+    def read(self) -> CarrierState:
         """The newest one; costs next to nothing while it is the same file. Raises OSError where there is none."""
         there = self._path.stat()
         if (seen := (there.st_ino, there.st_mtime_ns)) != self._seen:
-            self._state = msgspec.json.decode(self._path.read_bytes(), type=State)
+            self._state = msgspec.json.decode(self._path.read_bytes(), type=CarrierState)
             self._seen = seen
         return self._state

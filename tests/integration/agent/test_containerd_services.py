@@ -14,8 +14,8 @@ from veil.agent.firewall import Attached, gateway_of
 from veil.agent.networks import networks_in
 from veil.identity import Identity
 from veil.services.addresses import POOL
-from veil.services.running import Running
-from veil.services.state import Behind, Replica, Served, Service, Space
+from veil.services.state import Replica, ServedInstance, Service, ServiceBackend, Space
+from veil.services.supervisor import Running
 from veil.services.tickets import give
 from veil.types import ClusterId
 from veil.wire.codec import encode
@@ -40,7 +40,7 @@ async def services(machine: Machine) -> AsyncIterator[Running]:
 
     def tell(attached: Iterable[Attached]) -> None:
         running.tell(
-            Served(
+            ServedInstance(
                 address=str(one.address),
                 namespace=one.namespace,
                 names=one.names,
@@ -84,7 +84,7 @@ async def test_a_container_finds_a_workload_by_its_name(machine: Machine, servic
                 name="w2",
                 ports=(8080,),
                 workloads=(
-                    Behind(
+                    ServiceBackend(
                         name="w2",
                         object_id=second.object_id,
                         targets=(8080,),

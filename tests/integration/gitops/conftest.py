@@ -9,9 +9,9 @@ import pytest
 
 from bench.git_server import certificates
 from tests.integration.gitops.git_servers import HttpsServer, SshServer, Work, ssh_server
-from veil.gitops.checkout import checkout
-from veil.gitops.fetchd import Answer
-from veil.gitops.remote import connections
+from veil.gitops.fetch.checkout import checkout
+from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.remote import connections
 
 
 @pytest.fixture
@@ -52,6 +52,6 @@ def scratch_base(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def fetched(scratch_base: Path) -> Callable[..., Awaitable[Answer]]:
+def fetched(scratch_base: Path) -> Callable[..., Awaitable[FetchAnswer]]:
     """:func:`checkout` with a folder."""
     return functools.partial(checkout, folder=scratch_base)

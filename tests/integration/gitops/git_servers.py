@@ -11,8 +11,8 @@ from collections.abc import Callable, Iterator
 from pathlib import Path
 
 from bench.git_server import PASSWORD, USER, GitRequest, GitServer, Repository
-from veil.gitops.fetchd import Answer
-from veil.gitops.remote import Credentials, Remote
+from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.remote import Credentials, Remote
 from veil.types import Secret
 
 
@@ -24,7 +24,7 @@ def workload(name: str) -> str:
     )
 
 
-def names(answer: Answer) -> dict[str, str]:
+def names(answer: FetchAnswer) -> dict[str, str]:
     """What was built: the objects' names by file."""
     return {built.file: built.obj["metadata"]["name"] for built in answer.objects}
 

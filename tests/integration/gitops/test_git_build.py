@@ -4,8 +4,8 @@ import pytest
 
 from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import ManifestInvalid
-from veil.gitops.address import Remote
-from veil.gitops.remote import Ref, resolve
+from veil.gitops.fetch.address import Remote
+from veil.gitops.fetch.remote import Ref, resolve
 
 WEB = """\
 apiVersion: apps/v1

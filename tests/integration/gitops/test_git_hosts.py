@@ -4,8 +4,8 @@ import pytest
 
 from tests.integration.gitops.git_hosts import HOSTS, Host
 from tests.integration.gitops.git_servers import HttpsServer, Work, names
-from veil.gitops.refs import Ref
-from veil.gitops.remote import resolve
+from veil.gitops.fetch.refs import Ref
+from veil.gitops.fetch.remote import resolve
 
 MAIN = Ref(branch="main")
 

@@ -21,7 +21,7 @@ from veil.errors import (
     RepositoryNotFound,
     VeilError,
 )
-from veil.gitops.remote import Credentials, Ref, Remote, resolve
+from veil.gitops.fetch.remote import Credentials, Ref, Remote, resolve
 from veil.types import Secret
 
 MAIN = Ref(branch="main")
@@ -310,7 +310,7 @@ async def test_no_password_in_messages_logs_processes_and_files(
         await resolve(closed, MAIN)
     errors.append(caught.value)
     said = "\n".join([*seen, caplog.text, *(f"{error!r} {error} {error.hint} {error.__cause__!r}" for error in errors)])
-    assert "veil.gitops.fetchd" in said
+    assert "veil.gitops.fetch.fetchd" in said
     assert not [form for form in (PASSWORD, "s3cr%25t%2Ftok", "czNjciV0L3Rvaw", "Ym90OnMzY3IldC90b2s") if form in said]
 
 

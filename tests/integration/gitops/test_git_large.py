@@ -7,9 +7,9 @@ import pytest
 from tests.integration.gitops.git_hosts import FILTERS_WITHOUT_LIMIT
 from tests.integration.gitops.git_servers import HttpsServer, Request, SshServer, Work, names
 from veil.errors import LimitExceeded, ManifestInvalid
-from veil.gitops.large import WHOLE_MAX_BYTES
-from veil.gitops.refs import Ref
-from veil.gitops.remote import resolve
+from veil.gitops.fetch.partial_clone import WHOLE_MAX_BYTES
+from veil.gitops.fetch.refs import Ref
+from veil.gitops.fetch.remote import resolve
 
 pytestmark = pytest.mark.turn("large repositories", of=2)
 

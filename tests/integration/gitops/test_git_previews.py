@@ -76,7 +76,7 @@ async def test_servers_that_hang_keep_no_place(
         await asyncio.sleep(1000)
 
     with monkeypatch.context() as slow:
-        slow.setattr("veil.gitops.repositories.resolve", hang)
+        slow.setattr("veil.gitops.fetch.repositories.resolve", hang)
         slow.setattr(module, "PREVIEW_MAX_S", 0.3)
         asked = [previews.preview("default", "shop") for _ in range(2 * AT_ONCE)]
         async with asyncio.timeout(20):

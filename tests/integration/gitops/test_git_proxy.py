@@ -10,8 +10,8 @@ import pytest
 
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work, names
 from veil.errors import Forbidden, GitUnavailable
-from veil.gitops.refs import Resolved
-from veil.gitops.repositories import Repositories
+from veil.gitops.fetch.refs import ResolvedRef
+from veil.gitops.fetch.repositories import Repositories
 from veil.types import Obj
 
 
@@ -76,7 +76,7 @@ async def test_a_repository_behind_a_proxy(work: Work, https: HttpsServer, proxy
         with pytest.raises(Forbidden):
             await repositories.resolve(source(https, "10.0.0.7"))
         proxy.login = "another"
-        for refused in (later.resolve(there), later.read(there, Resolved("4f" * 20))):
+        for refused in (later.resolve(there), later.read(there, ResolvedRef("4f" * 20))):
             with pytest.raises(GitUnavailable, match="407") as error:
                 await refused
             assert "w@rd" not in f"{error.value} {error.value.hint}"

@@ -11,11 +11,11 @@ from dulwich.repo import Repo
 from bench.git_server import ENVIRONMENT
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work
 from veil.errors import ConfigInvalid, RewriteNeedsConfirmation, SignatureRefused
-from veil.gitops.fetchd import Answer
-from veil.gitops.refs import Ref, Resolved
-from veil.gitops.remote import resolve
-from veil.gitops.repositories import Repositories
-from veil.gitops.signatures import Policy, verify
+from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.refs import Ref, ResolvedRef
+from veil.gitops.fetch.remote import resolve
+from veil.gitops.fetch.repositories import Repositories
+from veil.gitops.fetch.signatures import Policy, verify
 
 
 class Ssh:
@@ -46,7 +46,7 @@ def signers(work: Work, policy: Policy, ref: Ref | None = None, **changed: str) 
     assert found
     with Repo(str(work.folder)) as repository:
         return verify(
-            policy, repository, Resolved(**({f: getattr(found, f) for f in found.__struct_fields__} | changed)), work.folder
+            policy, repository, ResolvedRef(**({f: getattr(found, f) for f in found.__struct_fields__} | changed)), work.folder
         )
 
 
@@ -210,7 +210,7 @@ async def test_signed_versions_only_go_forward(work: Work, https: HttpsServer, s
     work.git("push", "-q", "--tags", "origin")
     repositories = Repositories(tmp_path / "fetched", hosts=["localhost"])
 
-    async def read(ref: dict[str, str], applied: str, **more: object) -> Answer:
+    async def read(ref: dict[str, str], applied: str, **more: object) -> FetchAnswer:
         spec = {"url": https.remote().url, "ref": ref, "verify": {"keys": [ssh.public("ann")]}, **more}
         spec["credentials"] = {"username": USER, "password": PASSWORD, "ca": https.ca}
         source = {"metadata": {"namespace": "default"}, "spec": spec, "status": {"lastAppliedRef": f"refs/tags/{applied}"}}

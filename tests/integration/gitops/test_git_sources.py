@@ -7,9 +7,9 @@ import pytest
 
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, SshServer, Work, names
 from veil.errors import Forbidden, SignatureRefused
-from veil.gitops.refs import Ref, Resolved
-from veil.gitops.remote import resolve
-from veil.gitops.repositories import Repositories
+from veil.gitops.fetch.refs import Ref, ResolvedRef
+from veil.gitops.fetch.remote import resolve
+from veil.gitops.fetch.repositories import Repositories
 from veil.outbound.hosts import Hosts
 from veil.types import Obj
 
@@ -68,7 +68,7 @@ async def test_a_server_of_this_machine_needs_its_operators_word(
         with pytest.raises(Forbidden, match=f"^{server} is no public server"):
             await repositories.resolve(a_source(spec))
         with pytest.raises(Forbidden):
-            await repositories.read(a_source(spec), Resolved(commit))
+            await repositories.read(a_source(spec), ResolvedRef(commit))
     finally:
         await repositories.close()
     assert met == []
@@ -80,6 +80,6 @@ async def test_an_ssh_server_of_this_machine_needs_its_operators_word(work: Work
     with pytest.raises(Forbidden):
         await resolve(refused, Ref(branch="main"))
     with pytest.raises(Forbidden):
-        await fetched(refused, Resolved(commit))
+        await fetched(refused, ResolvedRef(commit))
     allowed = msgspec.structs.replace(sshd.remote(), hosts=Hosts(("127.0.0.0/8", "::1")))
     assert names(await fetched(allowed, await resolve(allowed, Ref(branch="main")))) == {"a.yaml": "1"}

@@ -9,7 +9,7 @@ import pytest
 
 from tests.integration.gitops.git_servers import SshServer, Work, names
 from veil.errors import AuthenticationFailed, CommitGone, FetchTimeout, HostKeyChanged, HostKeyUnknown, RepositoryNotFound
-from veil.gitops.remote import Credentials, Ref, Remote, resolve
+from veil.gitops.fetch.remote import Credentials, Ref, Remote, resolve
 from veil.types import Secret
 
 MAIN = Ref(branch="main")

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.integration.gitops.kustomize_folders import FOLDERS
-from veil.gitops.working import build_folder
+from veil.gitops.build.working_tree import build_folder
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validate import identity_of, read
 

@@ -19,8 +19,8 @@ from veil.agent.firewall import Attached
 from veil.agent.network_spec import Network
 from veil.agent.networks import networks_in
 from veil.identity import Identity
-from veil.services.running import STATE, Running
-from veil.services.state import Behind, Door, Replica, Served, Service, Space
+from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
+from veil.services.supervisor import STATE, Running
 from veil.services.tickets import give
 from veil.types import ClusterId, Generation, ReplicaKey, Secret
 from veil.wire.codec import encode
@@ -53,7 +53,7 @@ class Node:
 
     def _tell(self, attached: "list[Attached]") -> None:
         self.told.tell(
-            Served(
+            ServedInstance(
                 address=str(one.address),
                 namespace=one.namespace,
                 names=one.names,
@@ -70,7 +70,7 @@ class Node:
         (nobody := self.directory / "resolv.conf").touch()
         with self.wire.inside():
             command = ["unshare", "--mount", "sh", "-c", f'mount --bind {nobody} /etc/resolv.conf && exec "$@"', "sh"]
-            command += [sys.executable, "-m", "veil.services.process", str(self.directory / STATE)]
+            command += [sys.executable, "-m", "veil.services.carrier.process", str(self.directory / STATE)]
             command += [str(self.directory / "peer.key"), GATEWAY, f"0.0.0.0:{DOOR}"]
             self.processes.append(subprocess.Popen(command))
 
@@ -83,8 +83,8 @@ class Node:
             await self.networks.prepare(network)
         return at(home / "netns")
 
-    def door(self) -> Door:
-        return Door(peer=self.identity.peer_id, hosts=(self.wire.address,), port=DOOR)
+    def door(self) -> ServiceAddress:
+        return ServiceAddress(peer=self.identity.peer_id, hosts=(self.wire.address,), port=DOOR)
 
     def learn(
         self,
@@ -93,13 +93,13 @@ class Node:
         homes: Identity = HOME,
         ready: bool = True,
         members: "list[Node] | None" = None,
-        doors: "list[Door] | None" = None,
+        doors: "list[ServiceAddress] | None" = None,
         policies: NamespacePolicies | None = None,
     ) -> None:
         """What the node hears of home nodes and members. Replica n of db is on node n."""
         replicas = [Replica(node.identity.peer_id, 1, number) for number, node in enumerate(nodes)]
         fields = {"targets": (PORT, ECHO), "udp_targets": (ECHO,)}
-        behind = Behind(name="db", object_id=DB, ready=tuple(replicas if ready else ()), **fields)
+        behind = ServiceBackend(name="db", object_id=DB, ready=tuple(replicas if ready else ()), **fields)
         db = Service(namespace="team-a", name="db", ports=(PORT, ECHO), udp_ports=(ASKED,), workloads=(behind,), entrance=True)
         read = encode(policies) if policies is not None else b""
         ticket = encode(give(homes, CLUSTER, DB[:16], self.identity.peer_id, time.time()))

@@ -16,7 +16,7 @@ import pytest
 from bench.mesh_wires import Wire
 from tests.integration.agent.company import REFUSED, SILENT, Company, company, reach
 from tests.integration.services.carriers import ASKED, DOOR, ECHO, PLUGINS, PORT, SECRET, Node, Sniffer, ask, echo, receive_all
-from veil.services.resolving import bound
+from veil.services.carrier.resolver import bound
 from veil.types import PeerId
 from veil.wire.network_policies import NamespacePolicies, PolicyRule, ReadPolicy, RuledWorkload
 

@@ -14,7 +14,7 @@ from bench.mesh_wires import Wire
 from bench.nat_wires import lacks, nat_wires
 from tests.integration.services.carriers import CLUSTER, DOOR, ECHO, PLUGINS, SECRET, Node, Sniffer, ask, echo, receive_all
 from veil.services.meeting import make_token
-from veil.services.state import Door, Meeting
+from veil.services.state import Meeting, ServiceAddress
 
 pytestmark = [
     pytest.mark.runtime,
@@ -38,7 +38,7 @@ class Three:
             self.tell(node)
             node.start()
 
-    def tell(self, node: Node, *doors: Door) -> None:
+    def tell(self, node: Node, *doors: ServiceAddress) -> None:
         node.learn([self.home], members=self.nodes, doors=[*doors])
 
     def meet(self, seeker: Node, *, at: Node) -> None:
@@ -46,7 +46,7 @@ class Three:
         waiter, peer = self.home.identity.peer_id, seeker.identity.peer_id
         token = make_token(at.identity, CLUSTER, (peer, waiter), time.time())
         hosts = () if at is seeker else (at.wire.address,)
-        self.tell(seeker, Door(peer=waiter, hosts=hosts, port=DOOR, token=token))
+        self.tell(seeker, ServiceAddress(peer=waiter, hosts=hosts, port=DOOR, token=token))
         self.home.told.meet([Meeting(peer=peer, hosts=(at.wire.address,), port=DOOR, token=token)])
 
 

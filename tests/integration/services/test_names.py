@@ -24,10 +24,10 @@ from veil.runtime.daemon import cgroup_of
 from veil.runtime.detached import read_record
 from veil.runtime.leftovers import remove_cgroups
 from veil.services.addresses import NAMES_PORT
-from veil.services.process import Current
-from veil.services.resolving import Resolving
-from veil.services.running import STATE, Running
-from veil.services.state import RECORDS, Served, StateFile
+from veil.services.carrier.process import Current
+from veil.services.carrier.resolver import Resolving
+from veil.services.state import RECORDS, ServedInstance, StateFile
+from veil.services.supervisor import STATE, Running
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET, GATEWAY = IPv4Network("10.88.0.0/24"), "10.88.0.1"
@@ -56,7 +56,9 @@ class Node:
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
 
     def _tell(self, attached: "list[Attached]") -> None:
-        self.running.tell(Served(address=str(a.address), namespace=a.namespace, names=a.names, own=a.own) for a in attached)
+        self.running.tell(
+            ServedInstance(address=str(a.address), namespace=a.namespace, names=a.names, own=a.own) for a in attached
+        )
 
     async def start(self) -> None:
         self.web, self.other = await self.attach("team-a", "web", own=True), await self.attach("team-b", "other")
@@ -120,7 +122,7 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
     await node.running.close()
     assert node.processes() == [first], "there is somebody to serve"
 
-    monkeypatch.setattr("veil.services.running._version", lambda: "another")
+    monkeypatch.setattr("veil.services.supervisor._version", lambda: "another")
     newer = Node(node.directory)
     await newer.networks.prepare(Network(home=newer.networks.home("team-a-db"), namespace="team-a", names=("db",)))
     await newer.running.sync()

@@ -26,13 +26,14 @@ from msgspec import structs
 from bench.mesh_wires import wires
 from veil.identity import Identity
 from veil.runtime.daemon import search_path
-from veil.services import haproxy, outgoing, proxy
-from veil.services.connecting import Connections
-from veil.services.known import Known
+from veil.services import proxy
+from veil.services.carrier import haproxy, outgoing
+from veil.services.carrier.connections import Connections
+from veil.services.carrier.lookups import Lookups
+from veil.services.carrier.outgoing import Outgoing
+from veil.services.carrier.sites import PROGRAM, Sites
 from veil.services.meeting import Meetings
-from veil.services.outgoing import Outgoing
-from veil.services.sites import PROGRAM, Sites
-from veil.services.state import Behind, Certificate, Replica, Served, Service, Site, State, Way
+from veil.services.state import CarrierState, Certificate, Replica, ServedInstance, Service, ServiceBackend, Site, SiteRoute
 from veil.types import ClusterId, Generation, ReplicaKey, Secret
 from veil.wire.objects import object_id
 
@@ -69,10 +70,10 @@ class Machine:
     def __init__(self, directory: Path) -> None:
         self.directory = directory
         self.http, self.https, self.port = free_port(), free_port(), free_port()
-        behind = Behind(name="web", object_id=WEB, targets=(self.port,), ready=(Replica(ME.peer_id, 1, 0),))
-        self.state = State(
+        behind = ServiceBackend(name="web", object_id=WEB, targets=(self.port,), ready=(Replica(ME.peer_id, 1, 0),))
+        self.state = CarrierState(
             served=(
-                Served(
+                ServedInstance(
                     address="127.0.0.1", namespace="shop", names=(), own=True, instance=ReplicaKey(WEB, Generation(1), 0).text
                 ),
             ),
@@ -86,16 +87,16 @@ class Machine:
         """As a newer process begins."""
         return Sites(self.outgoing, self._known, self.directory)
 
-    def _known(self) -> Known:
-        return Known(self.state)
+    def _known(self) -> Lookups:
+        return Lookups(self.state)
 
-    async def serve(self, *sites: Site, certificates: tuple[Certificate, ...] = ()) -> proxy.Told:
+    async def serve(self, *sites: Site, certificates: tuple[Certificate, ...] = ()) -> proxy.ProxyStatus:
         self.state = structs.replace(self.state, sites=sites, certificates=certificates)
         await self.sites.sync()
         return proxy.read_told(self.directory)
 
     def site(self, host: str, **more: object) -> Site:
-        ways = (Way("/", False, "shop/web", 80), Way("/gone", False, "shop/web", 0))
+        ways = (SiteRoute("/", False, "shop/web", 80), SiteRoute("/gone", False, "shop/web", 0))
         return Site(host=host, namespace="shop", **{"ways": ways, **more})  # type: ignore[arg-type]
 
 
@@ -162,7 +163,7 @@ async def test_a_site_leads_to_its_service_and_nobody_elses_name_does(machine: M
 
     process = proxy.running(machine.directory)
     assert process is not None
-    assert await machine.serve() == proxy.Told()
+    assert await machine.serve() == proxy.ProxyStatus()
     await asyncio.wait_for(process.wait_gone(), 10)
 
 
@@ -181,7 +182,7 @@ OUT = ("..", ".", "%2e%2e", "%2E.", ".%2e", "%252e%252e", "..;a=b", "..%3b", ".;
 
 
 async def test_a_path_does_not_lead_out_of_what_an_ingress_opens(machine: Machine) -> None:
-    await machine.serve(machine.site("shop.test", ways=(Way("/public", False, "shop/web", 80),)))
+    await machine.serve(machine.site("shop.test", ways=(SiteRoute("/public", False, "shop/web", 80),)))
     slashes = ("/{}/admin", "%2f{}%2fadmin", "\\{}\\admin", "%5C{}%5cadmin", "/{}")
     for path in (f"/public{form.format(part)}" for part in OUT for form in slashes):
         assert (await asked(machine, path)).startswith(b"HTTP/1.1 400 "), path

@@ -11,7 +11,7 @@ from typing import Any
 from tests.unit.controllers.gitsource_doubles import MemoryApi, MemoryGit, OwnDoor, PeoplesDoor
 from veil.client.kinds import GITSOURCES
 from veil.gitops.cluster import Cluster
-from veil.gitops.ending import Ending
+from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
 
 INTERVAL_S = 60.0
@@ -52,7 +52,7 @@ class World:
             return f"{asyncio.get_running_loop().time():012.3f}"
 
         syncer = Syncer(OwnDoor(self.api), Cluster(PeoplesDoor(self.api)), self.git, now)
-        self.followers = controller.Followers(self.api, syncer, Ending(self.api, syncer, now), chance=lambda: 0.0)
+        self.followers = controller.Followers(self.api, syncer, SourceDeletion(self.api, syncer, now), chance=lambda: 0.0)
         for (kind, _, _), obj in self.api.objects.copy().items():
             if kind == "GitSource":
                 self.followers.seen(deepcopy(obj))

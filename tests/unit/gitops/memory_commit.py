@@ -6,7 +6,7 @@ from dulwich.index import commit_tree
 from dulwich.object_store import MemoryObjectStore
 from dulwich.objects import Blob
 
-from veil.gitops.commits import CommitTree
+from veil.gitops.fetch.commits import CommitTree
 
 
 class Link(str):

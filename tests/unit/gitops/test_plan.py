@@ -7,7 +7,7 @@ import pytest
 
 from veil.gitops.annotations import FROM_GIT
 from veil.gitops.owner import OWNER, Identity, is_owned, mark
-from veil.gitops.plan import REMOVED_SHARE_MAX, SEVERAL, Facts, Left, Neighbour, Wanted, contested, plan, whole
+from veil.gitops.plan import REMOVED_SHARE_MAX, SEVERAL, DescribedObject, Facts, Left, Neighbour, contested, plan, whole
 from veil.rollout.names import SUPPLIED
 from veil.types import Obj
 
@@ -35,7 +35,7 @@ def facts(wanted: Iterable[Obj], there: Iterable[Obj], inventory: dict[Identity,
     live = {named(one["metadata"]["name"]): one for one in there}
     if inventory is None:
         inventory = {identity: one["metadata"]["uid"] for identity, one in live.items() if is_owned(one, ME, identity)}
-    wanted_by_identity = {named(one["metadata"]["name"]): Wanted(one, one) for one in wanted}
+    wanted_by_identity = {named(one["metadata"]["name"]): DescribedObject(one, one) for one in wanted}
     return Facts(uid=ME, wanted=wanted_by_identity, live=live, inventory=inventory, **more)
 
 
@@ -93,10 +93,10 @@ def test_a_request_to_a_source_that_git_describes_is_kept() -> None:
     asked = {"at": "now", "prune": "a" * 40}
     there = whole(written, ME, identity, None)
     there = {**there, "spec": {**written["spec"], "request": asked}}
-    step = plan(Facts(uid=ME, wanted={identity: Wanted(written, written)}, live={identity: there}))
+    step = plan(Facts(uid=ME, wanted={identity: DescribedObject(written, written)}, live={identity: there}))
     assert (step.change, list(step.unchanged)) == ((), [identity])
     changed = {**written, "spec": {"url": "https://git.example.org/other.git"}}
-    (sent,) = plan(Facts(uid=ME, wanted={identity: Wanted(changed, changed)}, live={identity: there})).change
+    (sent,) = plan(Facts(uid=ME, wanted={identity: DescribedObject(changed, changed)}, live={identity: there})).change
     assert sent["spec"] == {"url": "https://git.example.org/other.git", "request": asked}
 
 

@@ -22,10 +22,20 @@ from veil.agent.firewall import Attached, rules
 from veil.agent.resolvers import names_conf
 from veil.errors import InvalidInput, WireInvalid
 from veil.mesh import messages as mesh
-from veil.services import haproxy
-from veil.services.known import Known
+from veil.services.carrier import haproxy
+from veil.services.carrier.lookups import Lookups
 from veil.services.policies import SHUT, policies_of
-from veil.services.state import Behind, Certificate, Replica, Served, Service, Site, Space, State, Way
+from veil.services.state import (
+    CarrierState,
+    Certificate,
+    Replica,
+    ServedInstance,
+    Service,
+    ServiceBackend,
+    Site,
+    SiteRoute,
+    Space,
+)
 from veil.types import Generation, ReplicaKey
 from veil.wire.codec import Message, decode, encode
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
@@ -108,8 +118,10 @@ def changed(value: Any, *, inside: bool = False) -> Iterator[Any]:
             yield from (others | {key: new} for new in changed(one, inside=inside))
 
 
-_FIELDS = {*State.__struct_fields__} | {
-    name for kind in (Served, Service, Behind, Replica, Space, Site, Way, Certificate) for name in kind.__struct_fields__
+_FIELDS = {*CarrierState.__struct_fields__} | {
+    name
+    for kind in (ServedInstance, Service, ServiceBackend, Replica, Space, Site, SiteRoute, Certificate)
+    for name in kind.__struct_fields__
 }
 
 
@@ -145,7 +157,7 @@ POLICIES = NamespacePolicies(
 )
 
 
-def firewall(policies: bytes, state: State) -> str:
+def firewall(policies: bytes, state: CarrierState) -> str:
     attached = [
         Attached(interface=f"veth{at}", address=SUBNET[at], namespace=one.namespace, own=one.own, names=one.names)
         for at, one in enumerate(state.served, 2)
@@ -170,27 +182,27 @@ def test_policies_are_rules_as_they_were_meant_or_none() -> None:
     assert tried > 10
 
 
-def a_state() -> State:
+def a_state() -> CarrierState:
     key = ReplicaKey(object_id("shop", "web"), Generation(1), 0)
-    behind = Behind(name="web", object_id=key.object_id, targets=(8080,), ready=(Replica(b"p" * 32, 1, 0),))
-    return State(
-        served=(Served(address="10.88.0.2", namespace="shop", names=("web-1-0", "web"), own=False, instance=key.text),),
+    behind = ServiceBackend(name="web", object_id=key.object_id, targets=(8080,), ready=(Replica(b"p" * 32, 1, 0),))
+    return CarrierState(
+        served=(ServedInstance(address="10.88.0.2", namespace="shop", names=("web-1-0", "web"), own=False, instance=key.text),),
         spaces=(Space(name="shop", id=key.object_id[:16], ticket=b"t", policies=encode(POLICIES)),),
         services=(Service(namespace="shop", name="web", ports=(80,), called=(("http", "TCP", 80),), workloads=(behind,)),),
         sites=(
-            Site(host="shop.example", namespace="shop", ways=(Way("/a", True, "shop/web", 80),), thumbprint="thumb"),
-            Site(host="*.shop.example", namespace="shop", ways=(Way("/", False, "shop/web", 80),), redirect=True),
+            Site(host="shop.example", namespace="shop", ways=(SiteRoute("/a", True, "shop/web", 80),), thumbprint="thumb"),
+            Site(host="*.shop.example", namespace="shop", ways=(SiteRoute("/", False, "shop/web", 80),), redirect=True),
         ),
         certificates=(Certificate(("shop.example",), "PEM"),),
         addresses={"shop/web": "198.18.0.1"},
     )
 
 
-def rendered(state: State) -> dict[str, str]:
+def rendered(state: CarrierState) -> dict[str, str]:
     """What parsers read of it, by file: haproxy's, the firewall's, and answers to questions for names."""
-    found = haproxy.files(state, directory=Path("sites"), ports=haproxy.Ports(80, 443), user=(1, 1))
+    found = haproxy.files(state, directory=Path("sites"), ports=haproxy.WebPorts(80, 443), user=(1, 1))
     found = {name: text for name, text in found.items() if not name.endswith(".pem")}  # OpenSSL has read these
-    names = Known(state).names
+    names = Lookups(state).names
     questions = [dns.message.make_query(name, kind) for name, kind in (("web", "A"), ("_http._tcp.web", "SRV"), ("web-1-0", "A"))]
     answers = [names.answer(question, "10.88.0.2") for question in questions]
     return found | {"names": "\n".join(map(str, answers)), "rules": firewall(state.spaces[0].policies, state)}
@@ -205,7 +217,7 @@ def test_nothing_that_a_node_knows_of_others_ends_a_line_of_its_files() -> None:
     tried = 0
     for new in changed(msgspec.to_builtins(good, builtin_types=(bytes,))):
         try:
-            state = msgspec.convert(new, State)
+            state = msgspec.convert(new, CarrierState)
         except msgspec.ValidationError:
             continue  # read as no state
         if state.addresses != good.addresses or state.served[0].address != good.served[0].address:

@@ -11,14 +11,15 @@ import pytest
 
 from veil.errors import Forbidden, SignatureInvalid, Untrusted
 from veil.identity import Identity, seal
-from veil.services import connecting, meeting, sockets
-from veil.services.connecting import YES, Connections
-from veil.services.encryption import server_context
-from veil.services.listening import Listening
+from veil.services import meeting, sockets
+from veil.services.carrier import connections
+from veil.services.carrier.callbacks import WaitingConnections
+from veil.services.carrier.connections import YES, Connections
+from veil.services.carrier.encryption import server_context
+from veil.services.carrier.listener import Listening
 from veil.services.meeting import COMES, RELAYED_BYTES_PER_S, TOKEN_S, WAITS, Meetings, greeting, make_token, read_token
-from veil.services.relaying import Stream
-from veil.services.state import Door, Meeting
-from veil.services.waiting import Waiting
+from veil.services.relay import Stream
+from veil.services.state import Meeting, ServiceAddress
 from veil.types import ClusterId, PeerId
 
 CLUSTER = ClusterId(b"c" * 32)
@@ -27,7 +28,7 @@ CLUSTER = ClusterId(b"c" * 32)
 @pytest.fixture(autouse=True)
 def patience(monkeypatch: pytest.MonkeyPatch) -> None:
     """A busy machine is no reason to fail."""
-    for module in (connecting, meeting, sockets):
+    for module in (connections, meeting, sockets):
         monkeypatch.setattr(module, "CONNECT_S", 30.0)
 
 
@@ -56,12 +57,12 @@ class Node:
         self.identity = Identity.generate()
         self.replicas = Replicas()
         self.meetings = Meetings(self.identity, lambda: CLUSTER)
-        self.doors: dict[PeerId, Door] = {}
+        self.doors: dict[PeerId, ServiceAddress] = {}
         self.connections = Connections(self.doors.get, self.meetings)
         listener = socket.socket()
         listener.bind(("127.0.0.1", 0))
         context = server_context(self.identity)
-        self.waiting = Waiting(context, self.replicas.serve)
+        self.waiting = WaitingConnections(context, self.replicas.serve)
         self.door = Listening(listener, context, self.replicas, self.meetings)  # type: ignore[arg-type]
 
     @property
@@ -72,7 +73,7 @@ class Node:
         """``other`` waits there for this one."""
         token = make_token(at.identity, CLUSTER, (self.peer, other.peer), time.time())
         host, port = at.door.place
-        self.doors[other.peer] = Door(peer=other.peer, hosts=() if at is self else (host,), port=port, token=token)
+        self.doors[other.peer] = ServiceAddress(peer=other.peer, hosts=() if at is self else (host,), port=port, token=token)
         other.waiting.sync((Meeting(peer=self.peer, hosts=(host,), port=port, token=token),))
 
     async def says(self, other: "Node", words: bytes) -> bytes:

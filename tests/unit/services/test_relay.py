@@ -10,9 +10,9 @@ from contextlib import asynccontextmanager
 import pytest
 
 from veil.identity import Identity
-from veil.services import relaying
-from veil.services.encryption import client_context, server_context
-from veil.services.relaying import CHUNK_BYTES, FRAME_MAX_BYTES, LIMIT_BYTES, Outcome, Stream, carry, join, relay
+from veil.services import relay as relaying
+from veil.services.carrier.encryption import client_context, server_context
+from veil.services.relay import CHUNK_BYTES, FRAME_MAX_BYTES, LIMIT_BYTES, RelayOutcome, Stream, carry, join, relay
 
 SIZE = 3 << 20
 
@@ -120,7 +120,7 @@ async def test_many_slow_readers_make_all_read_less_at_a_time(monkeypatch: pytes
                 await asyncio.sleep(0.01)
         assert len(relaying._ROOM.given()) == relaying.RECORD_BYTES
         await asyncio.gather(sending, send(server, b""), server.reader.read(-1))
-        assert await work is Outcome.ENDED
+        assert await work is RelayOutcome.ENDED
     assert relaying._ROOM.full == 0
     assert len(relaying._ROOM.given()) > CHUNK_BYTES
 
@@ -130,7 +130,7 @@ async def test_a_connection_that_ended_well_can_be_given_up_again() -> None:
     async with connected() as (client, program), connected() as (far, server):
         work = asyncio.create_task(join(program, far))
         await asyncio.gather(send(server, bytes(SIZE)), send(client, b""), client.reader.read(-1))
-        assert await work is Outcome.ENDED
+        assert await work is RelayOutcome.ENDED
         program.abort()
 
 
@@ -139,13 +139,13 @@ async def test_a_connection_that_breaks_before_a_byte_leaves_the_program_another
         work = asyncio.create_task(carry(program, near))
         await asyncio.sleep(0)
         far.abort()
-        assert await work is Outcome.UNUSED
+        assert await work is RelayOutcome.UNUSED
         async with connected(tls=True) as (other, server):
             work = asyncio.create_task(carry(program, other))
             server.writer.write(b"\0\0\0\2hi")
             assert await client.reader.readexactly(2) == b"hi"
             server.abort()
-            assert await work is Outcome.BROKEN
+            assert await work is RelayOutcome.BROKEN
         with pytest.raises(ConnectionResetError):
             await client.reader.readexactly(1)
 
@@ -181,4 +181,4 @@ async def test_a_pace_is_kept() -> None:
         await asyncio.gather(send(client, bytes(SIZE)), send(server, b""), server.reader.read(-1))
         assert asyncio.get_running_loop().time() - began_s >= 0.04
         assert sum(told) == SIZE
-        assert await work is Outcome.ENDED
+        assert await work is RelayOutcome.ENDED

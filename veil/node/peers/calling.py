@@ -12,8 +12,8 @@ from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.peers.doors import ASK_DEADLINE_S, Doors
 from veil.services.meeting import TOKEN_S, make_token
-from veil.services.running import Running
-from veil.services.state import Door, Meeting
+from veil.services.state import Meeting, ServiceAddress
+from veil.services.supervisor import Running
 from veil.store.projection import Projection
 from veil.types import Clock, ClusterId, PeerId
 from veil.wire.codec import decode, encode, sha256
@@ -64,7 +64,7 @@ class Calling:
 
     # whoever seeks
 
-    async def call(self, peer: PeerId) -> Door | None:
+    async def call(self, peer: PeerId) -> ServiceAddress | None:
         """Where to meet ``peer``, which waits there by now; None for nowhere."""
         for offer in (self._last, self._here, self._at_thirds):
             places = await offer(peer)
@@ -74,7 +74,7 @@ class Calling:
             else:
                 self._taken.setdefault(peer, (taken[0], self._clock.monotonic_s() + TOKEN_S / 2))
                 hosts = () if taken[0].at == self._identity.peer_id else await self._doors.found(PeerId(taken[0].at))
-                return Door(peer=peer, hosts=hosts, port=taken[0].port, token=taken[0].token)
+                return ServiceAddress(peer=peer, hosts=hosts, port=taken[0].port, token=taken[0].token)
         return None
 
     async def _last(self, peer: PeerId) -> tuple[MeetingPlace, ...]:

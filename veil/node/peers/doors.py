@@ -12,7 +12,7 @@ from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.mesh.addresses import leads_away, parse_place
 from veil.mesh.ports import Mesh
-from veil.services.state import Door
+from veil.services.state import ServiceAddress
 from veil.store.projection import Projection
 from veil.types import Clock, PeerId
 from veil.wire.codec import decode, encode
@@ -61,10 +61,10 @@ class Doors:
         self._port = port
         self._local = local
         self._answers = answers
-        self._known: dict[PeerId, tuple[Door, float]] = {}
+        self._known: dict[PeerId, tuple[ServiceAddress, float]] = {}
         self._closed: dict[PeerId, str] = {}
         self._looking: dict[PeerId, asyncio.Task[None]] = {}
-        self.call: Callable[[PeerId], Awaitable[Door | None]] = _nobody
+        self.call: Callable[[PeerId], Awaitable[ServiceAddress | None]] = _nobody
         """Asks a node that cannot be dialled to wait where this one gets to, and says where that is."""
         mesh.serve(DOOR, self._serve)
 
@@ -73,7 +73,7 @@ class Doors:
         """The nodes with Instances that programs here look for, and that let nobody in, each with where that was tried."""
         return sorted(self._closed.values())
 
-    async def find(self, peers: Iterable[PeerId]) -> list[Door]:
+    async def find(self, peers: Iterable[PeerId]) -> list[ServiceAddress]:
         """Theirs, as far as they are known within PATIENCE_S."""
         wanted = [*peers]
         for peer in wanted:
@@ -93,7 +93,7 @@ class Doors:
             if not (port := await self._port_of(peer)):
                 self._closed.pop(peer, None)
                 return
-            door = Door(peer=peer, hosts=await self.found(peer), port=port)
+            door = ServiceAddress(peer=peer, hosts=await self.found(peer), port=port)
             if not await self._is_open(door.hosts, door.port):
                 called = await self.call(peer)
                 if called is None:

@@ -26,8 +26,8 @@ from veil.node.instances import reachable
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import members_of
 from veil.node.peers.doors import ASK_DEADLINE_S, Doors
-from veil.services.running import Running
-from veil.services.state import Behind, Replica, Service, Space
+from veil.services.state import Replica, Service, ServiceBackend, Space
+from veil.services.supervisor import Running
 from veil.services.tickets import give
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -286,7 +286,7 @@ class ServiceDirectory:
                 udp_ports=one.udp_ports,
                 called=tuple((port.name, port.protocol, port.port) for port in one.named),
                 workloads=tuple(
-                    Behind(
+                    ServiceBackend(
                         name=of.name,
                         object_id=object_id(name, of.name),
                         targets=of.targets,

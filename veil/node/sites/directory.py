@@ -9,8 +9,8 @@ from collections.abc import Callable, Sequence
 from veil.manifest.withheld import withheld_from
 from veil.node.sites.certificates import Certificates
 from veil.node.sites.planning import Problem, key_of, planned
-from veil.services.proxy import Told, mark
-from veil.services.running import Running
+from veil.services.proxy import ProxyStatus, mark
+from veil.services.supervisor import Running
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, PeerId, rfc3339
 
@@ -112,7 +112,7 @@ class SiteDirectory:
             self._note(ingress, reason, message or "clients reach it", self._node, usual=not problems or problems[0] == STARTING)
 
 
-def _of_machine(told: Told) -> list[Problem]:
+def _of_machine(told: ProxyStatus) -> list[Problem]:
     if told.reason:
         return [Problem(told.reason, told.message)]
     return [] if told.ports else [STARTING]

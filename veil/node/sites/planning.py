@@ -11,7 +11,7 @@ from veil.manifest.conforming import conforms
 from veil.manifest.ingresses import broken, hosts
 from veil.manifest.schemas import schema
 from veil.node.sites.certified import end_of, names_in, pem_of
-from veil.services.state import Certificate, Site, Way
+from veil.services.state import Certificate, Site, SiteRoute
 from veil.types import Obj
 
 Find = Callable[[str, str, str], Obj | None]
@@ -59,7 +59,7 @@ def planned(
     ordered = [one for one in listed if _is_sound(one)]
     holders = _holders(ordered, held)
     problems: dict[Key, list[Problem]] = {key_of(one): [] if one in ordered else [MALFORMED] for one in listed}
-    ways: dict[str, dict[tuple[str, bool], Way]] = {}
+    ways: dict[str, dict[tuple[str, bool], SiteRoute]] = {}
     certified: dict[str, dict[str, None]] = {}
     redirected, proven = set[str](), set[str]()
     for one in ordered:
@@ -126,7 +126,7 @@ def _holders(ordered: Sequence[Obj], held: Mapping[str, str]) -> dict[str, str]:
     return found
 
 
-def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[Way]:
+def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[SiteRoute]:
     """Of one host. What no path of it is for goes to the default backend."""
     rules = [rule for rule in spec.get("rules") or () if rule.get("host", "") == host]
     found = [path for rule in rules for path in (rule.get("http") or {}).get("paths") or ()]
@@ -141,7 +141,7 @@ def _ways(spec: Obj, host: str, namespace: str, find: Find) -> Iterator[Way]:
             )
         except (AttributeError, KeyError, TypeError, ValueError):
             port = 0  # nobody checked what it leads to
-        yield Way(path.get("path", "/"), path.get("pathType") == "Exact", f"{namespace}/{service['name']}", port)
+        yield SiteRoute(path.get("path", "/"), path.get("pathType") == "Exact", f"{namespace}/{service['name']}", port)
 
 
 def _port(wanted: Obj, service: Obj | None, workload: Obj | None) -> int:

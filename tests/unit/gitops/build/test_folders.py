@@ -6,9 +6,9 @@ import pytest
 
 from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, workload
 from veil.errors import ManifestInvalid
-from veil.gitops import build as building
-from veil.gitops import files as reading
-from veil.gitops.build import build, left_out
+from veil.gitops.build import files as reading
+from veil.gitops.build import objects as building
+from veil.gitops.build.objects import build, left_out
 from veil.manifest.schemas import ANCHORED_KINDS
 
 

@@ -8,7 +8,7 @@ import pytest
 
 from tests.unit.gitops.memory_commit import Content, MemoryCommit
 from veil.errors import ManifestInvalid
-from veil.gitops.build import build
+from veil.gitops.build.objects import build
 
 WEB = """\
 apiVersion: apps/v1

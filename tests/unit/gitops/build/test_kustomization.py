@@ -12,8 +12,8 @@ import yaml
 
 from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, workload
 from veil.errors import ManifestInvalid
-from veil.gitops import build as building
-from veil.gitops.build import build
+from veil.gitops.build import objects as building
+from veil.gitops.build.objects import build
 
 SHOP = """\
 apiVersion: veil.dev/v1alpha1

@@ -4,8 +4,8 @@ import msgspec
 import pytest
 
 from veil.errors import InvalidInput
-from veil.gitops.address import Credentials, Remote
-from veil.gitops.redaction import redacted
+from veil.gitops.fetch.address import Credentials, Remote
+from veil.gitops.fetch.redaction import redacted
 from veil.types import Secret
 
 KEY = "-----BEGIN OPENSSH PRIVATE KEY-----\r\nb3BlbnNzaC1rZXktdjEA\r\nc2VjcmV0\r\n-----END OPENSSH PRIVATE KEY-----"

@@ -3,19 +3,19 @@ import time
 import pytest
 
 from veil.errors import InvalidInput
-from veil.gitops.refs import Ref, Resolved
+from veil.gitops.fetch.refs import Ref, ResolvedRef
 
 A, B, C, D = (letter * 40 for letter in "abcd")
 
 
 def test_a_branch_and_a_tag_of_one_name_are_two_things() -> None:
     refs = {"refs/heads/main": A, "refs/tags/main": B}
-    assert Ref(branch="main").among(refs) == Resolved(A, "refs/heads/main")
-    assert Ref(tag="main").among(refs) == Resolved(B, "refs/tags/main")
+    assert Ref(branch="main").among(refs) == ResolvedRef(A, "refs/heads/main")
+    assert Ref(tag="main").among(refs) == ResolvedRef(B, "refs/tags/main")
 
 
 def test_an_annotated_tag_is_its_commit_and_its_object() -> None:
-    assert Ref(tag="v1").among({"refs/tags/v1": A, "refs/tags/v1^{}": B}) == Resolved(B, "refs/tags/v1", A)
+    assert Ref(tag="v1").among({"refs/tags/v1": A, "refs/tags/v1^{}": B}) == ResolvedRef(B, "refs/tags/v1", A)
 
 
 def test_the_newest_version_by_meaning_not_by_alphabet() -> None:
@@ -26,8 +26,8 @@ def test_the_newest_version_by_meaning_not_by_alphabet() -> None:
         "refs/tags/latest": D,
         "refs/heads/v1.99.0": D,
     }
-    assert Ref(semver="1.x").among(refs) == Resolved(B, "refs/tags/v1.10.0")
-    assert Ref(semver=">=1.10.0-0").among(refs) == Resolved(C, "refs/tags/v1.11.0-rc.1")
+    assert Ref(semver="1.x").among(refs) == ResolvedRef(B, "refs/tags/v1.10.0")
+    assert Ref(semver=">=1.10.0-0").among(refs) == ResolvedRef(C, "refs/tags/v1.11.0-rc.1")
     assert Ref(semver="^2").among(refs) is None
 
 
@@ -81,4 +81,4 @@ def test_refs_that_say_too_little_or_too_much(given: dict[str, str]) -> None:
 )
 def test_going_back_is_what_nobody_asked_for(wanted: Ref, applied: str, now: str, goes_back: bool) -> None:
     """Another range, or another tag, is a person's word."""
-    assert wanted.goes_back(Resolved(A, f"refs/tags/{now}"), applied and f"refs/tags/{applied}") == goes_back
+    assert wanted.goes_back(ResolvedRef(A, f"refs/tags/{now}"), applied and f"refs/tags/{applied}") == goes_back

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from veil.client.kinds import NAMESPACES, Resource
-from veil.gitops import repositories
-from veil.gitops.address import Remote
 from veil.gitops.cluster import owned_by
-from veil.gitops.fetchd import Answer
-from veil.gitops.refs import Resolved
-from veil.gitops.repositories import AT_ONCE, PATIENCE_S, Repositories
+from veil.gitops.fetch import repositories
+from veil.gitops.fetch.address import Remote
+from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.refs import ResolvedRef
+from veil.gitops.fetch.repositories import AT_ONCE, PATIENCE_S, Repositories
 from veil.outbound.hosts import Hosts
 from veil.types import Obj
 
@@ -28,7 +28,7 @@ async def test_reading_many_commits(
     """Each is a process that may take much memory. Servers that hang keep nobody waiting for good."""
     under_way = seen = begun = 0
 
-    async def checkout(*_: Any, **__: Any) -> Answer:
+    async def checkout(*_: Any, **__: Any) -> FetchAnswer:
         nonlocal under_way, seen, begun
         under_way, begun = under_way + 1, begun + 1
         seen = max(seen, under_way)
@@ -36,11 +36,11 @@ async def test_reading_many_commits(
             await asyncio.sleep(takes_s)
         finally:
             under_way -= 1
-        return Answer()
+        return FetchAnswer()
 
     monkeypatch.setattr(repositories, "checkout", checkout)
     all_of_them = Repositories(tmp_path)
-    tasks = [asyncio.create_task(all_of_them.read(SOURCE, Resolved("a" * 40))) for _ in range(10 * AT_ONCE)]
+    tasks = [asyncio.create_task(all_of_them.read(SOURCE, ResolvedRef("a" * 40))) for _ in range(10 * AT_ONCE)]
     await asyncio.sleep(until_s + 0.5)
     for task in tasks:
         task.cancel()
@@ -52,9 +52,9 @@ async def test_an_operators_own_namespaces_may_name_the_private_network(monkeypa
     """Each with connections of its own: one that is kept would let the others in."""
     asked = []
 
-    async def resolve(remote: Remote, *_: Any, session: object, **__: Any) -> Resolved:
+    async def resolve(remote: Remote, *_: Any, session: object, **__: Any) -> ResolvedRef:
         asked.append((remote.hosts, session))
-        return Resolved("a" * 40)
+        return ResolvedRef("a" * 40)
 
     monkeypatch.setattr(repositories, "resolve", resolve)
     api = FakeApi({"default": "0xAb", "theirs": "0xcd"})

@@ -2,7 +2,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.gitops.scratch import PREFIX, scratch
+from veil.gitops.fetch.scratch import PREFIX, scratch
 
 
 def test_a_folder_goes_whatever_happens(tmp_path: Path) -> None:

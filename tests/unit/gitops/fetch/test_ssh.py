@@ -6,10 +6,10 @@ import pytest
 from dulwich.repo import Repo
 
 from veil.errors import AuthenticationFailed, GitUnavailable, RepositoryNotFound, VeilError
-from veil.gitops import ssh, transport
-from veil.gitops.address import Credentials, Remote
-from veil.gitops.refs import Ref
-from veil.gitops.remote import resolve
+from veil.gitops.fetch import ssh, transport
+from veil.gitops.fetch.address import Credentials, Remote
+from veil.gitops.fetch.refs import Ref
+from veil.gitops.fetch.remote import resolve
 from veil.types import Secret
 
 REMOTE = Remote(url="ssh://git@git.example.org/team/it's.git", credentials=Credentials(private_key=Secret(b"key")))

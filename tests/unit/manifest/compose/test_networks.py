@@ -6,7 +6,7 @@ from veil.cli.convert import printed
 from veil.manifest.compose import convert
 from veil.manifest.network_policies import read_policies
 from veil.manifest.validate import read
-from veil.services.policies import SOMEWHERE, Policies, Source, passes
+from veil.services.policies import SOMEWHERE, ConnectionSource, Policies, passes
 from veil.types import Obj, PeerId
 
 
@@ -18,7 +18,7 @@ def reaches(objects: list[Obj], source: str, to: str) -> bool:
     """``SOMEWHERE`` is an address outside."""
     of = {kind: [one for one in objects if one["kind"] == kind] for kind in ("NetworkPolicy", "Workload")}
     policies = Policies(read_policies(of["NetworkPolicy"], of["Workload"], lambda name: (PeerId(b"p" * 32),)))
-    ends = {SOMEWHERE: Source(client=SOMEWHERE).end}
+    ends = {SOMEWHERE: ConnectionSource(client=SOMEWHERE).end}
     leaves = source == SOMEWHERE or passes(policies.leaving(source), ends.get(to, to), "TCP", 80)
     return leaves and (to == SOMEWHERE or passes(policies.entering(to), ends.get(source, source), "TCP", 80))
 

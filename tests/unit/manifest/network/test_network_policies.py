@@ -11,7 +11,7 @@ from veil.manifest.forms import form_of
 from veil.manifest.network_policies import read_policies
 from veil.manifest.validate import default, read
 from veil.objects.canonical import Admitted
-from veil.services.policies import SOMEWHERE, Policies, Source, passes, resolves
+from veil.services.policies import SOMEWHERE, ConnectionSource, Policies, passes, resolves
 from veil.types import Obj, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.network_policies import CLOSED, NOTHING, POLICIES_MAX, NamespacePolicies
@@ -45,12 +45,12 @@ def policies(*texts: str, workloads: list[Obj] | None = None) -> Policies:
 
 def enters(of: Policies, source: str, to: str, port: int = 5432, protocol: Any = "TCP") -> bool:
     """``source``: a workload, or an address."""
-    end = Source(client=source).end if source[0].isdigit() else source
+    end = ConnectionSource(client=source).end if source[0].isdigit() else source
     return passes(of.entering(to), end, protocol, port)
 
 
 def leaves(of: Policies, source: str, to: str, port: int = 5432, protocol: Any = "TCP") -> bool:
-    return passes(of.leaving(source), Source(client=to).end if to[0].isdigit() else to, protocol, port)
+    return passes(of.leaving(source), ConnectionSource(client=to).end if to[0].isdigit() else to, protocol, port)
 
 
 def test_without_policies_everybody_is_free() -> None:
@@ -264,7 +264,7 @@ def test_its_own_namespace_can_be_selected() -> None:
 def test_an_address_is_none_of_a_workload() -> None:
     """Who came in from outside through a proxy that does not say for whom is nobody."""
     some = policies("  podSelector: {}\n  ingress: [{from: [{podSelector: {}}]}]")
-    assert not passes(some.entering("db"), Source().end, "TCP", 5432)
+    assert not passes(some.entering("db"), ConnectionSource().end, "TCP", 5432)
     assert not passes(some.entering("db"), IPv4Address("10.88.0.3"), "TCP", 5432)
 
 

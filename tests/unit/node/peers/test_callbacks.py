@@ -11,8 +11,8 @@ from veil.mesh.ports import PeerState
 from veil.node.peers.calling import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling
 from veil.node.peers.doors import DOOR_S, Doors
 from veil.services.meeting import TOKEN_S, read_token
-from veil.services.running import Running
-from veil.services.state import Door, StateFile
+from veil.services.state import ServiceAddress, StateFile
+from veil.services.supervisor import Running
 from veil.store.rows import NodeRow
 from veil.types import PeerId
 from veil.wire.codec import decode, encode
@@ -81,7 +81,7 @@ async def three(tmp_path: Path) -> Three:
     return await Three(tmp_path).start()
 
 
-async def found(site: Site, other: Site) -> Door:
+async def found(site: Site, other: Site) -> ServiceAddress:
     (door,) = await site.doors.find([other.identity.peer_id])
     return door
 

@@ -14,8 +14,8 @@ from veil.node.instances.reports import InstanceReports
 from veil.node.peers.doors import Doors
 from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
 from veil.services.policies import policies_of
-from veil.services.running import Running
-from veil.services.state import Served, State, StateFile
+from veil.services.state import CarrierState, ServedInstance, StateFile
+from veil.services.supervisor import Running
 from veil.store.objects import ObjectStore
 from veil.types import Address, Generation, Obj, PeerId
 from veil.wire.codec import decode, encode, sha256
@@ -27,7 +27,7 @@ pytestmark = pytest.mark.looptime
 
 SPACE = object_id("default", "")[:16]
 READY = InstanceStatus(phase="Running", ready=True, observed_s=5)
-WEB = Served(address="10.88.0.2", namespace="default", names=("web-1-0", "web"), own=False)
+WEB = ServedInstance(address="10.88.0.2", namespace="default", names=("web-1-0", "web"), own=False)
 
 
 class Scene:
@@ -107,7 +107,7 @@ class Scene:
             ((one["status"], one["reason"], one["message"]) for one in conditions if one["type"] == condition), ("", "", "")
         )
 
-    def state(self, name: str = "far") -> State:
+    def state(self, name: str = "far") -> CarrierState:
         return StateFile(self.directory / name / "services.json").read()
 
 

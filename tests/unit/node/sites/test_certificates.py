@@ -15,8 +15,8 @@ from veil.node.sites.directory import SiteDirectory
 from veil.node.sites.issuing import Issued, Order
 from veil.objects.canonical import Admitted
 from veil.services import proxy
-from veil.services.running import STATE, Running
 from veil.services.state import StateFile
+from veil.services.supervisor import STATE, Running
 from veil.types import Obj, PeerId
 
 pytestmark = pytest.mark.looptime
@@ -104,7 +104,7 @@ class Home:
 @pytest.fixture
 def home(tmp_path: Path) -> Home:
     made = Home(tmp_path)
-    proxy.tell(tmp_path, proxy.Told((80, 443)))
+    proxy.tell(tmp_path, proxy.ProxyStatus((80, 443)))
     return made
 
 
@@ -159,10 +159,10 @@ async def test_without_an_issuer_it_says_so(home: Home) -> None:
 async def test_what_the_machine_lacks_is_told_at_the_ingress(home: Home) -> None:
     await home.later(0)
     await home.later(SETTLED_S)
-    proxy.tell(home.directory, proxy.Told((80,), "SitePortTaken", "another program has port 443"))
+    proxy.tell(home.directory, proxy.ProxyStatus((80,), "SitePortTaken", "another program has port 443"))
     assert await home.later(0) == "SitePortTaken"
     assert home.store.get("Ingress", "shop", "a")["status"]["loadBalancer"]["ingress"], "it is reached by HTTP"
-    proxy.tell(home.directory, proxy.Told((), "HaproxyMissing", "there is no haproxy on this machine"))
+    proxy.tell(home.directory, proxy.ProxyStatus((), "HaproxyMissing", "there is no haproxy on this machine"))
     assert await home.later(0) == "HaproxyMissing"
     assert home.store.get("Ingress", "shop", "a")["status"]["loadBalancer"] == {}
 

@@ -13,7 +13,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from veil.node.sites.certificates import is_due
 from veil.node.sites.certified import pem_in
 from veil.node.sites.planning import Plan, planned
-from veil.services.state import Way
+from veil.services.state import SiteRoute
 from veil.types import Obj
 
 BEGIN = datetime(2026, 1, 1, tzinfo=UTC)
@@ -78,16 +78,20 @@ def test_paths_lead_to_ports_by_number_and_by_name_of_services_and_workloads() -
     ]
     made = plan(an_ingress("a", rules=[{"host": "a.test", "http": {"paths": paths}}], defaultBackend=backend("web", number=81)))
     (site,) = made.sites
-    assert site.ways == (Way("/", False, "shop/web", 80), Way("/api", True, "shop/api", 8080), Way("/old", False, "shop/web", 0))
+    assert site.ways == (
+        SiteRoute("/", False, "shop/web", 80),
+        SiteRoute("/api", True, "shop/api", 8080),
+        SiteRoute("/old", False, "shop/web", 0),
+    )
     assert reasons(made, "a") == ["BackendMissing"]
 
 
 def test_a_default_backend_has_what_no_path_is_for() -> None:
     made = plan(an_ingress("a", rules=[{"host": "a.test"}], defaultBackend=backend("web", number=81)))
-    assert [(site.host, site.ways) for site in made.sites] == [("a.test", (Way("/", False, "shop/web", 81),))]
+    assert [(site.host, site.ways) for site in made.sites] == [("a.test", (SiteRoute("/", False, "shop/web", 81),))]
     alone = an_ingress("b", defaultBackend=backend("web", number=81))
     del alone["spec"]["rules"]
-    assert [(site.host, site.ways) for site in plan(alone).sites] == [("", (Way("/", False, "shop/web", 81),))]
+    assert [(site.host, site.ways) for site in plan(alone).sites] == [("", (SiteRoute("/", False, "shop/web", 81),))]
 
 
 def test_the_first_of_two_namespaces_has_a_host_and_keeps_it() -> None:

@@ -7,11 +7,12 @@ from collections.abc import AsyncIterator, Callable
 import pytest
 
 from veil.identity import Identity
-from veil.services import connecting, sockets
-from veil.services.connecting import YES, Connections
-from veil.services.encryption import server_context
+from veil.services import sockets
+from veil.services.carrier import connections as connecting
+from veil.services.carrier.connections import YES, Connections
+from veil.services.carrier.encryption import server_context
 from veil.services.meeting import Meetings
-from veil.services.state import Door
+from veil.services.state import ServiceAddress
 from veil.types import ClusterId, PeerId
 
 SHORT_S = 0.3
@@ -32,9 +33,9 @@ class Far:
     async def start(self) -> None:
         self.server = await asyncio.start_server(self._serve, "127.0.0.1", 0, ssl=server_context(self.identity))
 
-    def door(self, peer: PeerId) -> Door | None:
+    def door(self, peer: PeerId) -> ServiceAddress | None:
         port = self.server.sockets[0].getsockname()[1]
-        return Door(peer=peer, hosts=("127.0.0.1",), port=port) if peer == self.peer else None
+        return ServiceAddress(peer=peer, hosts=("127.0.0.1",), port=port) if peer == self.peer else None
 
     async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self.begun += 1
@@ -46,7 +47,7 @@ class Far:
         writer.close()
 
 
-def connecting_to(door: Callable[[PeerId], Door | None]) -> Connections:
+def connecting_to(door: Callable[[PeerId], ServiceAddress | None]) -> Connections:
     return Connections(door, Meetings(Identity.generate(), lambda: ClusterId(bytes(32))))
 
 

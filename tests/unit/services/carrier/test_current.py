@@ -5,8 +5,8 @@ from pathlib import Path
 
 from veil.identity import Identity
 from veil.runtime.detached import ProcessId, parse_stat
-from veil.services.process import ALONE_S, Current
-from veil.services.state import State, StateFile
+from veil.services.carrier.process import ALONE_S, Current
+from veil.services.state import CarrierState, StateFile
 
 MEMBER = Identity.generate().peer_id
 
@@ -27,13 +27,13 @@ def own() -> ProcessId:
 def test_beside_a_node_that_is_away_for_long_nobody_is_a_member(tmp_path: Path) -> None:
     file, hours = StateFile(tmp_path / "services.json"), Hours()
     alive, gone = (own().pid, own().start_ticks), (own().pid, own().start_ticks + 1)
-    file.write(State(node=alive, members=(MEMBER,)))
+    file.write(CarrierState(node=alive, members=(MEMBER,)))
     current = Current(StateFile(tmp_path / "services.json"), hours)
     current()
     hours.now_s += 2 * ALONE_S
     current.sync()
     assert current().members == {MEMBER}, "the node runs, and has nothing new to say"
-    file.write(State(node=gone, members=(MEMBER,)))
+    file.write(CarrierState(node=gone, members=(MEMBER,)))
     current()
     hours.now_s += ALONE_S - 1
     current.sync()
@@ -41,7 +41,7 @@ def test_beside_a_node_that_is_away_for_long_nobody_is_a_member(tmp_path: Path) 
     hours.now_s += 2
     current.sync()
     assert current().members == set()
-    file.write(State(node=alive, members=(MEMBER,)))
+    file.write(CarrierState(node=alive, members=(MEMBER,)))
     current()
     current.sync()
     assert current().members == {MEMBER}, "it is back"

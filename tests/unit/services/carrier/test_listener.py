@@ -7,13 +7,13 @@ import pytest
 
 from veil.identity import Identity
 from veil.mesh.admission import Rate
-from veil.services import listening
-from veil.services.connecting import YES, Connections
-from veil.services.encryption import server_context
-from veil.services.listening import Listening
+from veil.services.carrier import listener as listening
+from veil.services.carrier.connections import YES, Connections
+from veil.services.carrier.encryption import server_context
+from veil.services.carrier.listener import Listening
 from veil.services.meeting import Meetings
-from veil.services.relaying import Stream
-from veil.services.state import Door
+from veil.services.relay import Stream
+from veil.services.state import ServiceAddress
 from veil.types import ClusterId
 
 BURST = 6
@@ -36,7 +36,7 @@ async def test_handshakes_that_lead_to_nothing_are_bounded(monkeypatch: pytest.M
     listener.bind(("127.0.0.1", 0))
     meetings = Meetings(identity, lambda: ClusterId(bytes(32)))
     door = Listening(listener, server_context(identity), Replicas(), meetings)  # type: ignore[arg-type]
-    places = {identity.peer_id: Door(peer=identity.peer_id, hosts=("127.0.0.1",), port=door.place[1])}
+    places = {identity.peer_id: ServiceAddress(peer=identity.peer_id, hosts=("127.0.0.1",), port=door.place[1])}
     member = Connections(places.get, meetings)
     for _ in range(2 * BURST):
         (await member.open(identity.peer_id, b"me")).abort()

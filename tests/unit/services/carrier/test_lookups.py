@@ -7,19 +7,19 @@ import pytest
 from msgspec import structs
 
 from veil.services.addresses import POOL, assign
-from veil.services.known import Entrance, Known, Target
-from veil.services.outgoing import in_order
-from veil.services.policies import Source
-from veil.services.state import Behind, Replica, Served, Service, Space, State
+from veil.services.carrier.lookups import HostPort, Lookups, ReplicaPort
+from veil.services.carrier.outgoing import in_order
+from veil.services.policies import ConnectionSource
+from veil.services.state import CarrierState, Replica, ServedInstance, Service, ServiceBackend, Space
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import object_id
 
 DB = object_id("team-a", "db")
 WEB, STRANGER = (
-    Served(address=f"10.88.0.{number}", namespace=namespace, names=("web",), own=False, instance=f"i{number}")
+    ServedInstance(address=f"10.88.0.{number}", namespace=namespace, names=("web",), own=False, instance=f"i{number}")
     for number, namespace in ((2, "team-a"), (3, "team-b"))
 )
-HERE = Served(
+HERE = ServedInstance(
     address="10.88.0.4",
     namespace="team-a",
     names=("db-1-0", "db"),
@@ -28,21 +28,21 @@ HERE = Served(
     ports=(5432,),
 )
 READY = (Replica(b"p" * 32, 1, 0), Replica(b"q" * 32, 1, 1))
-KNOWN = Known(
-    State(
+KNOWN = Lookups(
+    CarrierState(
         served=(WEB, STRANGER, HERE),
         services=(
             Service(
                 namespace="team-a",
                 name="db",
                 ports=(80, 5432),
-                workloads=(Behind(name="db", object_id=DB, targets=(8080, 5432), ready=READY),),
+                workloads=(ServiceBackend(name="db", object_id=DB, targets=(8080, 5432), ready=READY),),
             ),
         ),
         addresses={"team-a/db": "198.18.0.1", "team-a/db/db-1": "198.18.0.2", "team-a/gone": "198.18.0.3"},
     )
 )
-INSIDE = Source("web")
+INSIDE = ConnectionSource("web")
 
 
 def test_an_address_leads_to_all_replicas_or_to_one() -> None:
@@ -50,8 +50,8 @@ def test_an_address_leads_to_all_replicas_or_to_one() -> None:
     assert whole is not None
     assert one is not None
     keys = [ReplicaKey(DB, Generation(1), number) for number in (0, 1)]
-    assert whole.targets(80) == [Target(READY[0].peer, keys[0], 8080), Target(READY[1].peer, keys[1], 8080)]
-    assert one.targets(5432) == [Target(READY[1].peer, keys[1], 5432)]
+    assert whole.targets(80) == [ReplicaPort(READY[0].peer, keys[0], 8080), ReplicaPort(READY[1].peer, keys[1], 8080)]
+    assert one.targets(5432) == [ReplicaPort(READY[1].peer, keys[1], 5432)]
 
 
 @pytest.mark.parametrize(
@@ -59,7 +59,7 @@ def test_an_address_leads_to_all_replicas_or_to_one() -> None:
     [(STRANGER, "198.18.0.1", 5432), (WEB, "198.18.0.1", 22), (WEB, "198.18.0.3", 5432), (WEB, "198.18.0.9", 5432)],
     ids=["another-namespace", "another-port", "gone", "nobody's"],
 )
-def test_what_leads_nowhere(asker: Served, address: str, port: int) -> None:
+def test_what_leads_nowhere(asker: ServedInstance, address: str, port: int) -> None:
     assert KNOWN.goal(asker, address, port) is None
 
 
@@ -72,28 +72,28 @@ def test_a_replica_is_here_with_the_ports_that_it_lists() -> None:
 def test_a_namespace_opens_unlisted_ports_to_its_own_alone() -> None:
     """As Redis' and RabbitMQ's members reach each other in Kubernetes."""
     key, space = ReplicaKey(DB, Generation(1), 0), Space(name="team-a", id=DB[:16], open=True)
-    known = Known(structs.replace(KNOWN.state, spaces=(space,)))
+    known = Lookups(structs.replace(KNOWN.state, spaces=(space,)))
     goal = known.goal(WEB, "198.18.0.1", 16379)
     assert goal is not None
     assert [target.port for target in goal.targets(16379)] == [16379, 16379]
     assert [target.port for target in goal.targets(80)] == [8080, 8080], "what the Service says of a port stays"
     assert known.here(key, 16379, "TCP", INSIDE) == known.here(key, 53, "UDP", INSIDE) == HERE.address
     assert known.goal(STRANGER, "198.18.0.1", 16379) is None
-    assert known.here(key, 16379, "TCP", Source(client="192.0.2.1")) == ""
-    elsewhere = Known(structs.replace(KNOWN.state, spaces=(structs.replace(space, name="team-b"),)))
+    assert known.here(key, 16379, "TCP", ConnectionSource(client="192.0.2.1")) == ""
+    elsewhere = Lookups(structs.replace(KNOWN.state, spaces=(structs.replace(space, name="team-b"),)))
     assert (elsewhere.goal(WEB, "198.18.0.1", 16379), elsewhere.here(key, 16379, "TCP", INSIDE)) == (None, "")
 
 
 def test_who_says_nothing_of_ports_is_reached_at_any() -> None:
     key = ReplicaKey(DB, Generation(1), 0)
     silent = Service(
-        namespace="team-a", name="db", ports=(), workloads=(Behind(name="db", object_id=DB, targets=(), ready=READY[:1]),)
+        namespace="team-a", name="db", ports=(), workloads=(ServiceBackend(name="db", object_id=DB, targets=(), ready=READY[:1]),)
     )
     here = structs.replace(HERE, ports=())
-    known = Known(State(served=(WEB, STRANGER, here), services=(silent,), addresses={"team-a/db": "198.18.0.1"}))
+    known = Lookups(CarrierState(served=(WEB, STRANGER, here), services=(silent,), addresses={"team-a/db": "198.18.0.1"}))
     goal = known.goal(WEB, "198.18.0.1", 3306)
     assert goal is not None
-    assert goal.targets(3306) == [Target(READY[0].peer, key, 3306)]
+    assert goal.targets(3306) == [ReplicaPort(READY[0].peer, key, 3306)]
     assert known.here(key, 3306, "TCP", INSIDE) == here.address
     assert known.goal(STRANGER, "198.18.0.1", 3306) is None
 
@@ -107,17 +107,17 @@ def test_an_entrance_leads_to_its_service_and_a_port_to_one_alone() -> None:
         for name in ("first", "second", "closed")
     )
     by_node = structs.replace(closed, name="by-node", node_ports=((30080, 80),))
-    known = Known(State(services=(second, closed, first, by_node)))
-    assert known.entrances == {80: Entrance("team-a/first", 80), 30080: Entrance("team-a/by-node", 80)}
+    known = Lookups(CarrierState(services=(second, closed, first, by_node)))
+    assert known.entrances == {80: HostPort("team-a/first", 80), 30080: HostPort("team-a/by-node", 80)}
     for at, entrance in known.entrances.items():
         goal = known.entered(at, entrance)
         assert goal is not None
         assert (f"team-a/{goal.service.name}", len(goal.targets(entrance.port))) == (entrance.service, 2)
-    assert known.entered(80, Entrance("team-a/second", 80)) is None
+    assert known.entered(80, HostPort("team-a/second", 80)) is None
 
 
 def test_who_failed_comes_last_for_a_while() -> None:
-    first, second = (Target(one.peer, ReplicaKey(DB, Generation(1), one.replica), 80) for one in READY)
+    first, second = (ReplicaPort(one.peer, ReplicaKey(DB, Generation(1), one.replica), 80) for one in READY)
     avoided = {first: 10.0}
     assert all(in_order([first, second], avoided, 9.0) == [second, first] for _ in range(20))
     assert {in_order([first, second], avoided, 11.0)[0] for _ in range(100)} == {first, second}

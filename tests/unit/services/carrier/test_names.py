@@ -7,17 +7,17 @@ import dns.rrset
 import pytest
 from dns.message import Message
 
-from veil.services.names import Names
-from veil.services.state import Served
+from veil.services.carrier.names import Names
+from veil.services.state import ServedInstance
 
-WEB = Served(address="10.88.0.2", namespace="team-a", names=("web-1-0", "web"), own=True)
-DB0 = Served(address="10.88.0.3", namespace="team-a", names=("db-1-0", "db"), own=True)
-DB1 = Served(address="10.88.0.4", namespace="team-a", names=("db-1-1", "db"), own=True)
-OTHER = Served(address="10.88.0.5", namespace="team-b", names=("db-1-0", "db"), own=False)
+WEB = ServedInstance(address="10.88.0.2", namespace="team-a", names=("web-1-0", "web"), own=True)
+DB0 = ServedInstance(address="10.88.0.3", namespace="team-a", names=("db-1-0", "db"), own=True)
+DB1 = ServedInstance(address="10.88.0.4", namespace="team-a", names=("db-1-1", "db"), own=True)
+OTHER = ServedInstance(address="10.88.0.5", namespace="team-b", names=("db-1-0", "db"), own=False)
 NAMES = Names([WEB, DB0, DB1, OTHER])
 
 
-def ask(name: str, asker: Served = WEB, kind: str = "A") -> Message | None:
+def ask(name: str, asker: ServedInstance = WEB, kind: str = "A") -> Message | None:
     return NAMES.answer(dns.message.make_query(name, kind), asker.address)
 
 
@@ -167,7 +167,7 @@ def test_who_is_confined_hears_of_its_own_namespace_alone() -> None:
 def test_a_name_may_come_while_no_home_node_has_answered() -> None:
     names = Names([WEB, DB0, OTHER], unheard={"team-a"})
 
-    def may_come(name: str, asker: Served) -> bool:
+    def may_come(name: str, asker: ServedInstance) -> bool:
         return names.may_come(dns.message.make_query(name, "A"), asker.address)
 
     assert may_come("cache.team-a.veil.internal", WEB)

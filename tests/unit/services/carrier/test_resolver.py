@@ -9,8 +9,8 @@ import dns.rrset
 import pytest
 from dns.message import Message
 
-from veil.services.names import Names
-from veil.services.resolving import Resolving
+from veil.services.carrier.names import Names
+from veil.services.carrier.resolver import Resolving
 
 FIRST, SECOND = "192.0.2.1", "192.0.2.2"
 ADDRESS = "203.0.113.5"

@@ -4,8 +4,8 @@ import socket
 
 import pytest
 
-from veil.services.resolving import bound
-from veil.services.taking_over import take_over
+from veil.services.carrier.resolver import bound
+from veil.services.carrier.takeover import take_over
 
 HOST = "127.0.0.1"
 

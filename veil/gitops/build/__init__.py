@@ -1,0 +1,1 @@
+"""Builds objects from the files of a commit: plain manifests, or a kustomization."""

@@ -1,0 +1,187 @@
+"""ConfigMaps and Secrets that a kustomization makes of files and texts, and the names that say what is in them."""
+
+import base64
+import hashlib
+import json
+import re
+from collections.abc import Iterator
+from dataclasses import replace
+from posixpath import basename
+from typing import Any
+
+from veil.errors import InvalidInput
+from veil.gitops.build.files import CommitFiles
+from veil.gitops.build.kustomization import Kustomization
+from veil.gitops.build.origins import BuiltObject, Origin
+from veil.gitops.build.problems import Problems, invalid
+from veil.gitops.build.tree import EntryKind
+from veil.manifest.parse import Path
+
+GENERATORS = {"configMapGenerator": "ConfigMap", "secretGenerator": "Secret"}
+
+BASE64_LINE_CHARS = 70
+"""Where kustomize breaks base64. The break is a part of what a name is computed from."""
+
+HASH_CHARS = 10
+"""How much of a digest a name has."""
+
+_LETTERS = str.maketrans("013ae", "ghkmt")
+"""Kubernetes' spelling of a digest, which makes no words."""
+
+_GO_ESCAPES = str.maketrans({char: f"\\u{ord(char):04x}" for char in "<>&\u2028\u2029"})
+"""What Go's JSON has in another way than Python's."""
+
+
+def generated(objects: list[BuiltObject], said: Kustomization, files: CommitFiles, problems: Problems) -> list[BuiltObject]:
+    """``objects`` with what the generators of a kustomization make. One that merges changes the object of its name."""
+    for field, kind in GENERATORS.items():
+        for path, entry in said.items(field):
+            with problems.collected(said.located, path):
+                objects = _added(objects, _Generator(said, files, path, entry, kind).made(), entry.get("behavior", "create"))
+    return objects
+
+
+def _added(objects: list[BuiltObject], new: BuiltObject, behavior: str) -> list[BuiltObject]:
+    known = [obj for obj in objects if obj.kind == new.kind and new.name in (obj.name, *obj.names) and _is_near(obj, new)]
+    if behavior in ("create", "unspecified") and not known:
+        return [*objects, new]
+    if behavior in ("create", "unspecified"):
+        raise InvalidInput(f"{new.kind} {new.name} is there already, in {known[0].begins}: give this one `behavior: merge`")
+    if len(known) != 1:
+        others = f"{len(known)} objects are called so" if known else "there is none"
+        raise InvalidInput(f"`behavior: {behavior}` needs one {new.kind} {new.name} of resources, and {others}")
+    return [_over(obj, new, behavior) if obj is known[0] else obj for obj in objects]
+
+
+def _is_near(obj: BuiltObject, new: BuiltObject) -> bool:
+    """Whether the object is or was in the namespace that the generator says."""
+    return not (said := new.value["metadata"].get("namespace")) or obj.value["metadata"].get("namespace") == said
+
+
+def _over(obj: BuiltObject, new: BuiltObject, behavior: str) -> BuiltObject:
+    """``obj`` with the contents of ``new`` alone, or with both. Its name has a digest if both should have one."""
+    if behavior == "merge" and obj.value.get("stringData"):
+        raise invalid(obj, ("stringData",), "is lost when a generator merges into this Secret: write data, in base64")
+    kept = ("apiVersion", "kind", "metadata", *(("data", "binaryData") if behavior == "merge" else ()))
+    changed = replace(obj, value={key: value for key, value in obj.value.items() if key in kept})
+    for path, value in _leaves(new.value):
+        if path[0] != "metadata" or path[1] in ("labels", "annotations"):
+            changed = changed.put(path, value, new.place(path))
+    return replace(changed, has_digest=obj.has_digest and new.has_digest)
+
+
+def _leaves(value: dict[str, Any], path: Path = ()) -> Iterator[tuple[Path, Any]]:
+    for key, item in value.items():
+        if isinstance(item, dict):
+            yield from _leaves(item, (*path, key))
+        else:
+            yield (*path, key), item
+
+
+class _Generator:
+    """One entry of a kustomization's generators."""
+
+    def __init__(self, said: Kustomization, files: CommitFiles, path: Path, entry: dict[str, Any], kind: str) -> None:
+        self._said = said
+        self._files = files
+        self._path = path
+        self._entry = entry
+        self._kind = kind
+
+    def made(self) -> BuiltObject:
+        """Raises InvalidInput, ManifestInvalid and NotFound."""
+        entry, place = self._entry, self._said.place(self._path)
+        general, own = self._said.get("generatorOptions") or {}, entry.get("options") or {}
+        metadata = {key: entry[key] for key in ("name", "namespace") if entry.get(key)}
+        for part in ("labels", "annotations"):
+            if notes := {**(general.get(part) or {}), **(own.get(part) or {})}:
+                metadata[part] = notes
+        value: dict[str, Any] = {"apiVersion": "v1", "kind": self._kind, "metadata": metadata}
+        changed: dict[Path, Origin] = {}
+        for content_path, name, content in self._contents():
+            part, text = self._stored(content)
+            if name in value.setdefault(part, {}) or ("data", name) in changed or ("binaryData", name) in changed:
+                raise invalid(self._said.located, content_path, f"{name} is there already")
+            value[part][name] = text
+            changed[part, name] = self._said.place(content_path)
+        if self._kind == "Secret":
+            value["type"] = entry.get("type") or "Opaque"
+        if general.get("immutable") or own.get("immutable"):
+            value["immutable"] = True
+        is_plain = general.get("disableNameSuffixHash") or own.get("disableNameSuffixHash")
+        return BuiltObject(value=value, file=place.file, lines={(): place.line}, changed=changed, has_digest=not is_plain)
+
+    def _stored(self, content: bytes) -> tuple[str, str]:
+        """The field that has ``content``, and how."""
+        if self._kind == "ConfigMap":
+            try:
+                return "data", content.decode()
+            except UnicodeDecodeError:
+                return "binaryData", _base64(content)
+        return "data", _base64(content)
+
+    def _contents(self) -> Iterator[tuple[Path, str, bytes]]:
+        """Where each content is named, its own name, and what it is."""
+        entry = self._entry
+        envs: list[tuple[Path, str]] = [(("envs", index), name) for index, name in enumerate(entry.get("envs") or ())]
+        envs += [(("env",), entry["env"])] if entry.get("env") else []
+        path: Path
+        for path, name in envs:
+            for key, text in _variables(self._file(name), name):
+                yield (*self._path, *path), key, text.encode()
+        for index, text in enumerate(entry.get("literals") or ()):
+            path = (*self._path, "literals", index)
+            key, equals, literal = text.partition("=")
+            if not key or not equals:
+                raise invalid(self._said.located, path, f"{text} is no literal: write NAME=TEXT")
+            if len(literal) > 1 and literal[0] == literal[-1] and literal[0] in "\"'":
+                literal = literal[1:-1]
+            yield path, key, literal.encode()
+        for index, text in enumerate(entry.get("files") or ()):
+            path = (*self._path, "files", index)
+            key, equals, name = text.rpartition("=")
+            if "=" in key or (equals and not (key and name)):
+                raise invalid(self._said.located, path, f"{text} is no file: write PATH or NAME=PATH")
+            yield path, key or basename(name), self._file(name)
+
+    def _file(self, name: str) -> bytes:
+        path, kind = self._said.find(self._files, name)
+        if kind is not EntryKind.FILE:
+            raise InvalidInput(f"{name} is a folder: name its files")
+        return self._files.text(path)
+
+
+def _variables(content: bytes, name: str) -> Iterator[tuple[str, str]]:
+    """Of a file with a NAME=TEXT in each line. Raises InvalidInput."""
+    try:
+        lines = content.decode("utf-8-sig").split("\n")
+    except UnicodeDecodeError as error:
+        raise InvalidInput(f"{name} is not UTF-8 text: name it under files") from error
+    for number, line in enumerate(lines, start=1):
+        text = line.removesuffix("\r").lstrip()
+        if not text or text.startswith("#"):
+            continue
+        key, equals, value = text.partition("=")
+        if not equals:
+            raise InvalidInput(f"{name}:{number}: {key} has no value, and the machine that builds gives none: write {key}=…")
+        yield key, value
+
+
+def _base64(content: bytes) -> str:
+    text = base64.b64encode(content).decode()
+    if len(text) < BASE64_LINE_CHARS:
+        return text
+    return re.sub(f"(.{{1,{BASE64_LINE_CHARS}}})", r"\1\n", text)
+
+
+def digest_of(obj: BuiltObject) -> str:
+    """What kustomize puts behind the name of a generated object: another one for each content. The name does not count."""
+    value = obj.value
+    told = {"kind": obj.kind, "name": "", "data": value.get("data") or ""}
+    if obj.kind == "Secret":
+        told["type"] = value.get("type") or ""
+    other = "stringData" if obj.kind == "Secret" else "binaryData"
+    if value.get(other):
+        told[other] = value[other]
+    text = json.dumps(told, sort_keys=True, separators=(",", ":"), ensure_ascii=False).translate(_GO_ESCAPES)
+    return hashlib.sha256(text.encode()).hexdigest()[:HASH_CHARS].translate(_LETTERS)

@@ -1,0 +1,61 @@
+"""Other images for containers."""
+
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+from veil.gitops.build.origins import BuiltObject, Origin
+from veil.manifest.parse import Path
+
+
+class ImageName(NamedTuple):
+    """A reference taken apart; tag and digest may be empty."""
+
+    name: str
+    tag: str
+    digest: str
+
+    @classmethod
+    def of(cls, text: str) -> "ImageName":
+        rest, _, digest = text.partition("@")
+        name, colon, tag = rest.rpartition(":")
+        return cls(rest, "", digest) if not colon or "/" in tag else cls(name, tag, digest)
+
+    def __str__(self) -> str:
+        return self.name + (f":{self.tag}" if self.tag else "") + (f"@{self.digest}" if self.digest else "")
+
+
+def with_image(obj: BuiltObject, change: dict[str, Any], place: Origin) -> tuple[BuiltObject, bool]:
+    """The object with one entry of `images`, and whether the entry meant any of its containers."""
+    found = False
+    for path, text in list(_images(obj.value)):
+        image = ImageName.of(text)
+        if image.name == change["name"]:
+            found = True
+            obj = obj.put(path, str(_changed(image, change)), place)
+    return obj, found
+
+
+def _changed(image: ImageName, change: dict[str, Any]) -> ImageName:
+    """A new tag or digest takes the place of both."""
+    tag, digest = change.get("newTag", ""), change.get("digest", "")
+    if tag or digest:
+        image = ImageName(image.name, tag, digest)
+    elif change.get("tagSuffix"):
+        image = ImageName(image.name, image.tag + change["tagSuffix"], "")
+    return image._replace(name=change.get("newName") or image.name)
+
+
+def _images(value: Any, path: Path = ()) -> Iterator[tuple[Path, str]]:
+    """Those of all containers, wherever the kind has them."""
+    if isinstance(value, list):
+        for index, item in enumerate(value):
+            yield from _images(item, (*path, index))
+    if not isinstance(value, dict):
+        return
+    for name, below in value.items():
+        if name in ("containers", "initContainers") and isinstance(below, list):
+            for index, container in enumerate(below):
+                if isinstance(container, dict) and isinstance(container.get("image"), str):
+                    yield (*path, name, index, "image"), container["image"]
+        else:
+            yield from _images(below, (*path, name))

@@ -1,0 +1,123 @@
+"""What a kustomization file says, checked: fields that Veil does not build are refused by name and never skipped."""
+
+import re
+from collections.abc import Iterator
+from dataclasses import dataclass, replace
+from posixpath import join
+from typing import Any
+
+from veil.errors import FieldError, InvalidInput, ManifestInvalid, NotFound
+from veil.gitops.build.files import CommitFiles, below
+from veil.gitops.build.origins import Origin
+from veil.gitops.build.problems import Problems, invalid
+from veil.gitops.build.tree import EntryKind
+from veil.manifest.conforming import conforms
+from veil.manifest.explain import explain
+from veil.manifest.parse import Located, Path
+from veil.manifest.schemas import schema
+
+NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
+
+_ELSEWHERE = {
+    "helmCharts": "render the chart, and commit the manifests",
+    "helmChartInflationGenerator": "render the chart, and commit the manifests",
+    "helmGlobals": "render the chart, and commit the manifests",
+    "vars": "write the values out, or set them by patches",
+    "replacements": "write the values out, or set them by patches",
+    "generators": "commit what they make",
+    "transformers": "use patches, images, labels and replicas",
+    "validators": "check before you commit",
+    "configurations": "Veil knows the fields of its own kinds",
+    "crds": "Veil knows the fields of its own kinds",
+    "openapi": "Veil knows the fields of its own kinds",
+    "buildMetadata": "leave it out",
+    "sortOptions": "leave it out: the order of objects means nothing",
+}
+"""What kustomize has and Veil does not build, and what to do instead."""
+
+_REMOTE = re.compile(r".*(:|\?|//)|(www\.)?(github|gitlab|bitbucket)\.")
+"""What kustomize would fetch."""
+
+
+@dataclass(frozen=True, slots=True)
+class Kustomization:
+    """One file, and the folder that it describes."""
+
+    folder: str
+    located: Located
+    source: list[str]
+    """The file's lines."""
+
+    @property
+    def is_component(self) -> bool:
+        return bool(self.located.value.get("kind") == "Component")
+
+    def get(self, field: str) -> Any:
+        """A field's value, None when it is left out or empty."""
+        return self.located.value.get(field) or None
+
+    def items(self, field: str) -> Iterator[tuple[Path, Any]]:
+        """The items of a list, with their paths."""
+        for index, item in enumerate(self.get(field) or ()):
+            yield (field, index), item
+
+    def place(self, path: Path) -> Origin:
+        return Origin(self.located.file, self.located.line_of(path))
+
+    def find(self, files: CommitFiles, name: str, above: tuple[str, ...] = ()) -> tuple[str, EntryKind]:
+        """What an entry means: a file or folder of the same commit, not one of ``above``. Nothing is ever connected to.
+
+        Raises NotFound, InvalidInput.
+        """
+        try:
+            path, kind = files.find(below(self.folder, name))
+        except ManifestInvalid as error:
+            raise InvalidInput(error.message, hint=error.hint) from error  # to be told with the line that names it
+        except NotFound as error:
+            if _REMOTE.match(name):
+                raise InvalidInput(f"{name} is elsewhere, and one commit says everything: copy it, or follow it too") from error
+            raise
+        if path in above:
+            raise InvalidInput(f"{name} leads back to {path or 'the root'}, which this is a part of")
+        return path, kind
+
+
+def kustomization_in(files: CommitFiles, folder: str) -> str:
+    """The path of the folder's kustomization file; empty without one."""
+    found = [name for name in NAMES if files.folder(folder).get(name, EntryKind.FOLDER) is not EntryKind.FOLDER]
+    return join(folder, found[0]) if found else ""
+
+
+def read(files: CommitFiles, folder: str, path: str, problems: Problems) -> Kustomization:
+    """The fields of the kustomization file at ``path`` that are right; the others go to ``problems``. Raises ManifestInvalid."""
+    nowhere = Located(None, path)
+    for name in NAMES:
+        if name in files.folder(folder) and join(folder, name) != path:
+            raise invalid(nowhere, (), f"is beside {name}: keep one of them")
+    real, _ = files.find(path)
+    found = files.documents(real)
+    if len(found) != 1:
+        raise invalid(nowhere, (), "has several documents" if found else "is empty: name the manifests under resources")
+    for error in _errors(found[0]):
+        problems.add(error)
+    known = schema("Kustomization")["properties"]
+    fields = found[0].value.items() if isinstance(found[0].value, dict) else ()
+    right = {field: value for field, value in fields if conforms(value, known.get(field, False))}
+    return Kustomization(folder, replace(found[0], value=right), files.text(real).decode("utf-8-sig").splitlines())
+
+
+def _errors(located: Located) -> Iterator[FieldError]:
+    value = located.value
+    if not isinstance(value, dict):
+        yield located.error((), "is no kustomization: it has no fields")
+        return
+    said = {key: item for key, item in value.items() if item is not None}
+    for field in [field for field in said if field in _ELSEWHERE]:
+        if said.pop(field) not in ([], {}):
+            yield located.error((field,), f"is not built here: {_ELSEWHERE[field]}")
+    if not conforms(said, schema("Kustomization")):
+        from veil.manifest.schema_errors import schema_errors
+
+        checked = replace(located, value=said)
+        for error in schema_errors(said, "Kustomization"):
+            yield from explain(checked, tuple(error.absolute_path), error)

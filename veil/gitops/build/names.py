@@ -1,0 +1,117 @@
+"""What names another object follows when a kustomization gives that one another name."""
+
+from collections.abc import Iterator, Mapping, Sequence
+
+from veil.gitops.build.fields import at, found, pod_of
+from veil.gitops.build.generators import digest_of
+from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
+from veil.gitops.build.problems import Problems, invalid
+from veil.manifest.parse import Path
+from veil.manifest.validate import DEFAULT_NAMESPACE
+
+_CONTAINERS = ("containers", "initContainers")
+
+OF_PODS: Mapping[str, tuple[str, ...]] = {
+    "ConfigMap": (
+        "volumes/configMap/name",
+        "volumes/projected/sources/configMap/name",
+        *(f"{containers}/env/valueFrom/configMapKeyRef/name" for containers in _CONTAINERS),
+        *(f"{containers}/envFrom/configMapRef/name" for containers in _CONTAINERS),
+    ),
+    "Secret": (
+        "volumes/secret/secretName",
+        "volumes/secret/name",
+        "volumes/projected/sources/secret/name",
+        "imagePullSecrets/name",
+        *(f"{containers}/env/valueFrom/secretKeyRef/name" for containers in _CONTAINERS),
+        *(f"{containers}/envFrom/secretRef/name" for containers in _CONTAINERS),
+    ),
+    "PersistentVolumeClaim": ("volumes/persistentVolumeClaim/claimName",),
+    "ServiceAccount": ("serviceAccountName",),
+}
+"""Fields of pods that name an object, by its kind."""
+
+OF_OTHERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
+    "Ingress": {
+        "Service": (
+            "spec/rules/http/paths/backend/service/name",
+            "spec/rules/http/paths/backend/serviceName",
+            "spec/defaultBackend/service/name",
+            "spec/backend/serviceName",
+        ),
+        "Secret": (
+            "spec/tls/secretName",
+            "metadata/annotations/ingress.kubernetes.io/auth-secret",
+            "metadata/annotations/nginx.ingress.kubernetes.io/auth-secret",
+            "metadata/annotations/nginx.ingress.kubernetes.io/auth-tls-secret",
+        ),
+        "ConfigMap": ("metadata/annotations/nginx.ingress.kubernetes.io/fastcgi-params-configmap",),
+    },
+    "StatefulSet": {
+        "Service": ("spec/serviceName",),
+        "StorageClass": ("spec/volumeClaimTemplates/spec/storageClassName",),
+    },
+    "PersistentVolumeClaim": {"StorageClass": ("spec/storageClassName",)},
+}
+"""Fields of other kinds that do."""
+
+
+def followed(objects: Sequence[BuiltObject], problems: Problems) -> list[BuiltObject]:
+    """``objects`` under their last names, and everywhere these names instead of those that they had before."""
+    named = [_with_digest(obj) for obj in objects]
+    if not any(obj.names - {obj.name} for obj in named):
+        return named
+    known: dict[tuple[str, str, str], list[BuiltObject]] = {}
+    for obj in named:
+        for name in {obj.name, *obj.names}:
+            known.setdefault((obj.kind, _namespace(obj.kind, obj), name), []).append(obj)
+    results = []
+    for obj in named:
+        for kind, path in _references(obj):
+            with problems.collected(obj):
+                others = known.get((kind, _namespace(kind, obj), str(at(obj.value, path))), [])
+                if others and (name := _meant(others, obj, path).name) != at(obj.value, path):
+                    obj = obj.put(path, name, obj.place(path))
+        results.append(obj)
+    return results
+
+
+def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
+    """The kind of each object that ``obj`` names, and where it does."""
+    fields = dict(OF_OTHERS.get(obj.kind, {}))
+    if pod := pod_of(obj.value):
+        for kind, paths in OF_PODS.items():
+            fields[kind] = (*fields.get(kind, ()), *(f"{pod}/{path}" for path in paths))
+    for kind, paths in fields.items():
+        for path in paths:
+            for place in found(obj.value, path):
+                yield kind, place
+
+
+def _meant(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> BuiltObject:
+    """Which of the objects that have or had the name ``obj`` means: one of the nearest folder. Raises ManifestInvalid."""
+    nearest = max(_nearness(other, obj) for other in others)
+    near = [other for other in others if _nearness(other, obj) == nearest]
+    near = [other for other in near if other.name == at(obj.value, path)] or near
+    if len(names := sorted({other.name for other in near})) > 1:
+        raise invalid(obj, path, f"may mean {' or '.join(names)}: write the one that you mean")
+    return near[0]
+
+
+def _nearness(other: BuiltObject, obj: BuiltObject) -> tuple[int, int]:
+    """How many kustomizations both are made by, and how many more the other one is."""
+    common = 0
+    for one, two in zip(other.within, obj.within, strict=False):
+        if one != two:
+            break
+        common += 1
+    return common, common - len(other.within)
+
+
+def _namespace(kind: str, obj: BuiltObject) -> str:
+    """Where ``obj`` looks for an object of a kind."""
+    return "" if kind in CLUSTER_WIDE else str(obj.value["metadata"].get("namespace") or DEFAULT_NAMESPACE)
+
+
+def _with_digest(obj: BuiltObject) -> BuiltObject:
+    return obj.put(("metadata", "name"), f"{obj.name}-{digest_of(obj)}", obj.begins) if obj.has_digest else obj

@@ -1,0 +1,223 @@
+"""From a commit to the objects that it describes: plain manifests, or what a kustomization file makes of them.
+
+Everything that is wrong is found in one go, and nothing of a commit with a problem is given out. The rules are kustomize's, with
+what is Veil's own in docs/reference/kustomization.md.
+"""
+
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+from posixpath import join
+from typing import Any, NamedTuple
+
+from dulwich.ignore import IgnoreFilter
+
+from veil.errors import FieldError, InvalidInput, LimitExceeded
+from veil.gitops.build.changes import changed
+from veil.gitops.build.files import CommitFiles, below
+from veil.gitops.build.generators import generated
+from veil.gitops.build.kustomization import NAMES, Kustomization, kustomization_in, read
+from veil.gitops.build.names import followed
+from veil.gitops.build.origins import BuiltObject, has_metadata
+from veil.gitops.build.problems import Problems, invalid
+from veil.gitops.build.tree import EntryKind, Tree
+from veil.manifest.parse import SUFFIXES, Located
+from veil.manifest.schemas import ANCHORED_KINDS
+from veil.manifest.validate import NEEDLESS, identity_of, validate
+from veil.types import Obj
+
+OBJECTS_MAX = 10_000
+"""Objects of one commit."""
+BASES_DEPTH_MAX = 16
+"""Kustomizations that name each other, one below the other."""
+
+LOCAL_CONFIG = "config.kubernetes.io/local-config"
+"""The annotation of objects that are there for kustomize alone."""
+
+
+class Built(NamedTuple):
+    """One valid object, without defaults, and where it begins."""
+
+    obj: dict[str, Any]
+    file: str
+    line: int
+
+
+def build(
+    tree: Tree,
+    path: str,
+    *,
+    ignore: Sequence[str] = (),
+    namespace: str = "",
+    needless: Callable[[FieldError], None] | None = None,
+) -> list[Built]:
+    """The objects that the folder ``path`` of a commit describes, namespaces first; none for a folder without any.
+
+    ``ignore``: files and folders below ``path`` that are no manifests, as .gitignore names them.
+    ``namespace``: where objects go that name none; they are left without when it is empty.
+    ``needless`` hears of each object that is left out because its kind is not needed here; without it they are errors.
+
+    Raises ManifestInvalid with all that is wrong, each with its file and line.
+    """
+    building = _Building(CommitFiles(tree), ignore)
+    where = Located(None, path)
+    objects: list[BuiltObject] = []
+    try:
+        with building.problems.collected(where):
+            objects = building.resource(*building.files.find(below("", path.strip("/"))), ())
+        built = building.finished(objects, namespace, needless)
+    except LimitExceeded as error:
+        building.problems.add(FieldError(path="", message=error.message, file=path))
+    building.problems.tell()
+    return sorted(built, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"]))
+
+
+def left_out(tree: Tree, path: str, *, ignore: Sequence[str] = ()) -> list[str]:
+    """Below a folder without a kustomization file: what :func:`build` does not read, as it is ignored, hidden or a submodule."""
+    files = CommitFiles(tree)
+    folder, kind = files.find(below("", path.strip("/")))
+    if kind is not EntryKind.FOLDER or kustomization_in(files, folder):
+        return []
+    building = _Building(files, ignore)
+    building.manifests_below(folder)
+    return building.left_out
+
+
+class _Building:
+    """One build. A problem does not end it: what has one is left out of what follows."""
+
+    def __init__(self, files: CommitFiles, ignore: Sequence[str]) -> None:
+        self.files = files
+        self.problems = Problems()
+        self.left_out: list[str] = []
+        self._ignored = IgnoreFilter([pattern.encode() for pattern in ignore])
+        self._objects = 0
+        self._kustomizations = 0
+
+    # where objects come from
+
+    def resource(self, path: str, kind: EntryKind, above: tuple[str, ...]) -> list[BuiltObject]:
+        """The objects of a file or folder. ``above``: the folders of the kustomizations that lead there."""
+        if kind is EntryKind.FILE:
+            return self._manifest(path, "take it out of resources")
+        self.files.count(path)
+        if file := kustomization_in(self.files, path):
+            said = read(self.files, path, file, self.problems)
+            if said.is_component:
+                raise invalid(said.located, ("kind",), "a Component is named under components, not as a resource")
+            self._kustomizations += 1
+            number = self._kustomizations
+            return [replace(obj, within=(number, *obj.within)) for obj in self._kustomized(said, [], above)]
+        found = []
+        for manifest in self.manifests_below(path):
+            found += self._manifest(manifest, "name it under `ignore` in the GitSource if it is something else")
+        return found
+
+    def manifests_below(self, folder: str) -> list[str]:
+        """Files of a folder without a kustomization; each once, whichever links lead there."""
+        found: dict[str, None] = {}
+        seen = {folder}
+        waiting = [(folder, "")]
+        while waiting:
+            real, shown = waiting.pop()
+            inner = []
+            for name, kind in self.files.folder(real).items():
+                path, where = join(shown, name), Located(None, join(real, name))
+                if name.startswith(".") or kind is EntryKind.SUBMODULE or self._ignored.is_ignored(path):
+                    if kind is not EntryKind.FILE or name.lower().endswith(SUFFIXES):
+                        self.left_out.append(where.file)
+                    continue
+                target = where.file
+                with self.problems.collected(where):
+                    if kind is EntryKind.LINK:
+                        target, kind = self.files.find(where.file)
+                    if kind is EntryKind.FOLDER and self._ignored.is_ignored(f"{path}/"):
+                        self.left_out.append(where.file)
+                        continue
+                    if kind is EntryKind.FOLDER and target not in seen:
+                        seen.add(target)
+                        inner.append((target, path))
+                    elif kind is EntryKind.FILE and name in NAMES:
+                        way_out = f"follow {real}, or give {folder or 'the root'} one that names it"
+                        raise invalid(where, (), f"is below a folder without a kustomization: {way_out}")
+                    elif kind is EntryKind.FILE and name.lower().endswith(SUFFIXES):
+                        found[target] = None
+            waiting += reversed(inner)
+        return list(found)
+
+    def _manifest(self, path: str, way_out: str) -> list[BuiltObject]:
+        found = []
+        with self.problems.collected(Located(None, path)):
+            for located in (one for document in self.files.documents(path) for one in document.listed()):
+                self._objects += 1
+                if self._objects > OBJECTS_MAX:
+                    raise LimitExceeded(f"with {path} there are more than OBJECTS_MAX={OBJECTS_MAX} objects: split the source")
+                with self.problems.collected(located):
+                    if not isinstance(located.value, dict) or not {"apiVersion", "kind"} & located.value.keys():
+                        raise invalid(located, (), f"is no manifest, it has neither apiVersion nor kind: {way_out}")
+                    if not has_metadata(located.value):
+                        validate(located, kinds=ANCHORED_KINDS)
+                    found.append(BuiltObject.of(located))
+        return found
+
+    # what a kustomization makes of them
+
+    def _kustomized(self, said: Kustomization, given: list[BuiltObject], above: tuple[str, ...]) -> list[BuiltObject]:
+        """``given``: the objects of whoever names a component."""
+        objects, above = list(given), (*above, said.folder)
+        if len(above) > BASES_DEPTH_MAX:
+            raise LimitExceeded(f"{said.folder} is more than BASES_DEPTH_MAX={BASES_DEPTH_MAX} kustomizations deep")
+        for path, name in (*said.items("resources"), *said.items("bases")):
+            with self.problems.collected(said.located, path):
+                found = self.resource(*said.find(self.files, name, above), above)
+                objects += [replace(obj, via=(*obj.via, said.place(path))) for obj in found]
+        objects = generated(objects, said, self.files, self.problems)
+        for path, name in said.items("components"):
+            with self.problems.collected(said.located, path):
+                folder, kind = said.find(self.files, name, above)
+                file = kustomization_in(self.files, folder) if kind is EntryKind.FOLDER else ""
+                if not file:
+                    raise InvalidInput(f"{name} is no folder with a kustomization file")
+                self.files.count(folder)
+                component = read(self.files, folder, file, self.problems)
+                if not component.is_component:
+                    raise InvalidInput(f"{name} has no `kind: Component`: name it under resources")
+                objects = self._kustomized(component, objects, above)
+        return changed(objects, said, self.files, self.problems)
+
+    # the whole
+
+    def finished(
+        self, objects: list[BuiltObject], namespace: str, needless: Callable[[FieldError], None] | None = None
+    ) -> list[Built]:
+        """Each object checked, and no two the same."""
+        built = []
+        first: dict[tuple[str, str, str], BuiltObject] = {}
+        for obj in followed(objects, self.problems):
+            if obj.within and (obj.value["metadata"].get("annotations") or {}).get(LOCAL_CONFIG, "false") != "false":
+                continue
+            if needless is not None and obj.kind in NEEDLESS:
+                needless(obj.error(("kind",), f"{obj.kind} {obj.name} is left out: {NEEDLESS[obj.kind]}"))
+                continue
+            with self.problems.collected(obj):
+                valid = _in_namespace(validate(obj, kinds=ANCHORED_KINDS), namespace)
+                other = first.setdefault(identity_of(valid), obj)
+                if other is not obj:
+                    also = f", and both are {valid['kind']}s: give one another name" if other.kind != obj.kind else ""
+                    message = f"{other.kind} {obj.name} is there already, {_where(other, obj)}{also}"
+                    raise invalid(obj, ("metadata", "name"), message)
+                built.append(Built(valid, *obj.begins))
+        return built
+
+
+def _in_namespace(obj: Obj, namespace: str) -> Obj:
+    if namespace and identity_of(obj)[1]:
+        obj["metadata"].setdefault("namespace", namespace)
+    return obj
+
+
+def _where(other: BuiltObject, obj: BuiltObject) -> str:
+    """Where the same object is besides: in another place, or in the same one that two entries name."""
+    if other.begins != obj.begins:
+        return f"in {other.begins}"
+    ways = next(((one, two) for one, two in zip(other.via, obj.via, strict=False) if one != two), (*obj.via[:1], *obj.via[:1]))
+    return f"for {' and '.join(map(str, dict.fromkeys(ways)))} both name {obj.file}"

@@ -1,0 +1,144 @@
+"""An object on its way through kustomizations: its value, and the file and line that each part of it comes from."""
+
+from collections.abc import Hashable, Iterator
+from dataclasses import dataclass, field, replace
+from typing import Any, NamedTuple, Self
+
+from veil.errors import FieldError
+from veil.gitops.build.merge_keys import identity
+from veil.manifest.forms import FORMS
+from veil.manifest.parse import Located, Path, path_text
+from veil.manifest.schemas import ANCHORED_KINDS
+from veil.manifest.validate import REFUSED_KINDS
+
+KINDS = {*ANCHORED_KINDS, *(form.kind for form in FORMS if form.stored in ANCHORED_KINDS), *REFUSED_KINDS}
+"""Kinds that a kustomization can change. Those that are not taken have to be deleted by a patch."""
+
+CLUSTER_WIDE = {"Namespace", "PersistentVolume", "StorageClass", "ClusterRole", "ClusterRoleBinding"}
+"""Those of them that live in no namespace."""
+
+
+class Origin(NamedTuple):
+    file: str
+    line: int
+
+    def __str__(self) -> str:
+        return f"{self.file}:{self.line}"
+
+
+@dataclass(frozen=True, slots=True)
+class BuiltObject(Located):
+    """``lines`` are those of the object's own file; ``changed`` has what kustomizations set, and wins."""
+
+    changed: dict[Path, Origin] = field(default_factory=dict)
+    names: frozenset[str] = frozenset()
+    """Every name that it had before."""
+    via: tuple[Origin, ...] = ()
+    """Who named it as a resource, the nearest first."""
+    within: tuple[int, ...] = ()
+    """The kustomizations that it went through, by their numbers in this build, the last one first."""
+    has_digest: bool = False
+    """Whether its name will say what is in it."""
+
+    @classmethod
+    def of(cls, located: Located) -> Self:
+        return cls(value=located.value, file=located.file, lines=located.lines, typed=located.typed)
+
+    @property
+    def kind(self) -> str:
+        return str(self.value["kind"])
+
+    @property
+    def name(self) -> str:
+        return str(self.value["metadata"]["name"])
+
+    @property
+    def begins(self) -> Origin:
+        return Origin(self.file, self.line_of(()))
+
+    def place(self, path: Path) -> Origin:
+        """Where the part at ``path`` is written, or the nearest thing around it."""
+        while path and path not in self.changed and path not in self.lines:
+            path = path[:-1]
+        return self.changed.get(path) or Origin(self.file, self.lines.get(path, 0))
+
+    def error(self, path: Path, message: str) -> FieldError:
+        path = self.written_at(path)
+        file, line = self.place(path)
+        return FieldError(path=path_text(path), message=message, file=file, line=line)
+
+    def put(self, path: Path, value: Any, place: Origin) -> "BuiltObject":
+        """The object with ``value`` at ``path``, which ``place`` wants there. Mappings on the way are made."""
+        names = self.names | {self.name} if path == ("metadata", "name") else self.names
+        return replace(self, value=_put(self.value, path, value), changed={**self.changed, path: place}, names=names)
+
+    def become(self, value: dict[str, Any], place: Origin, patch: Located | None = None) -> "BuiltObject":
+        """The object as a patch has made it. What is new in it stands in ``patch``, or at ``place``."""
+        changed = dict(_traced(value, _Part(self.value, ()), _Part(patch.value, ()) if patch else None, self, patch, place))
+        names = self.names | {self.name}
+        return replace(self, value=value, lines={(): self.begins.line}, typed={}, changed=changed, names=names)
+
+
+def _put(value: Any, path: Path, new: Any) -> Any:
+    """What has another form than it should stays as it is: the object's schema names it."""
+    if not path:
+        return new
+    step = path[0]
+    if isinstance(value, list) and isinstance(step, int):
+        return [_put(item, path[1:], new) if index == step else item for index, item in enumerate(value)]
+    if value is not None and not isinstance(value, dict):
+        return value
+    whole = value or {}
+    return {**whole, step: _put(whole.get(step), path[1:], new)}
+
+
+class _Part(NamedTuple):
+    """A part of another version of the object, and its path there."""
+
+    value: Any
+    path: Path
+
+
+def _traced(
+    value: Any, old: _Part | None, new: _Part | None, before: BuiltObject, patch: Located | None, place: Origin, path: Path = ()
+) -> Iterator[tuple[Path, Origin]]:
+    """The place of ``value`` at ``path`` and of all in it. ``old`` and ``new``: the same part before, and in the patch."""
+    if old is not None and (isinstance(value, (dict, list)) or old.value == value):
+        yield path, before.place(old.path)
+    elif new is not None and patch is not None:
+        yield path, Origin(patch.file, patch.line_of(new.path))
+    else:
+        yield path, place
+    if isinstance(value, (dict, list)):
+        olds, news = _parts(old, path), _parts(new, path)
+        for name, part in _parts(_Part(value, path), path).items():
+            yield from _traced(part.value, olds.get(name), news.get(name), before, patch, place, part.path)
+
+
+def _parts(whole: _Part | None, path: Path) -> dict[Hashable, _Part]:
+    """What is in ``whole``, by what tells it from its neighbours. ``path`` is where that is in the object."""
+    if whole is not None and isinstance(whole.value, dict):
+        return {key: _Part(item, (*whole.path, key)) for key, item in whole.value.items()}
+    if whole is not None and isinstance(whole.value, list):
+        return {identity(path, item) or index: _Part(item, (*whole.path, index)) for index, item in enumerate(whole.value)}
+    return {}
+
+
+def copied(value: Any) -> Any:
+    """A copy of JSON that shares nothing, not even within itself as YAML's aliases do."""
+    if isinstance(value, dict):
+        return {key: copied(item) for key, item in value.items()}
+    return [copied(item) for item in value] if isinstance(value, list) else value
+
+
+def has_metadata(value: dict[str, Any]) -> bool:
+    """Whether an object has what a kustomization goes by. The rest may come from patches."""
+    metadata, texts = value.get("metadata"), ("apiVersion", "kind")
+    return (
+        all(isinstance(value.get(key), str) for key in texts)
+        and value["kind"] in KINDS
+        and isinstance(metadata, dict)
+        and isinstance(metadata.get("name"), str)
+        and all(isinstance(metadata.get(key, {}), dict) for key in ("labels", "annotations"))
+        and isinstance(value.get("spec", {}), dict)
+    )

@@ -1,0 +1,88 @@
+"""Files of this machine, built as the commit would be that has them."""
+
+import os
+from collections.abc import Callable
+from pathlib import Path
+
+from veil.errors import FieldError, ManifestInvalid, NotFound
+from veil.gitops.build.objects import build
+from veil.gitops.build.tree import EntryKind, TreeEntry
+from veil.manifest.parse import MANIFEST_MAX_BYTES
+from veil.types import Obj
+
+
+def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None) -> list[Obj]:
+    """The objects that ``folder`` describes, as a GitSource that follows it would find them.
+
+    ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
+
+    Raises ManifestInvalid, with files named from the current folder on.
+    """
+    tree = WorkingTree(_repository_of(folder))
+
+    def named(error: FieldError) -> FieldError:
+        return error._replace(file=os.path.relpath(tree.root / error.file))
+
+    needless = None if left_out is None else lambda error: left_out(str(named(error)))
+    try:
+        return [one.obj for one in build(tree, tree.path_of(folder), needless=needless)]
+    except ManifestInvalid as invalid:
+        raise ManifestInvalid([named(error) for error in invalid.errors], hint=invalid.hint) from None
+
+
+def _repository_of(folder: Path) -> Path:
+    """Where its commits begin. A folder that is in no repository may name any other."""
+    whole = folder.resolve()
+    return next((one for one in (whole, *whole.parents) if (one / ".git").exists()), Path(whole.anchor))
+
+
+class WorkingTree:
+    """A :class:`veil.gitops.build.tree.Tree`. Files that Git ignores are there, too."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root.resolve()
+
+    def path_of(self, path: Path) -> str:
+        """As the other methods take it."""
+        found = path.resolve().relative_to(self.root).as_posix()
+        return "" if found == "." else found
+
+    def folder(self, path: str) -> list[TreeEntry]:
+        try:
+            with os.scandir(self.root / path) as entries:
+                return [TreeEntry(entry.name, self._kind(entry)) for entry in entries]
+        except OSError as error:
+            raise NotFound(f"{path or self.root}: {error.strerror}") from None
+
+    def read(self, path: str) -> bytes:
+        try:
+            with (self.root / path).open("rb") as file:
+                content = file.read(MANIFEST_MAX_BYTES + 1)
+        except OSError as error:
+            raise _invalid(path, f"cannot be read: {error.strerror}") from None
+        if len(content) > MANIFEST_MAX_BYTES:
+            raise _invalid(path, f"more than MANIFEST_MAX_BYTES={MANIFEST_MAX_BYTES} bytes")
+        return content
+
+    def target(self, path: str) -> str:
+        try:
+            real = (self.root / path).resolve(strict=True)
+        except (OSError, RuntimeError):
+            raise NotFound(f"there is no {path}") from None
+        if not real.is_relative_to(self.root):
+            raise _invalid(path, "is a link out of the repository")
+        inside = [real, *real.parents]
+        if any((one / ".git").exists() for one in inside[: inside.index(self.root)]):
+            raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository by a GitSource too")
+        return self.path_of(real)
+
+    def _kind(self, entry: "os.DirEntry[str]") -> EntryKind:
+        if entry.is_symlink():
+            return EntryKind.LINK
+        if not entry.is_dir():
+            return EntryKind.FILE
+        return EntryKind.SUBMODULE if (Path(entry.path) / ".git").exists() else EntryKind.FOLDER
+
+
+def _invalid(path: str, message: str, *, hint: str = "") -> ManifestInvalid:
+    return ManifestInvalid([FieldError(path="", message=message, file=path)], hint=hint)

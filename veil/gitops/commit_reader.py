@@ -1,0 +1,223 @@
+"""What a commit describes, as the API would show it: each object tried out, and one that is wrong stops all.
+
+What was read is kept for each source, since most intervals find the same commit.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Generic, Protocol, TypeVar
+
+from veil.client.kinds import GITSOURCES
+from veil.errors import FieldError, ManifestInvalid, VeilError
+from veil.gitops import nested
+from veil.gitops.cluster import Cluster, together
+from veil.gitops.owner import Identity
+from veil.gitops.plan import DescribedObject, whole
+from veil.gitops.status import digest_of, inventory_of, named
+from veil.manifest.git_sources import masked
+from veil.manifest.schemas import is_namespaced
+from veil.manifest.validate import identity_of
+from veil.types import Obj
+
+NOTHING_APPLIED = "nothing of this commit was applied"
+GIVEN = ("name", "namespace", "labels", "annotations")
+"""What a repository says of metadata."""
+
+
+class Described(Protocol):
+    """An object of a commit and where it is written."""
+
+    @property
+    def obj(self) -> Obj: ...
+
+    @property
+    def file(self) -> str: ...
+
+    @property
+    def line(self) -> int: ...
+
+
+class NamedCommit(Protocol):
+    """What a ref names now."""
+
+    @property
+    def commit(self) -> str: ...
+
+    @property
+    def ref(self) -> str:
+        """Its full name; empty where the source names a commit."""
+        ...
+
+
+class CommitContents(Protocol):
+    """What a commit describes."""
+
+    @property
+    def objects(self) -> Sequence[Described]: ...
+
+    @property
+    def left_out(self) -> Sequence[str]:
+        """Files and folders that were not read."""
+        ...
+
+    @property
+    def history_rewritten(self) -> bool:
+        """Whether its branch does not continue the commit that was applied last."""
+        ...
+
+
+R = TypeVar("R", bound=NamedCommit)
+
+
+class Git(Protocol[R]):
+    """The repositories (:class:`veil.gitops.fetch.repositories.Repositories`). The classes of its errors are the status's
+    reasons."""
+
+    async def resolve(self, source: Obj) -> R:
+        """Ask the server which commit the source's ref names."""
+        ...
+
+    async def read(self, source: Obj, resolved: R, *, applied: str = "") -> CommitContents:
+        """What exactly this commit describes. ``applied``: the commit that runs."""
+        ...
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ReadCommit:
+    """A commit as it was read last."""
+
+    commit: str
+    reading: str
+    """How it was read: another path of the same commit describes something else."""
+    objects: dict[Identity, DescribedObject]
+    skipped: int
+    """Files and folders that were left out."""
+    history_rewritten: bool
+
+
+class CommitReader(Generic[R]):
+    """Reads commits for sources."""
+
+    def __init__(self, git: Git[R], cluster: Cluster) -> None:
+        self._git = git
+        self._cluster = cluster
+        self._known: dict[str, ReadCommit] = {}
+        self._broken: dict[str, tuple[str, str, ManifestInvalid]] = {}
+        """Commits whose files are wrong, and how they were read: to read them again gives the same."""
+
+    def forget(self, uid: str) -> None:
+        """The source is gone."""
+        self._known.pop(uid, None)
+        self._broken.pop(uid, None)
+
+    async def read(self, source: Obj, resolved: R) -> ReadCommit:
+        """What the commit describes, each object tried out. One that is wrong stops all. Raises ManifestInvalid."""
+        uid, reading = source["metadata"]["uid"], read_as(source)
+        known = self._known.get(uid)
+        if known is not None and (known.commit, known.reading) == (resolved.commit, reading):
+            return known
+        if (broken := self._broken.get(uid)) and broken[:2] == (resolved.commit, reading):
+            raise broken[2]
+        applied = (source.get("status") or {}).get("lastAppliedCommit", "")
+        try:
+            contents = await self._git.read(source, resolved, applied=applied)
+        except ManifestInvalid as error:
+            self._broken[uid] = resolved.commit, reading, error
+            raise
+        namespace = source["metadata"]["namespace"]
+        found = _by_identity(contents.objects, namespace)
+        live = await self._cluster.read({namespace} if found else set())
+        before = known.objects if known is not None else {}
+
+        async def try_out(identity: Identity) -> DescribedObject:
+            obj, exists = found[identity][0], identity in live
+            if identity in before and before[identity].obj == obj:
+                return before[identity]
+            return with_defaults(obj, await self._cluster.try_out(whole(obj, uid, identity, None), exists=exists))
+
+        objects, failed = await together(try_out, found)
+        if passing := [refusal for refusal in failed.values() if refusal.retryable]:
+            raise passing[0]
+        if failed:
+            raise _invalid([(found[identity][1], error) for identity, error in failed.items()])
+        known = ReadCommit(
+            commit=resolved.commit,
+            reading=reading,
+            objects=dict(sorted(objects.items())),
+            skipped=len(contents.left_out),
+            history_rewritten=contents.history_rewritten,
+        )
+        self._known[uid] = known
+        return known
+
+    async def neighbour(self, other: Obj, source: Obj, resolved: R | None) -> frozenset[Identity]:
+        """What ``other`` describes, for ``source``.
+
+        For a suspended one nothing is asked. Then what it has applied counts, or what ``resolved`` has for it where both follow
+        the same ref: a file that was moved there goes on running.
+        """
+        where = other["metadata"]["namespace"]
+        if not other["spec"].get("suspend"):
+            resolved = await self._git.resolve(other)
+        elif resolved is None or any(other["spec"].get(key) != source["spec"].get(key) for key in ("url", "ref")):
+            return frozenset(inventory_of(other))
+        else:
+            other = {**other, "spec": {**other["spec"], "credentials": source["spec"].get("credentials") or {}}}
+        known = self._known.get(other["metadata"]["uid"])
+        if known is not None and (known.commit, known.reading) == (resolved.commit, read_as(other)):
+            return frozenset(known.objects)
+        return frozenset(identity_of(_placed(one.obj, where)) for one in (await self._git.read(other, resolved)).objects)
+
+
+def read_as(source: Obj) -> str:
+    """A digest of what besides the commit decides what is read."""
+    spec = source["spec"]
+    return digest_of([spec.get("path", ""), spec.get("ignore") or [], spec.get("verify")])
+
+
+def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity, tuple[Obj, Described]]:
+    """Raises ManifestInvalid for an object that is there twice, also if both are equal, and for one outside of ``namespace``.
+
+    Whoever may write a source may write in its namespace; the account that applies it may be allowed more.
+    """
+    found: dict[Identity, tuple[Obj, Described]] = {}
+    errors = []
+    for one in objects:
+        obj = _placed(one.obj, namespace)
+        identity = identity_of(obj)
+        if identity[1] != namespace:
+            message = f"{named(identity)} is not in namespace {namespace}: a GitSource writes nothing outside of its own"
+            errors.append(FieldError("", message, one.file, one.line))
+        if known := found.get(identity):
+            first = known[1]
+            errors.append(FieldError("", f"{named(identity)} is described in {first.file}:{first.line}, too", one.file, one.line))
+        found[identity] = obj, one
+    if errors:
+        raise ManifestInvalid(errors, hint=NOTHING_APPLIED)
+    return found
+
+
+def _placed(obj: Obj, namespace: str) -> Obj:
+    """In the source's namespace unless it names another, and without what an API has noted in an exported manifest."""
+    metadata = {key: obj["metadata"][key] for key in GIVEN if key in obj["metadata"]}
+    if is_namespaced(obj["kind"]):
+        metadata["namespace"] = metadata.get("namespace") or namespace
+    return {**obj, "metadata": metadata}
+
+
+def with_defaults(obj: Obj, answer: Obj) -> DescribedObject:
+    """``obj`` with the defaults that it has in the API's answer; what a node notes in metadata is none of the commit's."""
+    labels = answer["metadata"].get("labels") or {}
+    spec = answer.get("spec") or {}
+    if obj["kind"] == GITSOURCES.kind:
+        spec = nested.described(obj["spec"], spec)
+    return DescribedObject(obj, {**obj, "metadata": {**obj["metadata"], "labels": labels}, "spec": spec}, digest_of(masked(obj)))
+
+
+def _invalid(refused: Sequence[tuple[Described, VeilError]]) -> ManifestInvalid:
+    """What the API refuses, with the file and line of the object."""
+    errors = []
+    for one, error in sorted(refused, key=lambda pair: (pair[0].file, pair[0].line)):
+        told = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", error.message)]
+        errors += [FieldError(item.path, item.message, one.file, one.line) for item in told]
+    return ManifestInvalid(errors, hint=NOTHING_APPLIED)

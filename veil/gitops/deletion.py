@@ -1,0 +1,54 @@
+"""The end of a GitSource: with ``deletionPolicy: Delete`` its finalizer keeps it until what was applied from it is gone.
+
+Whoever acts for the namespace at that time does the work, also when another node began it: what is left to do stands in the
+source itself. Of a suspended source nothing is removed.
+"""
+
+from collections.abc import Callable
+from typing import Protocol
+
+from veil.client.kinds import GITSOURCES
+from veil.gitops.cluster import SyncApi
+from veil.gitops.finalizer import FINALIZER, with_finalizer
+from veil.gitops.reports import Telling
+from veil.types import Obj
+
+
+class Remover(Protocol):
+    """Removes what a source has applied (:class:`veil.gitops.sync.Syncer`)."""
+
+    async def remove_all(self, source: Obj) -> None: ...
+
+
+class SourceDeletion:
+    """``sources`` is the API's door for GitSources."""
+
+    def __init__(self, sources: SyncApi, remover: Remover, now: Callable[[], str]) -> None:
+        self._sources = sources
+        self._remover = remover
+        self._now = now
+
+    async def prepare(self, source: Obj) -> None:
+        """Put the finalizer on it that its spec asks for, or take it off. A node's API has done so itself."""
+        wanted = with_finalizer(source)
+        if wanted is not source:
+            await self._set(source, wanted["metadata"].get("finalizers"))
+
+    async def finish(self, source: Obj) -> bool:
+        """Whether nothing is left to do for a source that is being deleted. What keeps it back is in its status."""
+        finalizers = source["metadata"].get("finalizers") or []
+        if FINALIZER not in finalizers:
+            return True
+        try:
+            if not (source.get("spec") or {}).get("suspend"):
+                await self._remover.remove_all(source)
+            await self._set(source, [one for one in finalizers if one != FINALIZER])
+        except Exception as error:  # noqa: BLE001 - told and logged; the source is followed on
+            await Telling(self._sources, source, self._now).failed(error)
+            return False
+        return True
+
+    async def _set(self, source: Obj, finalizers: list[str] | None) -> None:
+        metadata = source["metadata"]
+        change: Obj = {"metadata": {"finalizers": finalizers or None}}
+        await self._sources.patch(GITSOURCES, metadata["name"], change, metadata["namespace"])

@@ -1,0 +1,63 @@
+"""Large repositories: their folders come first, and of their files only those that somebody reads.
+
+One whose files below 1 MB are few comes whole, since every further question costs time.
+"""
+
+from collections.abc import Sequence
+
+from dulwich.objects import ObjectID
+from dulwich.repo import Repo
+
+from veil.errors import CommitGone, LimitExceeded
+from veil.gitops.fetch import transport
+from veil.gitops.fetch.address import Remote
+from veil.gitops.fetch.commits import Found
+from veil.manifest.parse import MANIFEST_MAX_BYTES
+
+WHOLE_MAX_BYTES = 8 << 20
+"""What a server may send of a commit before only its folders are asked for."""
+
+SMALL_FILES = f"blob:limit={MANIFEST_MAX_BYTES + 1}"
+NO_FILES = "blob:none"
+ONE_FILE_MAX_BYTES = MANIFEST_MAX_BYTES + (64 << 10)
+"""As it is sent, with what is said about it."""
+
+
+class FileFetcher:
+    """Brings files of the commit ``want`` into ``repository``, which has its folders."""
+
+    def __init__(self, remote: Remote, repository: Repo, want: str, path: str) -> None:
+        """``path``: the folder that is followed. All of it is brought at once, and of the folders around it single files."""
+        self._remote = remote
+        self._repository = repository
+        self._want = want
+        self._path = path.strip("/")
+        self._asked: set[ObjectID] = set()
+        self._is_whole = False
+
+    def bring(self, way: Sequence[Found], file: ObjectID) -> None:
+        """A file that is read, and with it what is likely to be read next. ``way``: the folders that lead there."""
+        followed, around = next((one for one in way if one.path == self._path), None), way[-1]
+        alone = followed is None and f"{self._path}/".startswith(f"{around.path}/".lstrip("/"))
+        wanted = file if alone else (followed or around).id
+        if self._is_whole or wanted in self._asked:
+            return
+        self._asked.add(wanted)
+        limit = ONE_FILE_MAX_BYTES if alone else None
+        try:
+            transport.fetch(self._remote, self._repository, wanted.decode(), leave=SMALL_FILES, at_most_bytes=limit)
+        except LimitExceeded:
+            return  # whoever reads the file finds that it is not there
+        except CommitGone:  # a server that gives whole commits only
+            self._is_whole = True
+            transport.fetch(self._remote, self._repository, self._want, depth=1, leave=SMALL_FILES)
+
+
+def fetch(remote: Remote, repository: Repo, want: str, path: str) -> FileFetcher | None:
+    """The commit ``want`` without its large files; what brings the others, too, unless they are there."""
+    try:
+        transport.fetch(remote, repository, want, depth=1, leave=SMALL_FILES, at_most_bytes=WHOLE_MAX_BYTES)
+    except LimitExceeded:
+        transport.fetch(remote, repository, want, depth=1, leave=NO_FILES)
+        return FileFetcher(remote, repository, want, path)
+    return None

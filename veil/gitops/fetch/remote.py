@@ -1,0 +1,242 @@
+"""Asks a repository which commit a ref is: cheap enough for every interval, on the event loop, with a deadline.
+
+No thread waits for a server, so one that hangs holds up no other source.
+"""
+
+import asyncio
+import contextlib
+import os
+import signal
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import TypeVar, cast
+
+import aiohttp
+from dulwich.errors import GitProtocolError, HangupException, NotGitRepository
+from dulwich.object_store import peel_sha
+from dulwich.repo import Repo
+from yarl import URL
+
+from veil.child import environment
+from veil.errors import FetchTimeout, GitUnavailable, LimitExceeded, RepositoryNotFound
+from veil.gitops.fetch import advertisement, https, ssh
+from veil.gitops.fetch.address import Credentials, Remote
+from veil.gitops.fetch.redaction import redacted
+from veil.gitops.fetch.refs import PEELED, Ref, Refs, ResolvedRef
+from veil.outbound.hosts import ANYWHERE, Hosts
+from veil.outbound.sessions import connector
+from veil.proxies import proxy_for
+
+__all__ = ["Credentials", "Ref", "Remote", "ResolvedRef", "connections", "resolve"]
+
+DEADLINE_S = 20.0
+KEPT_S = 600.0
+"""A connection is kept for so long after a question, if its server keeps it too."""
+
+REFS_MAX_BYTES = 64 << 20
+READ_AT_ONCE_BYTES = 64 << 10
+"""A list of refs up to this size is read on the event loop: some milliseconds."""
+
+SAID_MAX_BYTES = 64 << 10
+"""Kept of what ssh writes to standard error."""
+
+_FLUSH = b"0000"
+_READERS = ThreadPoolExecutor(2, thread_name_prefix="git-refs")
+
+T = TypeVar("T")
+
+
+def reached(remote: Remote) -> Hosts:
+    """What connections for ``remote`` may lead to. A proxy is the operator's choice, and looks names up itself."""
+    return ANYWHERE if proxy_for(https.address(remote)) else remote.hosts
+
+
+def connections(hosts: Hosts = ANYWHERE) -> aiohttp.ClientSession:
+    """Keeps https connections from one question to the next. Close it in the end."""
+    return aiohttp.ClientSession(connector=connector(hosts, keepalive_timeout=KEPT_S), cookie_jar=aiohttp.DummyCookieJar())
+
+
+async def resolve(
+    remote: Remote, ref: Ref, *, session: aiohttp.ClientSession | None = None, deadline_s: float = DEADLINE_S
+) -> ResolvedRef:
+    """The commit that ``ref`` is now. ``session``: see :func:`connections`.
+
+    Raises Forbidden, RefNotFound, RepositoryNotFound, AuthenticationFailed, GitUnavailable, FetchTimeout, CertificateUntrusted,
+    HostKeyUnknown, HostKeyChanged.
+    """
+    if ref.commit:
+        return ResolvedRef(ref.commit)
+    async with contextlib.AsyncExitStack() as stack:
+        if session is None and remote.parts.scheme == "https":
+            session = await stack.enter_async_context(connections(reached(remote)))
+        try:
+            async with asyncio.timeout(deadline_s):
+                if found := await _asked(remote, [ref.prefix], session, ref.among):
+                    return found
+                raise await _asked(remote, ref.near, session, ref.missing)
+        except TimeoutError as error:
+            raise FetchTimeout(
+                f"{remote.host} did not say in {deadline_s:.0f} s which commit {ref} is", hint="it is tried again"
+            ) from error
+        except (GitProtocolError, HangupException, ValueError, AssertionError, IndexError) as error:
+            raise GitUnavailable(
+                f"{remote.host} does not answer as a Git server: {redacted(str(error), remote.credentials)}", hint="check the URL"
+            ) from None
+
+
+async def _asked(
+    remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession | None, choose: Callable[[Refs], T]
+) -> T:
+    """What ``choose`` makes of all refs with these prefixes, and perhaps others."""
+    match remote.parts.scheme:
+        case "https":
+            assert session is not None
+            return await _over_https(remote, prefixes, session, choose)
+        case "ssh":
+            return await _over_ssh(remote, prefixes, choose)
+        case _:
+            return await asyncio.to_thread(lambda: choose(_on_this_machine(remote)))
+
+
+async def _greeted(data: bytes, prefixes: Sequence[str], choose: Callable[[Refs], T]) -> tuple[bytes, T | None]:
+    """The question for the wanted refs, or what ``choose`` makes of them where the server has listed them already."""
+
+    def read() -> tuple[bytes, T | None]:
+        hello = advertisement.greeting(data, prefixes)
+        return hello.ask, None if hello.ask else choose(hello.refs)
+
+    return await _worked_out(read, len(data))
+
+
+async def _answered(data: bytes, choose: Callable[[Refs], T]) -> T:
+    return await _worked_out(lambda: choose(advertisement.answer(data)), len(data))
+
+
+async def _worked_out(read: Callable[[], T], size: int) -> T:
+    """A long list takes seconds to read: that is done beside the event loop, for two servers at a time."""
+    return read() if size <= READ_AT_ONCE_BYTES else await asyncio.get_running_loop().run_in_executor(_READERS, read)
+
+
+async def _over_https(remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession, choose: Callable[[Refs], T]) -> T:
+    url, data = await _exchange(remote, session, "GET", https.address(remote) + https.REFS)
+    ask, found = await _greeted(data, prefixes, choose)
+    if not ask:
+        return cast(T, found)
+    _, data = await _exchange(remote, session, "POST", url.removesuffix(https.REFS) + https.UPLOAD_PACK, ask)
+    return await _answered(data, choose)
+
+
+async def _exchange(
+    remote: Remote, session: aiohttp.ClientSession, method: str, url: str, body: bytes | None = None
+) -> tuple[str, bytes]:
+    """The answer, and the address that gave it: a renamed repository has another one."""
+    remote.hosts.check_address(remote.host)
+    headers = {"User-Agent": https.USER_AGENT, "Git-Protocol": "version=2"}
+    if body is not None:
+        headers["Content-Type"] = "application/x-git-upload-pack-request"
+    if login := remote.credentials.login():
+        headers["Authorization"] = https.authorization(*login)
+    try:
+        for _ in range(https.REDIRECTS_MAX):
+            async with session.request(
+                method,
+                URL(url, encoded=True),
+                data=body,
+                headers=headers,
+                ssl=https.trust(remote.ca),
+                allow_redirects=False,
+                proxy=proxy_for(url),
+            ) as response:
+                location = response.headers.get("Location")
+                if target := https.followed(remote, url, response.status, location):
+                    url = target
+                    continue
+                if refusal := https.refusal(remote, response.status, location, response.headers.get("Content-Type", "")):
+                    raise refusal
+                return url, await _limited(remote, response.content)
+    except aiohttp.ClientConnectorCertificateError as error:
+        raise https.untrusted(remote, error.certificate_error) from None
+    except aiohttp.ClientError as error:
+        raise https.unreachable(remote, error) from None
+    raise GitUnavailable(f"{remote.host} redirects in a circle", hint="check the URL")
+
+
+async def _over_ssh(remote: Remote, prefixes: Sequence[str], choose: Callable[[Refs], T]) -> T:
+    address = await asyncio.to_thread(ssh.address, remote)
+    with ssh.Ssh(remote, address) as files:
+        try:
+            process = await asyncio.create_subprocess_exec(
+                *files.command(ssh.upload_pack(remote), version=2),
+                stdin=asyncio.subprocess.PIPE,
+                stdout=asyncio.subprocess.PIPE,
+                stderr=asyncio.subprocess.PIPE,
+                env=environment(),
+                start_new_session=True,
+            )
+        except FileNotFoundError:
+            raise ssh.missing() from None
+        assert process.stdin is not None
+        assert process.stdout is not None
+        assert process.stderr is not None
+        said = asyncio.create_task(_beginning(process.stderr), name="ssh-stderr")
+        try:
+            ask, found = await _greeted(await _section(remote, process.stdout), prefixes, choose)
+            if not ask:
+                return cast(T, found)
+            process.stdin.write(ask)
+            return await _answered(await _section(remote, process.stdout), choose)
+        except (asyncio.IncompleteReadError, ConnectionError):
+            raise ssh.explained(remote, (await said).decode(errors="replace")) from None
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+            process.stdin.close()
+            await process.wait()
+            await said
+
+
+async def _section(remote: Remote, stream: asyncio.StreamReader) -> bytes:
+    """Up to the next flush, and with it."""
+    pieces = [b""]
+    size = 0
+    while pieces[-1] != _FLUSH:
+        head = await stream.readexactly(len(_FLUSH))
+        pieces += [head] if head == _FLUSH else [head + await stream.readexactly(max(0, int(head, 16) - len(head)))]
+        size += len(pieces[-1])
+        if size > REFS_MAX_BYTES:
+            raise _too_many(remote)
+    return b"".join(pieces)
+
+
+async def _limited(remote: Remote, stream: aiohttp.StreamReader) -> bytes:
+    pieces: list[bytes] = []
+    size = 0
+    async for piece in stream.iter_any():
+        pieces.append(piece)
+        size += len(piece)
+        if size > REFS_MAX_BYTES:
+            raise _too_many(remote)
+    return b"".join(pieces)
+
+
+async def _beginning(stream: asyncio.StreamReader) -> bytes:
+    """The first SAID_MAX_BYTES. The rest is read too, so that nobody waits for it to be."""
+    kept = b""
+    while piece := await stream.read(SAID_MAX_BYTES):
+        kept += piece[: SAID_MAX_BYTES - len(kept)]
+    return kept
+
+
+def _too_many(remote: Remote) -> LimitExceeded:
+    return LimitExceeded(f"{remote.host} lists more than {REFS_MAX_BYTES >> 20} MB of refs", hint="delete old ones")
+
+
+def _on_this_machine(remote: Remote) -> Refs:
+    try:
+        with contextlib.closing(Repo(remote.path)) as repository:
+            refs = {name.decode(errors="replace"): value for name, value in repository.refs.as_dict().items()}
+            peeled = {name: peel_sha(repository.object_store, value)[1].id for name, value in refs.items()}
+            tags = {name + PEELED: value for name, value in peeled.items() if value != refs[name]}
+            return {name: value.decode() for name, value in (refs | tags).items()}
+    except (NotGitRepository, OSError, KeyError):
+        raise RepositoryNotFound(f"there is no repository in {remote.path}", hint="check the URL") from None

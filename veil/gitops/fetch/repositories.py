@@ -1,0 +1,128 @@
+"""The repositories of GitSources: from a spec to what :mod:`veil.gitops.fetch.remote` and :mod:`veil.gitops.fetch.checkout` ask
+for.
+
+Credentials are taken from the source for every question, so that a new token counts at once.
+"""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from contextlib import asynccontextmanager
+from pathlib import Path
+
+import aiohttp
+
+from veil.errors import Forbidden, RewriteNeedsConfirmation
+from veil.gitops.fetch.address import Remote
+from veil.gitops.fetch.checkout import checkout
+from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.refs import TAGS, Ref, ResolvedRef
+from veil.gitops.fetch.remote import connections, reached, resolve
+from veil.gitops.fetch.signatures import Policy
+from veil.manifest.duration import parse_duration
+from veil.outbound.hosts import Hosts
+from veil.types import Obj
+
+TIMEOUT_DEFAULT = "1m"
+
+AT_ONCE = 8
+"""Commits that are read at a time, each in a process that may take much memory. A node that takes over begins with all."""
+
+PATIENCE_S = 20.0
+"""Who has waited so long reads all the same: the servers of the others may hang."""
+
+
+async def _owns_all(_: str) -> bool:
+    return True
+
+
+class Repositories:
+    """Implements :class:`veil.gitops.commit_reader.Git`. ``folder`` is this process' own, for what is fetched.
+
+    Whoever writes a GitSource need not run the node that reads it. So ``local`` are the folders of this machine whose
+    repositories may be read, and ``hosts`` the servers that may be asked besides public ones
+    (:class:`veil.outbound.hosts.Hosts`). ``owns`` says whether a namespace is the operator's own: its sources are read from the
+    operator's private networks, too.
+    """
+
+    def __init__(
+        self,
+        folder: Path,
+        *,
+        local: Sequence[Path] = (),
+        hosts: Sequence[str] = (),
+        owns: Callable[[str], Awaitable[bool]] = _owns_all,
+    ) -> None:
+        self._folder = folder
+        self._listed = tuple(hosts)
+        self._owns = owns
+        self._local = [path.resolve() for path in local]
+        self._sessions: dict[Hosts, aiohttp.ClientSession] = {}
+        self._places = asyncio.Semaphore(AT_ONCE)
+
+    async def resolve(self, source: Obj) -> ResolvedRef:
+        """See :func:`veil.gitops.fetch.remote.resolve`."""
+        spec = source["spec"]
+        remote = self._remote(spec, await self._hosts(source))
+        hosts = reached(remote)
+        if hosts not in self._sessions:  # a connection that is kept is for those who may have it
+            self._sessions[hosts] = connections(hosts)
+        return await resolve(remote, Ref(**spec["ref"]), session=self._sessions[hosts], deadline_s=_timeout_s(spec))
+
+    async def read(self, source: Obj, resolved: ResolvedRef, *, applied: str = "") -> FetchAnswer:
+        """See :func:`veil.gitops.fetch.checkout.checkout`."""
+        spec = source["spec"]
+        remote = self._remote(spec, await self._hosts(source))
+        applied_ref = (source.get("status") or {}).get("lastAppliedRef", "") if applied else ""
+        confirmed = (spec.get("request") or {}).get("prune") == resolved.commit
+        if spec.get("verify") and not confirmed and Ref(**spec["ref"]).goes_back(resolved, applied_ref):
+            raise RewriteNeedsConfirmation(
+                f"the newest version is {resolved.ref.removeprefix(TAGS)}, and {applied_ref.removeprefix(TAGS)} runs",
+                hint="an old signature stays valid, so a person has to confirm this commit, or set a range without the newer one",
+            )
+        async with self._place():
+            return await checkout(
+                remote,
+                resolved,
+                folder=self._folder,
+                path=spec.get("path", ""),
+                ignore=spec.get("ignore") or (),
+                verify=Policy.of(spec["verify"]) if spec.get("verify") else None,
+                applied=applied,
+                applied_ref=applied_ref,
+                confirmed=confirmed,
+                deadline_s=_timeout_s(spec),
+            )
+
+    @asynccontextmanager
+    async def _place(self) -> AsyncIterator[None]:
+        try:
+            async with asyncio.timeout(PATIENCE_S):
+                await self._places.acquire()
+        except TimeoutError:
+            yield
+            return
+        try:
+            yield
+        finally:
+            self._places.release()
+
+    async def _hosts(self, source: Obj) -> Hosts:
+        return Hosts(self._listed, await self._owns(source["metadata"]["namespace"]))
+
+    def _remote(self, spec: Obj, hosts: Hosts) -> Remote:
+        """Raises Forbidden for a repository of this machine that is not to be read."""
+        remote = Remote.of(spec, hosts)
+        if remote.parts.scheme == "file" and not any(Path(remote.path).resolve().is_relative_to(path) for path in self._local):
+            raise Forbidden(
+                f"the operator of the home node that acts lets no GitSource read its files in {remote.path}",
+                hint=f"add the folder to that node's settings, VEIL_GIT_PATHS={remote.path}, and start the node again",
+            )
+        return remote
+
+    async def close(self) -> None:
+        for session in self._sessions.values():
+            await session.close()
+
+
+def _timeout_s(spec: Obj) -> float:
+    return parse_duration(spec.get("timeout", TIMEOUT_DEFAULT))

@@ -1,0 +1,140 @@
+"""Whether a commit or a tag is signed by a key of its source. Whatever is unclear is a refusal.
+
+The bytes are Git's own objects; ``ssh-keygen`` and ``gpgv`` judge them. Both know only the keys that are given to them here, and
+use today's date, not the one that the signer wrote.
+"""
+
+import base64
+import os
+import re
+import subprocess
+from collections.abc import Iterator
+from pathlib import Path
+from typing import Any, Literal
+
+import msgspec
+from dulwich.objects import SIGNATURE_SSH, Commit, Tag
+from dulwich.repo import Repo
+
+from veil.errors import ConfigInvalid, SignatureRefused
+from veil.gitops.fetch.refs import TAGS, ResolvedRef
+
+_KEY_KINDS = ("ssh-", "ecdsa-", "sk-ssh-", "sk-ecdsa-")
+_ARMORED = "BEGIN PGP PUBLIC KEY BLOCK"
+_ARMOR = re.compile(r"-----BEGIN PGP PUBLIC KEY BLOCK-----\n(?:[^\n]+\n)*\n(.*?)\n(?:=\S{4}\n)?-----END PGP", re.DOTALL)
+_GPG_BAD = {"BADSIG", "ERRSIG", "EXPSIG", "EXPKEYSIG", "REVKEYSIG", "KEYREVOKED", "SIGEXPIRED", "NO_PUBKEY", "NODATA"}
+
+
+class Policy(msgspec.Struct, frozen=True, kw_only=True):
+    """What has to be signed, and by whom. Raises ConfigInvalid without a key, since nobody could sign."""
+
+    mode: Literal["Commit", "Tag", "Both"] = "Commit"
+    keys: tuple[str, ...]
+    """Public keys for ssh or lines of an ``allowed_signers`` file, and keys as ``gpg --armor --export`` writes them."""
+
+    def __post_init__(self) -> None:
+        if not any(_signers(self.ssh)) and not _ARMOR.search(self.gpg):
+            raise ConfigInvalid("verify names no key", hint="give public keys for ssh or gpg")
+
+    @classmethod
+    def of(cls, verify: dict[str, Any]) -> "Policy":
+        """What the spec of a GitSource says."""
+        return cls(mode=verify.get("mode", "Commit"), keys=tuple(verify["keys"]))
+
+    @property
+    def ssh(self) -> str:
+        return "\n".join(key for key in self.keys if _ARMORED not in key)
+
+    @property
+    def gpg(self) -> str:
+        """With the line ends that the armour is read by here."""
+        return "".join(f"{line.rstrip()}\n" for key in self.keys if _ARMORED in key for line in key.splitlines())
+
+
+def verify(policy: Policy, repository: Repo, resolved: ResolvedRef, folder: Path) -> list[str]:
+    """Who signed. Raises SignatureRefused. ``folder``: for public keys and signatures, while the programs read them."""
+    signers = []
+    if policy.mode in ("Tag", "Both"):
+        signers.append(_signer(policy, _tag(repository, resolved), f"the tag {resolved.ref.removeprefix(TAGS)}", folder))
+    if policy.mode in ("Commit", "Both"):
+        commit = repository[resolved.commit.encode()]
+        assert isinstance(commit, Commit)
+        signers.append(_signer(policy, commit, f"the commit {resolved.commit[:12]}", folder))
+    return signers
+
+
+def _tag(repository: Repo, resolved: ResolvedRef) -> Tag:
+    """The tag's object, if it says of itself what the ref says of it: a signed tag can be put under any name."""
+    name = resolved.ref.removeprefix(TAGS)
+    if not resolved.tag:
+        what = f"{name} is a tag without an object of its own" if resolved.ref.startswith(TAGS) else "the source follows no tag"
+        raise SignatureRefused(f"a signed tag is wanted, and {what}", hint="follow a tag that was made with git tag -s")
+    tag = repository[resolved.tag.encode()]
+    assert isinstance(tag, Tag)
+    if tag.name.decode(errors="replace") != name:
+        signed = tag.name.decode(errors="replace")
+        raise SignatureRefused(f"the tag {name} was signed as {signed}", hint="somebody renamed it: ask who")
+    if tag.object != (Commit, resolved.commit.encode()):
+        raise SignatureRefused(f"the tag {name} was signed for another commit", hint="sign the commit itself, not another tag")
+    return tag
+
+
+def _signer(policy: Policy, signed: Commit | Tag, what: str, folder: Path) -> str:
+    payload, signature, kind = signed.extract_signature()
+    if not signature:
+        raise SignatureRefused(f"{what} is not signed", hint="sign it with a key of the source: git commit -S, git tag -s")
+    (folder / "signature").write_bytes(signature)
+    try:
+        who = _by_ssh(policy.ssh, payload, folder) if kind == SIGNATURE_SSH else _by_gpg(policy.gpg, payload, folder)
+    except FileNotFoundError as error:
+        missing = f"{what} cannot be checked: {error.filename} is missing"
+        raise SignatureRefused(missing, hint="install openssh-client and gpgv") from None
+    if who is None:
+        raise SignatureRefused(
+            f"{what} is not signed by a key that the source names and that is valid today",
+            hint="add the signer's public key, or have it signed again",
+        )
+    return who
+
+
+def _by_ssh(keys: str, payload: bytes, folder: Path) -> str | None:
+    """Exit status 0 of both questions, or nobody: "Good signature" is also said of unknown keys."""
+    (folder / "signers").write_text("".join(f"{line}\n" for line in _signers(keys)))
+    about = ["-f", str(folder / "signers"), "-s", str(folder / "signature")]
+    found = _run(["ssh-keygen", "-Y", "find-principals", *about], b"", folder)
+    names = found.stdout.decode(errors="replace").splitlines()
+    if found.returncode != 0 or not names:
+        return None
+    proof = _run(["ssh-keygen", "-Y", "verify", "-I", names[0], "-n", "git", *about], payload, folder)
+    return names[0] if proof.returncode == 0 else None
+
+
+def _by_gpg(keys: str, payload: bytes, folder: Path) -> str | None:
+    """One good signature, nothing said against it, and the whole fingerprint. An expired key alone still ends with status 0."""
+    (folder / "keyring").write_bytes(b"".join(base64.b64decode(block) for block in _ARMOR.findall(keys)))
+    (folder / "payload").write_bytes(payload)
+    names = [str(folder / name) for name in ("keyring", "signature", "payload")]
+    proof = _run(["gpgv", "--homedir", str(folder), "--status-fd", "1", "--keyring", *names], b"", folder)
+    lines = [line.split() for line in proof.stdout.decode(errors="replace").splitlines() if line.startswith("[GNUPG:] ")]
+    said = [words[1] for words in lines if len(words) > 1]
+    if proof.returncode != 0 or _GPG_BAD & set(said) or said.count("GOODSIG") != 1 or said.count("VALIDSIG") != 1:
+        return None
+    return next(words[-1] for words in lines if words[1] == "VALIDSIG")
+
+
+def _run(command: list[str], data: bytes, folder: Path) -> subprocess.CompletedProcess[bytes]:
+    environment = {"PATH": os.environ.get("PATH", os.defpath), "HOME": str(folder), "LC_ALL": "C"}
+    return subprocess.run(command, input=data, capture_output=True, env=environment, check=False)
+
+
+def _signers(keys: str) -> Iterator[str]:
+    """Lines for ``allowed_signers``. A bare public key is named by its comment, and signs for Git only."""
+    for number, line in enumerate(keys.splitlines(), 1):
+        words = line.split()
+        if not words or words[0].startswith("#"):
+            continue
+        if words[0].startswith(_KEY_KINDS) and len(words) > 1:
+            name = re.sub(r"[^\w.@+-]", "-", "-".join(words[2:])) or f"key-{number}"
+            yield f'{name} namespaces="git" {words[0]} {words[1]}'
+        else:
+            yield line.strip()

@@ -1,0 +1,165 @@
+"""What a sync writes down: the status of its GitSource, and an event for what people want to hear of.
+
+The status is written when something in it changes: two of its fields are anchored for the node that acts next.
+"""
+
+import logging
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from veil.client.kinds import EVENTS, GITSOURCES
+from veil.errors import VeilError
+from veil.gitops.cluster import SyncApi
+from veil.gitops.owner import Identity
+from veil.gitops.plan import Left
+from veil.gitops.status import SyncState, conditions, counted, digests_of, inventory_entries, inventory_of, listed, named
+from veil.gitops.unforeseen import foreseen
+from veil.types import Obj
+
+log = logging.getLogger(__name__)
+
+SHORT_DIGITS = 12
+"""Of a commit in messages."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Synced:
+    """What a successful sync did."""
+
+    commit: str
+    ref: str
+    """What it was found by; empty where the source names a commit."""
+    is_new: bool
+    """Whether this commit was applied for the first time; otherwise what was written had drifted."""
+    read_as: str
+    """A digest of what besides the commit decides what it describes."""
+    rewritten: str = ""
+    """The commit applied before, when the history leads past it."""
+    written: Sequence[Identity] = ()
+    removed: Sequence[Identity] = ()
+    handed_over: Sequence[Identity] = ()
+    """Not described any more, and left running for another source that does."""
+    left: Sequence[Left] = ()
+    skipped: int = 0
+    inventory: Mapping[Identity, str] = field(default_factory=dict)
+    digests: Mapping[Identity, str] = field(default_factory=dict)
+    """Of the objects as the commit describes them."""
+
+
+class Telling:
+    """Tells of one sync of ``source``."""
+
+    def __init__(self, api: SyncApi, source: Obj, now: Callable[[], str]) -> None:
+        self._api = api
+        self._source = source
+        self._now = now
+        self._status: Obj = dict(source.get("status") or {})
+
+    async def attempted(self, commit: str) -> None:
+        """Said before anything else is done with a commit."""
+        await self._write({"lastAttemptedCommit": commit}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
+
+    async def claims(self, commit: str, objects: Mapping[Identity, str]) -> None:
+        """Said before these are written, with uid: whoever acts next finds them in the inventory."""
+        if objects:
+            inventory = inventory_entries(
+                {**inventory_of({"status": self._status}), **objects}, digests_of({"status": self._status})
+            )
+            await self._write({"inventory": inventory}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
+
+    async def failed(self, error: Exception) -> bool:
+        """The reason is the error's class. Whether trying again soon can help; otherwise a person has to act."""
+        known = foreseen(error)
+        message = f"{known.message} ({known.hint})" if known.hint else known.message
+        is_news = await self._write({}, SyncState(False, known.reason, message, stalled=not known.retryable))
+        if is_news:
+            await self._note(known.reason, message, warning=True)
+        return known.retryable
+
+    async def drifted(self, commit: str, identities: Sequence[Identity]) -> None:
+        """Objects differ from the commit, and are to be left so."""
+        message = f"commit {_short(commit)} is applied, and these objects differ from it: {listed(identities)}"
+        if await self._write({"lastSyncTime": self._now()}, SyncState(True, "Drifted", message)):
+            await self._note("Drifted", message, warning=True)
+
+    async def synced(self, done: Synced) -> None:
+        """Everything is as the commit describes it."""
+        changes: Obj = {
+            "lastAppliedCommit": done.commit,
+            "lastAppliedRef": done.ref,
+            "lastAppliedAs": done.read_as,
+            "lastSyncTime": self._now(),
+            "skipped": done.skipped,
+        }
+        if done.is_new or done.written or done.removed:
+            changes |= {"applied": len(done.written), "removed": len(done.removed)}
+        inventory = inventory_entries(done.inventory, done.digests)
+        if inventory != (self._status.get("inventory") or []):
+            changes["inventory"] = inventory
+        message = f"commit {_short(done.commit)} is applied: {counted(len(done.inventory))}"
+        if done.left:
+            kept = ", ".join(f"{named(one.identity)} (GitSource {one.neighbour})" for one in done.left)
+            message += f"; left to another source that describes them, too: {kept}"
+        await self._write(changes, SyncState(True, "Applied", message))
+        if done.rewritten:
+            text = f"the history was rewritten: from {done.rewritten} to {done.commit}"
+            await self._note("HistoryRewritten", text, warning=True)
+        if done.removed:
+            await self._note("Removed", f"not in commit {_short(done.commit)} any more: {listed(done.removed)}")
+        if done.handed_over and done.is_new:
+            await self._note("HandedOver", f"another source describes these objects now: {listed(done.handed_over)}")
+        if done.is_new:
+            left_out = f"; files and objects left out: {done.skipped}" if done.skipped else ""
+            await self._note("Applied", f"commit {done.commit}: {counted(len(done.written))} written{left_out}")
+        elif done.written:
+            await self._note("DriftCorrected", f"set back to commit {_short(done.commit)}: {listed(done.written)}", warning=True)
+
+    async def _write(self, changes: Obj, found: SyncState) -> bool:
+        """Whether the finding is another one than before. Raises what the API raises."""
+        metadata, before = self._source["metadata"], self._status.get("conditions") or []
+        shown = conditions(before, found, generation=metadata.get("generation", 0), now=self._now())
+        asked = ((self._source.get("spec") or {}).get("request") or {}).get("at")
+        if found.ready is not None and asked:
+            changes = {**changes, "handledRequest": asked}
+        changes = {**changes, "conditions": shown}
+        changes = {key: value for key, value in changes.items() if self._status.get(key) != value}
+        if changes:
+            await self._api.patch(GITSOURCES, metadata["name"], {"status": changes}, metadata["namespace"], subresource="status")
+            self._status |= changes
+        return [_said(one) for one in before] != [_said(one) for one in shown]
+
+    async def _note(self, reason: str, message: str, *, warning: bool = False) -> None:
+        """Events are notes for people: one that cannot be written is missing, and nothing else."""
+        metadata, now = self._source["metadata"], self._now()
+        event: Obj = {
+            "apiVersion": EVENTS.api_version,
+            "kind": "Event",
+            "metadata": {"generateName": f"{metadata['name']}.", "namespace": metadata["namespace"]},
+            "involvedObject": {
+                "apiVersion": GITSOURCES.api_version,
+                "kind": GITSOURCES.kind,
+                "namespace": metadata["namespace"],
+                "name": metadata["name"],
+                "uid": metadata["uid"],
+            },
+            "type": "Warning" if warning else "Normal",
+            "reason": reason,
+            "message": message,
+            "count": 1,
+            "firstTimestamp": now,
+            "lastTimestamp": now,
+            "source": {"component": "veil-gitops"},
+        }
+        log.info("GitSource %s/%s: %s: %s", metadata["namespace"], metadata["name"], reason, message)
+        try:
+            await self._api.create(EVENTS, event, metadata["namespace"])
+        except VeilError as error:
+            log.info("an event of GitSource %s/%s is missing: %s", metadata["namespace"], metadata["name"], error.message)
+
+
+def _short(commit: str) -> str:
+    return commit[:SHORT_DIGITS]
+
+
+def _said(condition: Obj) -> tuple[object, ...]:
+    return tuple(condition.get(key) for key in ("type", "status", "reason", "message"))

@@ -1,0 +1,90 @@
+"""Connections of a node that others cannot dial, which wait where these get to.
+
+Some are always ready, and more where many were used lately. What comes on one is an ordinary connection from then on: the other
+end begins TLS, and asks for a replica.
+"""
+
+import asyncio
+import logging
+import random
+import ssl
+import time
+from collections import deque
+from collections.abc import Callable, Coroutine
+
+from veil.identity import peer_id_text
+from veil.services.meeting import WAIT_S, WAITS, greeting
+from veil.services.relay import Stream
+from veil.services.sockets import accepted, dial_any
+from veil.services.state import Meeting
+from veil.types import PeerId
+
+log = logging.getLogger(__name__)
+
+READY_LEAST, READY_MOST = 2, 32
+LATELY_S = 10.0
+AGAIN_S = (1.0, 30.0)
+"""Before a place that took nobody is tried again: at first, and at most."""
+
+
+class WaitingConnections:
+    """``serve`` is given each connection on which somebody has come."""
+
+    def __init__(self, context: ssl.SSLContext, serve: Callable[[Stream], Coroutine[None, None, None]]) -> None:
+        self._context = context
+        self._serve = serve
+        self._keepers: dict[Meeting, asyncio.Task[None]] = {}
+        self._used: set[asyncio.Task[None]] = set()
+
+    def sync(self, meetings: tuple[Meeting, ...]) -> None:
+        """At exactly these places. Level-triggered."""
+        for meeting in [one for one in self._keepers if one not in meetings]:
+            self._keepers.pop(meeting).cancel()
+        for meeting in meetings:
+            if meeting not in self._keepers:
+                self._keepers[meeting] = asyncio.create_task(self._keep(meeting))
+
+    def close(self) -> None:
+        """What is in use goes on."""
+        self.sync(())
+
+    async def _keep(self, meeting: Meeting) -> None:
+        """As many as are needed, each in place of one that was used or has waited long."""
+        used, again_s = deque[float](), AGAIN_S[0]
+        ready = set[asyncio.Task[Stream | None]]()
+        try:
+            while True:
+                while used and time.monotonic() - used[0] > LATELY_S:
+                    used.popleft()
+                while len(ready) < min(READY_MOST, READY_LEAST + len(used)):
+                    ready.add(asyncio.create_task(self._wait(meeting)))
+                done, ready = await asyncio.wait(ready, return_when=asyncio.FIRST_COMPLETED)
+                came = [one for one in done if one.exception() is None]
+                for stream in filter(None, (one.result() for one in came)):
+                    used.append(time.monotonic())
+                    self._begin(stream)
+                if came:
+                    again_s = AGAIN_S[0]
+                else:
+                    error = done.pop().exception()
+                    log.info("nothing waits for %s at %s: %s", peer_id_text(PeerId(meeting.peer))[-8:], meeting.hosts, error)
+                    await asyncio.sleep(again_s * random.uniform(0.5, 1))  # noqa: S311 - jitter
+                    again_s = min(2 * again_s, AGAIN_S[1])
+        finally:
+            for one in ready:
+                one.cancel()
+
+    async def _wait(self, meeting: Meeting) -> Stream | None:
+        """Whoever has come; None for nobody within WAIT_S. Raises OSError, EOFError, TimeoutError."""
+        connection = await dial_any(meeting.hosts, meeting.port)
+        await asyncio.get_running_loop().sock_sendall(connection, greeting(WAITS, meeting.token))
+        try:
+            async with asyncio.timeout(WAIT_S):
+                return await accepted(connection, self._context, 2 * WAIT_S)
+        except TimeoutError:
+            return None
+
+    def _begin(self, stream: Stream) -> None:
+        task = asyncio.create_task(self._serve(stream))
+        self._used.add(task)
+        task.add_done_callback(self._used.discard)

@@ -1,0 +1,147 @@
+"""Connections to the processes of other nodes: made, asked for a replica, and kept for the next program.
+
+A node that cannot be dialled waits for this one, at its own door or at that of a third (:mod:`veil.services.meeting`).
+"""
+
+import asyncio
+import logging
+import time
+from collections import defaultdict
+from collections.abc import Callable
+
+from veil.identity import peer_id_text
+from veil.services.carrier.encryption import client_context, peer_of
+from veil.services.meeting import COMES, Meetings, greeting
+from veil.services.relay import Failed, Stream
+from veil.services.sockets import CONNECT_S, dial, stream
+from veil.services.state import ServiceAddress
+from veil.types import PeerId
+
+log = logging.getLogger(__name__)
+
+POOLED_S = 60.0
+POOLED_MAX = 32
+"""Idle connections to one node."""
+
+HANDSHAKES_MAX = 32
+"""Under way to one node at a time. It holds those back whose name it does not know yet, and a thousand programs may begin at
+once."""
+
+AWAY_S = 5.0
+"""How often a machine that has vanished is looked for. No program waits for it meanwhile, as long as there are others."""
+
+YES, NO, NOBODY = b"+", b"-", b"x"
+"""What the replica's node says: go on; you may not; nobody listens there."""
+
+
+class Connections:
+    """Of one node. ``door`` gives where another takes connections now."""
+
+    def __init__(self, door: Callable[[PeerId], ServiceAddress | None], meetings: Meetings) -> None:
+        self._door = door
+        self._meetings = meetings
+        self._context = client_context()
+        self._pools: dict[PeerId, list[tuple[Stream, float]]] = {}
+        self._gates: defaultdict[PeerId, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(HANDSHAKES_MAX))
+        self._away: dict[PeerId, asyncio.Task[None]] = {}
+
+    def is_away(self, peer: PeerId) -> bool:
+        """Whether its machine has stopped to answer."""
+        return peer in self._away
+
+    async def open(self, peer: PeerId, asked: bytes) -> Stream:
+        """One whose other end has said yes to ``asked``, a signed ServiceOpen. Raises OSError, EOFError, TimeoutError."""
+        while (pooled := self._pooled(peer)) is not None:
+            try:
+                return await _ask(pooled, asked)
+            except ConnectionRefusedError:
+                raise
+            except TimeoutError:  # its machine has gone, and took all of them along
+                pooled.abort()
+                self._lose(peer)
+                raise
+            except Failed:
+                pooled.abort()
+        was_away = self.is_away(peer)
+        async with self._gates[peer]:
+            if self.is_away(peer) and not was_away:
+                raise ConnectionError("its machine has just stopped to answer")
+            try:
+                return await _ask(await self._connect(peer), asked)
+            except TimeoutError:
+                self._lose(peer)
+                raise
+
+    def keep(self, peer: PeerId, shared: Stream) -> None:
+        """For the next one."""
+        pool = self._pools.setdefault(peer, [])
+        if len(pool) < POOLED_MAX:
+            pool.append((shared, time.monotonic()))
+        else:
+            shared.abort()
+
+    def _pooled(self, peer: PeerId) -> Stream | None:
+        pool = self._pools.get(peer, [])
+        while pool:
+            shared, since_s = pool.pop()
+            if time.monotonic() - since_s < POOLED_S and not shared.reader.at_eof() and not shared.writer.is_closing():
+                return shared
+            shared.abort()
+        return None
+
+    async def _connect(self, peer: PeerId) -> Stream:
+        """With whoever has the key of ``peer``."""
+        door = self._door(peer)
+        if door is None:
+            raise ConnectionError("nobody has said yet how to get there")
+        error: Exception = ConnectionError("it has no address")
+        for host in door.hosts or ("",) * bool(door.token):
+            try:
+                made = await self._reach(peer, door, host)
+            except (*Failed, TimeoutError) as failed:
+                error = failed
+                continue
+            if peer_of(made.writer) == peer:
+                return made
+            made.abort()
+            error = ConnectionError(f"another node than {peer_id_text(peer)} answers at {host}")
+        raise error
+
+    async def _reach(self, peer: PeerId, door: ServiceAddress, host: str) -> Stream:
+        if not host:
+            return await stream(await self._meetings.take(peer), self._context)
+        connection = await dial(host, door.port)
+        if door.token:
+            await asyncio.get_running_loop().sock_sendall(connection, greeting(COMES, door.token))
+        return await stream(connection, self._context)
+
+    def _lose(self, peer: PeerId) -> None:
+        for shared, _ in self._pools.pop(peer, []):
+            shared.abort()
+        if not self.is_away(peer):
+            self._away[peer] = asyncio.create_task(self._look_for(peer))
+
+    async def _look_for(self, peer: PeerId) -> None:
+        """Until it answers again, or nobody wants to get there any more."""
+        try:
+            while self._door(peer) is not None:
+                await asyncio.sleep(AWAY_S)
+                try:
+                    self.keep(peer, await self._connect(peer))
+                except (*Failed, TimeoutError):
+                    continue
+                log.info("%s answers again", peer_id_text(peer)[-8:])
+                return
+        finally:
+            del self._away[peer]
+
+
+async def _ask(shared: Stream, asked: bytes) -> Stream:
+    """``shared`` once the other end has said yes. Raises ConnectionRefusedError for another word."""
+    async with asyncio.timeout(CONNECT_S):
+        shared.writer.write(len(asked).to_bytes(4) + asked)
+        said = await shared.reader.readexactly(1)
+    if said != YES:
+        shared.abort()
+        raise ConnectionRefusedError("its node refuses" if said == NO else "nobody listens there")
+    return shared

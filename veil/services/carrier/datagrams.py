@@ -1,0 +1,309 @@
+"""Datagrams between Instances and services, by UDP.
+
+Between two nodes they travel on a connection, each in a frame: four bytes that say how many follow, four for the number of its
+flow, and what was sent. All flows from the Instances of one workload here to one port of a replica share a connection. So nothing
+is lost or out of order between the nodes, and one that is late keeps others waiting. Where a connection is full, datagrams are
+dropped, as a network would.
+
+A flow is all that one socket sends to one address. It stays with its replica until it has been silent for IDLE_S.
+"""
+
+import asyncio
+import logging
+import socket
+from collections import Counter
+from collections.abc import Callable, Coroutine
+from dataclasses import dataclass, field
+from typing import cast
+
+from veil.errors import VeilError
+from veil.services.carrier.connections import Connections
+from veil.services.carrier.conntrack import Flows
+from veil.services.carrier.lookups import Goal, Lookups, ReplicaPort
+from veil.services.carrier.outgoing import AVOIDED_S, Outgoing, in_order
+from veil.services.policies import ConnectionSource
+from veil.services.relay import Failed, Stream
+from veil.types import PeerId
+
+log = logging.getLogger(__name__)
+
+IDLE_S = 60.0
+"""A program that is silent for longer may be led to another replica."""
+
+CERTAIN_S = 25.0
+"""How long the kernel surely remembers where a flow goes: then it is asked again."""
+
+FLOWS_MAX = 1024
+"""Of one Instance at a time."""
+
+WAITING_MAX = 16
+"""Datagrams of a flow for which no replica has been found yet."""
+
+BUFFER_MAX_BYTES = 1 << 20
+"""What may wait to be sent on a connection."""
+
+DATAGRAM_MAX_BYTES = 65507
+"""Of UDP over IPv4."""
+
+HEAD_BYTES = 4
+_END = bytes(HEAD_BYTES)
+
+Heard = Callable[[int, bytes], None]
+"""Takes an answer to a flow."""
+
+
+class Sockets:
+    """One for each flow, to one port of an Instance of this node."""
+
+    def __init__(self, host: str, port: int, heard: Heard) -> None:
+        self._to = host, port
+        self._heard = heard
+        self._open: dict[int, tuple[socket.socket, float]] = {}
+        """The one that was used last comes last."""
+
+    def send(self, flow: int, data: bytes) -> None:
+        """What nobody takes is lost."""
+        loop = asyncio.get_running_loop()
+        one = self._open.pop(flow)[0] if flow in self._open else self._connect(flow)
+        self._open[flow] = one, loop.time()
+        try:
+            one.send(data)
+        except OSError as error:
+            log.debug("%s:%d takes nothing: %s", *self._to, error.strerror)
+
+    def _connect(self, flow: int) -> socket.socket:
+        """In the place of those that are silent, or of the one that has been for longest."""
+        loop = asyncio.get_running_loop()
+        for silent in [number for number, (_, used_s) in self._open.items() if loop.time() - used_s > 2 * IDLE_S]:
+            self._close(silent)
+        if len(self._open) >= FLOWS_MAX:
+            self._close(next(iter(self._open)))
+        one = socket.socket(type=socket.SOCK_DGRAM)
+        one.setblocking(False)
+        one.connect(self._to)
+        loop.add_reader(one, self._read, flow, one)
+        return one
+
+    def _read(self, flow: int, one: socket.socket) -> None:
+        try:
+            data = one.recv(DATAGRAM_MAX_BYTES)
+        except OSError:
+            return  # nobody listens there
+        self._heard(flow, data)
+
+    def _close(self, flow: int) -> None:
+        one, _ = self._open.pop(flow)
+        asyncio.get_running_loop().remove_reader(one)
+        one.close()
+
+    def close(self) -> None:
+        for flow in [*self._open]:
+            self._close(flow)
+
+
+def write(shared: Stream, flow: int, data: bytes) -> None:
+    """Unless too much waits already."""
+    if shared.writer.transport.get_write_buffer_size() < BUFFER_MAX_BYTES:
+        shared.writer.write((HEAD_BYTES + len(data)).to_bytes(HEAD_BYTES) + flow.to_bytes(HEAD_BYTES) + data)
+
+
+async def read(shared: Stream, heard: Heard) -> None:
+    """Until the other end has no more to say. Raises what connections end with."""
+    while size := int.from_bytes(await shared.reader.readexactly(HEAD_BYTES)):
+        if not HEAD_BYTES <= size <= HEAD_BYTES + DATAGRAM_MAX_BYTES:
+            raise ConnectionError(f"a datagram of {size} bytes")
+        frame = await shared.reader.readexactly(size)
+        heard(int.from_bytes(frame[:HEAD_BYTES]), frame[HEAD_BYTES:])
+
+
+async def answer(shared: Stream, host: str, port: int) -> bool:
+    """Carry what another node's Instances say to one of this node; gives back whether the connection can be used again."""
+    sockets = Sockets(host, port, lambda flow, data: write(shared, flow, data))
+    try:
+        await read(shared, sockets.send)
+        shared.writer.write(_END)
+    except Failed:
+        return False
+    finally:
+        sockets.close()
+    return True
+
+
+@dataclass(slots=True, kw_only=True)
+class _Flow:
+    client: tuple[str, int]
+    number: int
+    to: tuple[str, int]
+    """As the program knows it."""
+    used_s: float
+    is_refused: bool = False
+    """Whether it leads nowhere: that is not looked up for each datagram."""
+    lane: "_Lane | None" = None
+    waiting: list[bytes] = field(default_factory=list)
+
+
+class _Lane:
+    """A way to one port of a replica, for one workload's flows."""
+
+    def __init__(self, target: ReplicaPort, source: ConnectionSource) -> None:
+        self.target, self.source = target, source
+        self.flows: dict[int, _Flow] = {}
+        self.send: Heard = lambda flow, data: None
+        self.end: Callable[[], None] = lambda: None
+
+
+class Datagrams(asyncio.DatagramProtocol):
+    """What this node's Instances send to services. ``known`` gives what is known now, ``kernel`` where a flow goes."""
+
+    def __init__(
+        self, me: PeerId, outgoing: Outgoing, connections: Connections, known: Callable[[], Lookups], kernel: Flows
+    ) -> None:
+        self._me = me
+        self._connections = connections
+        self._avoided: dict[ReplicaPort, float] = {}
+        self._outgoing = outgoing
+        self._known = known
+        self._kernel = kernel
+        self._flows: dict[tuple[str, int], _Flow] = {}
+        self._lanes: dict[tuple[ReplicaPort, ConnectionSource], asyncio.Task[_Lane]] = {}
+        self._count: Counter[str] = Counter()
+        self._next = 0
+        self._is_unsaid = False
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.DatagramTransport, transport)
+
+    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+        now_s = asyncio.get_running_loop().time()
+        flow = self._flows.get(addr)
+        if flow is not None and now_s - flow.used_s > CERTAIN_S and self._meant(addr) != flow.to:
+            self._forget(flow)
+            flow = None
+        if flow is None:
+            flow = self._begin(addr, now_s)
+        if flow is None or flow.is_refused:
+            return
+        flow.used_s = now_s
+        if flow.lane is not None:
+            flow.lane.send(flow.number, data)
+        elif len(flow.waiting) < WAITING_MAX:
+            flow.waiting.append(data)
+
+    def sweep(self) -> None:
+        """End what has been silent, and what leads there no more: the next datagram finds another way."""
+        now_s, known = asyncio.get_running_loop().time(), self._known()
+        targets: dict[tuple[str, tuple[str, int]], list[ReplicaPort]] = {}
+        for flow in [*self._flows.values()]:
+            meant = flow.client[0], flow.to
+            if meant not in targets:
+                goal = self._goal(known, flow.client, flow.to)
+                targets[meant] = goal.targets(flow.to[1], "UDP") if goal is not None else []
+            is_left = flow.lane is not None and flow.lane.target not in targets[meant]
+            if is_left or flow.is_refused or now_s - flow.used_s > IDLE_S:
+                self._forget(flow)
+        for key, opening in [*self._lanes.items()]:
+            if opening.done() and not opening.cancelled() and opening.exception() is None and not opening.result().flows:
+                del self._lanes[key]
+                opening.result().end()
+
+    def close(self) -> None:
+        self._transport.close()
+        self._kernel.close()
+
+    def _meant(self, client: tuple[str, int]) -> tuple[str, int]:
+        try:
+            return self._kernel.meant(client)
+        except OSError as error:
+            if not self._is_unsaid:
+                log.warning("datagrams are not carried: the kernel does not say where they go: %s", error.strerror or error)
+            self._is_unsaid = True
+            return "", 0
+
+    def _goal(self, known: Lookups, client: tuple[str, int], to: tuple[str, int]) -> Goal | None:
+        asker = known.asker(client[0])
+        return known.goal(asker, *to, "UDP") if asker is not None else None
+
+    def _begin(self, client: tuple[str, int], now_s: float) -> _Flow | None:
+        if self._count[client[0]] >= FLOWS_MAX:
+            return None
+        to = self._meant(client)
+        goal = self._goal(self._known(), client, to)
+        self._next = (self._next + 1) % 2**32
+        flow = _Flow(client=client, number=self._next, to=to, used_s=now_s, is_refused=goal is None)
+        self._flows[client] = flow
+        self._count[client[0]] += 1
+        if goal is not None:
+            self._do(self._lead(flow, goal))
+        return flow
+
+    def _forget(self, flow: _Flow) -> None:
+        if self._flows.get(flow.client) is not flow:
+            return
+        del self._flows[flow.client]
+        self._count[flow.client[0]] -= 1
+        if flow.lane is not None:
+            flow.lane.flows.pop(flow.number, None)
+
+    async def _lead(self, flow: _Flow, goal: Goal) -> None:
+        """To the first replica that is reached; where none is, the next datagram tries again."""
+        now_s = asyncio.get_running_loop().time()
+        self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
+        for target in in_order(goal.targets(flow.to[1], "UDP"), self._avoided, now_s, self._connections.is_away):
+            key = target, goal.source
+            opening = self._lanes.get(key) or asyncio.get_running_loop().create_task(self._open(target, goal))
+            self._lanes[key] = opening
+            try:
+                lane = await asyncio.shield(opening)
+            except (*Failed, TimeoutError, VeilError) as error:
+                if self._lanes.get(key) is opening:
+                    del self._lanes[key]
+                    self._avoided[target] = now_s + AVOIDED_S
+                    log.info("%s/%s, replica %d: %s", goal.service.namespace, goal.service.name, target.key.replica, error)
+                continue
+            if self._flows.get(flow.client) is flow:
+                flow.lane = lane
+                lane.flows[flow.number] = flow
+                for data in flow.waiting:
+                    lane.send(flow.number, data)
+                flow.waiting.clear()
+            return
+        self._forget(flow)
+
+    async def _open(self, target: ReplicaPort, goal: Goal) -> _Lane:
+        lane = _Lane(target, goal.source)
+
+        def heard(number: int, data: bytes) -> None:
+            if (flow := lane.flows.get(number)) is not None:
+                flow.used_s = asyncio.get_running_loop().time()
+                self._transport.sendto(data, flow.client)
+
+        known = self._known()
+        if target.peer == self._me:
+            if not (host := known.here(target.key, target.port, "UDP", goal.source)):
+                raise ConnectionError("it is not here any more")
+            sockets = Sockets(host, target.port, heard)
+            lane.send, lane.end = sockets.send, sockets.close
+            return lane
+        shared = await self._outgoing.open_at(known, target, goal.source, "UDP")
+        lane.send = lambda flow, data: write(shared, flow, data)
+        lane.end = lambda: shared.writer.write(_END)
+        self._do(self._hear(lane, shared, heard))
+        return lane
+
+    async def _hear(self, lane: _Lane, shared: Stream, heard: Heard) -> None:
+        """Until the connection is free for others, or broken."""
+        try:
+            await read(shared, heard)
+        except Failed:
+            shared.abort()
+            self._lanes.pop((lane.target, lane.source), None)
+            for flow in [*lane.flows.values()]:
+                self._forget(flow)
+            return
+        self._connections.keep(lane.target.peer, shared)
+
+    def _do(self, work: Coroutine[None, None, None]) -> None:
+        task = asyncio.get_running_loop().create_task(work)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)

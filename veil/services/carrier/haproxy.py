@@ -1,0 +1,188 @@
+"""What haproxy has to know to serve the sites of this machine: its configuration and the files beside it. Pure.
+
+haproxy looks a host up in one table and the way below it in two others. So rules cost a request nothing, and no name that
+somebody wrote stands where it could be a directive. Its worker lives in a directory in which there is nothing but sockets, one
+for each port of a service, and is nobody outside.
+
+Source: https://docs.haproxy.org/2.6/configuration.html. The longest entry of a ``map_beg`` that fits is found first.
+"""
+
+import hashlib
+import re
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from msgspec import structs
+
+from veil.services.state import CarrierState, Site, SiteRoute
+
+CONFIGURATION, CERTIFICATES = "haproxy.cfg", "certificates.list"
+HOSTS, CHALLENGES, REDIRECTS = "hosts.map", "challenges.map", "redirects.map"
+EXACT, PREFIX = "exact.map", "prefix.map"
+SOCKETS = "sockets"
+"""The directory in which the worker lives."""
+
+CONNECTIONS_MAX = 4096
+"""Of clients, at a time. Each takes up to 33 kB while it says something."""
+
+CLIENT_CONNECTIONS_MAX = 1024
+"""From one address, behind which there may be a whole company or another proxy. The others are for everybody else."""
+
+CLIENT_BITS = (32, 64)
+"""What of an address is one client's: with IPv4 all of it, with IPv6 the network, in which each client has 2^64 addresses."""
+
+LEAVES = r"(^|/|\\|%(25)*(2f|5c))(\.|%(25)*2e)(\.|%(25)*2e)?((;|%(25)*3b)[^/]*)?(/|\\|%(25)*(2f|5c)|$)"
+"""A path with a part ``.`` or ``..``, however often it is encoded. By it a client would leave what an Ingress opens, because the
+service resolves it and haproxy does not. Browsers resolve it before they ask (RFC 3986, 5.2.4). Tomcat takes ``..;a`` for one."""
+
+NOBODY = "nobody"
+"""The backend of a way that leads to no port there is."""
+
+ANY_HOST = "*"
+
+
+_HOST = re.compile(r"((\*\.)?[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*)?")
+_PATH = re.compile(r"/[-A-Za-z0-9._~%!&',;:@=+/]*")
+_PROOF = re.compile(r"[-_A-Za-z0-9]*")
+"""What the tables have of others' words. None of it ends a word or a line."""
+
+
+class WebPorts(NamedTuple):
+    """Of this machine; 0 for one that cannot be had."""
+
+    http: int
+    https: int
+
+
+def files(
+    state: CarrierState, *, directory: Path, ports: WebPorts, user: tuple[int, int], has_ipv6: bool = False
+) -> dict[str, str]:
+    """By their names below ``directory``. ``user``: the worker's ids. A site whose names or paths are none is left out."""
+    state = structs.replace(
+        state,
+        sites=tuple(filter(_is_sound, state.sites)),
+        certificates=tuple(one for one in state.certificates if one.hosts and all(map(_HOST.fullmatch, one.hosts))),
+    )
+    found = {CONFIGURATION: _configuration(state, directory, ports, user, has_ipv6)}
+    numbers = {site: str(number) for number, site in enumerate(state.sites)}
+    found[HOSTS] = _table((site.host or ANY_HOST, number) for site, number in numbers.items())
+    ways = [(number, way) for site, number in numbers.items() for way in site.ways]
+    found[EXACT] = _table((number + way.path, _backend(way)) for number, way in ways if way.exact)
+    found[PREFIX] = _table((number + way.path.rstrip("/") + "/", _backend(way)) for number, way in ways if not way.exact)
+    found[CHALLENGES] = _table((site.host, site.thumbprint) for site in numbers if site.thumbprint)
+    found[REDIRECTS] = _table((number, "yes") for site, number in numbers.items() if site.redirect and ports.https)
+    certificates = {f"{_digest(one.pem)}.pem": one for one in state.certificates}
+    found[CERTIFICATES] = _table((str(directory / name), " ".join(one.hosts)) for name, one in certificates.items())
+    return found | {name: one.pem for name, one in certificates.items()}
+
+
+def socket_of(way: SiteRoute) -> str:
+    """Its name in SOCKETS. Those of a path are short."""
+    return _digest(f"{way.service}:{way.port}")
+
+
+def _is_sound(site: Site) -> bool:
+    """The node has checked it, and a node of an earlier version may have done so less well."""
+    paths = all(_PATH.fullmatch(way.path) for way in site.ways)
+    return paths and bool(_HOST.fullmatch(site.host) and _PROOF.fullmatch(site.thumbprint))
+
+
+def _backend(way: SiteRoute) -> str:
+    return socket_of(way) if way.port else NOBODY
+
+
+def _digest(text: str) -> str:
+    return hashlib.sha256(text.encode()).hexdigest()[:24]
+
+
+def _table(lines: Iterable[tuple[str, str]]) -> str:
+    """The first line of a key counts."""
+    found: dict[str, str] = {}
+    for key, value in lines:
+        found.setdefault(key, value)
+    return "".join(f"{key} {value}\n" for key, value in found.items())
+
+
+def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: tuple[int, int], has_ipv6: bool) -> str:
+    def look_up(name: str) -> str:
+        return f"map_str({directory / name})"
+
+    tls = f" ssl strict-sni crt-list {directory / CERTIFICATES} alpn h2,http/1.1"
+    open_ports = [(port, how) for port, how in ((ports.http, ""), (ports.https, tls)) if port]
+    binds = [f"bind *:{port}{how}" for port, how in open_ports]
+    binds += [f"bind :::{port} v6only{how}" for port, how in open_ports if has_ipv6]
+    port = "" if ports.https == 443 else f":{ports.https}"
+    challenge = "{ path -m reg ^/\\.well-known/acme-challenge/[-_A-Za-z0-9]+$ }"
+    backends = {_backend(way) for site in state.sites for way in site.ways if way.port}
+    return _GLOBAL.format(sockets=directory / SOCKETS, uid=user[0], gid=user[1], connections=CONNECTIONS_MAX) + "\n".join(
+        [
+            "frontend sites",
+            *(f"    {bind}" for bind in binds),
+            "    stick-table type ipv6 size 20k expire 1m store conn_cur",
+            "    tcp-request connection track-sc0 src,ipmask({},{})".format(*CLIENT_BITS),
+            f"    tcp-request connection reject if {{ sc0_conn_cur gt {CLIENT_CONNECTIONS_MAX} }}",
+            f"    http-request deny deny_status 400 if {{ path -m reg -i {_quoted(LEAVES)} }}",
+            "    http-request set-var(txn.host) req.hdr(host),host_only,lower",
+            # whoever issues certificates asks by HTTP, and is answered whatever else is below that path
+            f"    http-request set-var(txn.proof) var(txn.host),{look_up(CHALLENGES)}",
+            "    http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].%[var(txn.proof)]"
+            f" if {{ var(txn.proof) -m found }} {challenge}",
+            f"    http-request set-var(txn.site) var(txn.host),{look_up(HOSTS)}",
+            f'    http-request set-var(txn.site) var(txn.host),regsub("^[^.]*","*"),{look_up(HOSTS)}'
+            " if !{ var(txn.site) -m found }",
+            f"    http-request set-var(txn.site) str({ANY_HOST}),{look_up(HOSTS)} if !{{ var(txn.site) -m found }}",
+            f"    http-request redirect code 308 location https://%[var(txn.host)]{port}%[pathq]"
+            f" if !{{ ssl_fc }} {{ var(txn.site),{look_up(REDIRECTS)} -m found }}",
+            "    http-request set-var(txn.path) path",
+            "    http-request set-var(txn.key) var(txn.site),concat(,txn.path)",
+            f"    http-request set-var(txn.to) var(txn.key),{look_up(EXACT)}",
+            f"    http-request set-var(txn.to) var(txn.key),concat(/),map_beg({directory / PREFIX})"
+            " if !{ var(txn.to) -m found }",
+            '    http-request return status 404 content-type text/plain string "Nobody serves this address.\\n"'
+            " if !{ var(txn.to) -m found }",
+            "    http-request set-header X-Forwarded-For %[src]",
+            "    http-request set-header X-Real-IP %[src]",
+            "    http-request set-header X-Forwarded-Host %[req.hdr(host)]",
+            "    http-request set-header X-Forwarded-Port %[dst_port]",
+            "    http-request set-header X-Forwarded-Proto http",
+            "    http-request set-header X-Forwarded-Proto https if { ssl_fc }",
+            "    http-request del-header Forwarded",
+            "    http-request del-header Proxy",  # CGI programs would take it for HTTP_PROXY
+            "    http-request del-header ^x.*_ -m reg",  # and X_Real_IP for X-Real-IP
+            "    use_backend %[var(txn.to)]",
+            f"backend {NOBODY}",
+            '    http-request return status 503 content-type text/plain string "There is no such service.\\n"',
+            *(f"backend {name}\n    server services unix@/{name}" for name in sorted(backends)),
+            "",
+        ]
+    )
+
+
+def _quoted(text: str) -> str:
+    """As one word of the configuration, of which nothing is expanded."""
+    return f"'{text}'"
+
+
+_GLOBAL = """\
+global
+    log stdout format raw daemon err
+    noreuseport
+    nbthread 2
+    maxconn {connections}
+    chroot {sockets}
+    uid {uid}
+    gid {gid}
+    ssl-default-bind-options ssl-min-ver TLSv1.2 no-tls-tickets
+defaults
+    mode http
+    log global
+    http-reuse never
+    timeout connect 15s
+    timeout http-request 30s
+    timeout http-keep-alive 60s
+    timeout client 1h
+    timeout server 1h
+    timeout tunnel 24h
+    http-error status 502 content-type text/plain string "Nobody answers behind this address for now.\\n"
+"""

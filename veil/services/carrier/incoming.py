@@ -1,0 +1,103 @@
+"""Connections from other nodes to this one's Instances, for whom a home node has given its word."""
+
+import asyncio
+import logging
+import time
+from collections.abc import Callable
+
+from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
+from veil.identity import Identity
+from veil.services.carrier.connections import NO, NOBODY, POOLED_S, YES
+from veil.services.carrier.datagrams import answer
+from veil.services.carrier.lookups import Lookups
+from veil.services.policies import ConnectionSource
+from veil.services.relay import LIMIT_BYTES, Failed, Stream, relay
+from veil.services.tickets import check
+from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
+from veil.wire.network_policies import Protocol
+from veil.wire.services import OPEN_MAX_BYTES
+
+log = logging.getLogger(__name__)
+
+IDLE_S = POOLED_S + 30.0
+"""The other end gives a connection up first."""
+
+INSTANCE_S = 1.5
+"""Until an Instance of this node takes a connection: less than the other end waits to hear of it."""
+
+CONNECTIONS_MAX = 16384
+"""To all Instances of the node at a time."""
+
+
+class Incoming:
+    """To one node. ``known`` gives what is known now."""
+
+    def __init__(self, identity: Identity, known: Callable[[], Lookups]) -> None:
+        self._identity = identity
+        self._known = known
+        self.count = 0
+        """Connections that are in use."""
+
+    async def serve(self, shared: Stream, on_known: Callable[[PeerId], None] = lambda peer: None) -> None:
+        """One after the other, as long as each ends in order. ``on_known`` is told whose they are."""
+        try:
+            while await self._serve_one(shared, on_known):
+                pass
+        except (*Failed, TimeoutError):
+            pass
+        finally:
+            shared.writer.close()
+
+    async def _serve_one(self, shared: Stream, on_known: Callable[[PeerId], None]) -> bool:
+        async with asyncio.timeout(IDLE_S):
+            size = int.from_bytes(await shared.reader.readexactly(4))
+            if size > OPEN_MAX_BYTES:
+                return False
+            data = await shared.reader.readexactly(size)
+        try:
+            if self.count >= CONNECTIONS_MAX:
+                raise LimitExceeded(f"CONNECTIONS_MAX={CONNECTIONS_MAX} connections are open")
+            host, port, protocol = self._admit(data, on_known)
+        except VeilError as error:
+            log.warning("%s is refused: %s", shared.writer.get_extra_info("peername")[0], error.message)
+            shared.writer.write(NO)
+            return False
+        if protocol == "UDP":
+            shared.writer.write(YES)
+            self.count += 1
+            try:
+                return await answer(shared, host, port)
+            finally:
+                self.count -= 1
+        try:
+            async with asyncio.timeout(INSTANCE_S):
+                program = Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))
+        except (OSError, TimeoutError):
+            shared.writer.write(NOBODY)
+            return False
+        shared.writer.write(YES)
+        self.count += 1
+        try:
+            return await relay(program, shared)
+        finally:
+            self.count -= 1
+
+    def _admit(self, data: bytes, on_known: Callable[[PeerId], None]) -> tuple[str, int, Protocol]:
+        """Where to, for whom may go there. Raises Forbidden, SignatureInvalid, WireInvalid."""
+        known = self._known()
+        peer, asked = check(
+            data,
+            cluster=ClusterId(known.state.cluster),
+            me=self._identity.peer_id,
+            now_s=time.time(),
+            members=known.members,
+            homes=known.homes,
+        )
+        on_known(peer)
+        key = ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
+        source = ConnectionSource(asked.workload, asked.client)
+        if not (address := known.here(key, asked.port, asked.protocol, source)):
+            raise NotFound("the replica is not here, or does not list the port")
+        if not known.admits(key, asked.port, asked.protocol, source, peer):
+            raise Forbidden(f"no NetworkPolicy lets {asked.workload or asked.client} in")
+        return address, asked.port, asked.protocol

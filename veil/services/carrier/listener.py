@@ -1,0 +1,106 @@
+"""The port at which other nodes connect: who may begin a handshake there, and what each of them wants.
+
+A connection that begins with TLS is for Instances of this node. Another one leads to a meeting (:mod:`veil.services.meeting`).
+"""
+
+import asyncio
+import logging
+import socket
+import ssl
+import time
+
+from veil.mesh.admission import Admission, Rate
+from veil.services.carrier.incoming import Incoming
+from veil.services.meeting import Meetings
+from veil.services.relay import Failed
+from veil.services.sockets import accepted, first_byte, notice_silence
+from veil.types import PeerId
+
+log = logging.getLogger(__name__)
+
+HANDSHAKE_S = 5.0
+TLS = 0x16
+"""The first byte of a handshake (RFC 8446, section 5.1)."""
+
+ADDRESS = Rate(128, 8.0)
+"""Handshakes of one address that have led to nothing yet; each costs about a millisecond of a processor. A member has at most 32
+under way, and others may be behind the same address."""
+
+TOTAL = Rate(1024, 128.0)
+PEER = Rate(4096, 256.0)
+"""Connections of one member: each program that it runs may have its own."""
+
+RETRY_S = 1.0
+"""After the machine had no descriptor or memory left."""
+
+
+class Listening:
+    """At ``listener``, which is bound."""
+
+    def __init__(self, listener: socket.socket, context: ssl.SSLContext, incoming: Incoming, meetings: Meetings) -> None:
+        self.listener = listener
+        self._context = context
+        self._incoming = incoming
+        self._meetings = meetings
+        self._admission = Admission(time.monotonic, address=ADDRESS, total=TOTAL, peer=PEER)
+        self._tasks = set[asyncio.Task[None]]()
+        listener.listen(socket.SOMAXCONN)
+        listener.setblocking(False)
+        self._running = asyncio.create_task(self._run())
+
+    @property
+    def place(self) -> tuple[str, int]:
+        host, port, *_ = self.listener.getsockname()
+        return host, port
+
+    def close(self) -> None:
+        """What was accepted goes on."""
+        self._running.cancel()
+        self.listener.close()
+
+    async def _run(self) -> None:
+        loop = asyncio.get_running_loop()
+        while True:
+            try:
+                connection, address = await loop.sock_accept(self.listener)
+            except OSError as error:
+                log.warning("no connection is taken: %s", error)
+                await asyncio.sleep(RETRY_S)
+                continue
+            await asyncio.sleep(0)  # whoever floods has no more turns than others
+            if self._admission.admit(address[0]):
+                task = asyncio.create_task(self._serve(connection, address[0]))
+                self._tasks.add(task)
+                task.add_done_callback(self._tasks.discard)
+            else:
+                connection.close()
+                self._say_refused(address[0])
+
+    async def _serve(self, connection: socket.socket, address: str) -> None:
+        def know(peer: PeerId) -> None:
+            self._admission.passed(address, peer)
+
+        try:
+            notice_silence(connection)
+            async with asyncio.timeout(HANDSHAKE_S):
+                is_tls = await first_byte(connection) == TLS
+        except BaseException as error:
+            connection.close()
+            if not isinstance(error, (*Failed, TimeoutError)):
+                raise
+            return
+        if is_tls:
+            try:
+                shared = await accepted(connection, self._context, HANDSHAKE_S)
+            except Failed as error:
+                log.info("%s: no handshake: %s", address, error)
+                return
+            await self._incoming.serve(shared, know)
+        else:
+            await self._meetings.serve(connection, know)
+
+    def _say_refused(self, address: str) -> None:
+        """At the first, second, fourth, eighth: whoever floods does not fill the log as well."""
+        count = self._admission.refused
+        if count & (count - 1) == 0:
+            log.warning("%s and others began too many connections that led to nothing: %d were turned away", address, count)

@@ -1,0 +1,175 @@
+"""The state of one moment, in the forms in which the process needs it. Pure."""
+
+import functools
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from veil.services.carrier.names import Names
+from veil.services.policies import FREE, SOMEWHERE, ConnectionSource, Policies, passes, policies_of, resolves
+from veil.services.state import CarrierState, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
+from veil.types import Generation, ObjectId, PeerId, ReplicaKey
+from veil.wire.network_policies import Protocol
+
+
+class ReplicaPort(NamedTuple):
+    """A port of one replica that is ready."""
+
+    peer: PeerId
+    key: ReplicaKey
+    port: int
+
+
+class Goal(NamedTuple):
+    """What an address leads to for somebody: any ready replica of a service, or the one that is called so."""
+
+    service: Service
+    replica: str
+    source: ConnectionSource = ConnectionSource()
+    policies: Policies = FREE
+    is_inside: bool = True
+    """Whether it is an Instance that goes there."""
+
+    def targets(self, port: int, protocol: Protocol = "TCP") -> list[ReplicaPort]:
+        """Behind one of the service's ports."""
+        return [
+            ReplicaPort(PeerId(one.peer), ReplicaKey(ObjectId(of.object_id), Generation(one.generation), one.replica), target)
+            for of, target in self._behind(port, protocol)
+            if self._is_let_through(of, protocol, target)
+            for one in of.ready
+            if self.replica in ("", f"{of.name}-{one.replica}")
+        ]
+
+    def is_barred(self, port: int, protocol: Protocol = "TCP") -> bool:
+        """Whether NetworkPolicies let nobody through, whoever is ready."""
+        behind = [*self._behind(port, protocol)]
+        return bool(behind) and not any(self._is_let_through(of, protocol, target) for of, target in behind)
+
+    def _behind(self, port: int, protocol: Protocol) -> Iterator[tuple[ServiceBackend, int]]:
+        """The workloads, and their own port."""
+        is_any = not (self.service.ports or self.service.udp_ports)
+        ports = self.service.udp_ports if protocol == "UDP" else self.service.ports
+        for of in self.service.workloads:
+            targets = of.udp_targets if protocol == "UDP" else of.targets
+            yield of, port if is_any or port not in ports else targets[ports.index(port)]
+
+    def _is_let_through(self, to: ServiceBackend, protocol: Protocol, port: int) -> bool:
+        leaving = self.policies.leaving(self.source.workload) if self.is_inside else None
+        entering = self.policies.entering(to.name)
+        return passes(leaving, to.name, protocol, port) and passes(entering, self.source.end, protocol, port)
+
+
+class HostPort(NamedTuple):
+    """What a port of this machine leads to."""
+
+    service: str
+    """``namespace/name``."""
+    port: int
+    """The service's own."""
+
+
+class Lookups:
+    """All of it."""
+
+    def __init__(self, state: CarrierState) -> None:
+        self.state = state
+        self.members = frozenset(map(PeerId, state.members))
+        heard = {space.name for space in state.spaces if space.ticket}
+        self._policies = {space.name: policies_of(space.policies) for space in state.spaces}
+        self.names = Names(
+            state.served,
+            state.addresses,
+            {one.namespace for one in state.served} - heard,
+            ports={_called(one): one.called for one in state.services},
+            confined={one.address for one in state.served if not resolves(self._of(one.namespace).leaving(one.workload))},
+        )
+        self._asker = {one.address: one for one in state.served}
+        self._served = {one.instance: one for one in state.served}
+        self._spaces = {one.id: one for one in state.spaces}
+        self._open = frozenset(one.name for one in state.spaces if one.open)
+        self._doors = {one.peer: one for one in state.doors}
+        self._goals = dict(_goals(state))
+
+    def asker(self, address: str) -> ServedInstance | None:
+        """Who has this address."""
+        return self._asker.get(address)
+
+    def _of(self, namespace: str) -> Policies:
+        return self._policies.get(namespace, FREE)
+
+    def goal(self, asker: ServedInstance, address: str, port: int, protocol: Protocol = "TCP") -> Goal | None:
+        """Where ``asker`` wants to go; None for what its namespace does not have, or does not let it reach."""
+        goal = self._goals.get(address)
+        if goal is None or goal.service.namespace != asker.namespace:
+            return None
+        if not (goal.service.hears(protocol, port) or asker.namespace in self._open):
+            return None
+        goal = goal._replace(source=ConnectionSource(asker.workload), policies=self._of(asker.namespace))
+        return None if goal.is_barred(port, protocol) else goal
+
+    @functools.cached_property
+    def entrances(self) -> dict[int, HostPort]:
+        """By the ports of this machine. Of two services with the same one the first by name has it."""
+        own = [(port, HostPort(_called(one), port)) for one in self.state.services if one.entrance for port in one.ports]
+        others = [(at, HostPort(_called(one), port)) for one in self.state.services for at, port in one.node_ports]
+        return dict(sorted((*own, *others), reverse=True))
+
+    def entered(self, at: int, entrance: HostPort, client: str = "") -> Goal | None:
+        """Where a client at this port wants to go; None when it leads there no more, or not for this address."""
+        if self.entrances.get(at) != entrance:
+            return None
+        service = next(one for one in self.state.services if _called(one) == entrance.service)
+        goal = Goal(service, "", ConnectionSource(client=client), self._of(service.namespace), is_inside=False)
+        return None if goal.is_barred(entrance.port) else goal
+
+    def visited(self, entrance: HostPort) -> Goal | None:
+        """Where a site leads; None for what there is no more, or is not for everybody: nobody knows whose requests come there."""
+        service = next((one for one in self.state.services if _called(one) == entrance.service), None)
+        if service is None or not service.hears("TCP", entrance.port):
+            return None
+        goal = Goal(service, "", ConnectionSource(client=SOMEWHERE), self._of(service.namespace), is_inside=False)
+        return None if goal.is_barred(entrance.port) else goal
+
+    def here(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource) -> str:
+        """The address of a replica on this node that takes connections of ``source`` at ``port``, or empty.
+
+        Whoever is outside gets to ports that it lists, in every namespace.
+        """
+        if (one := self._served.get(key.text)) is None:
+            return ""
+        is_let_in = one.hears(protocol, port) or (not source.client and one.namespace in self._open)
+        return one.address if is_let_in else ""
+
+    def admits(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource, peer: PeerId) -> bool:
+        """Whether NetworkPolicies let ``source`` in, who is on another node. That says who it is, and is believed as far as a
+        home node says the same: clients from outside come in at home nodes alone."""
+        one = self._served.get(key.text)
+        if one is None:
+            return False
+        policies = self._of(one.namespace)
+        if (rules := policies.entering(one.workload)) is None:
+            return True
+        known = peer in self.homes(key.object_id[:16]) if source.client else policies.runs(peer, source.workload)
+        return known and passes(rules, source.end, protocol, port)
+
+    def homes(self, namespace: bytes) -> Sequence[PeerId]:
+        space = self._spaces.get(namespace)
+        return [PeerId(home) for home in space.homes] if space is not None else []
+
+    def space(self, of: ObjectId) -> Space | None:
+        """The namespace of an object."""
+        return self._spaces.get(of[:16])
+
+    def door(self, peer: bytes) -> ServiceAddress | None:
+        return self._doors.get(peer)
+
+
+def _called(service: Service) -> str:
+    return f"{service.namespace}/{service.name}"
+
+
+def _goals(state: CarrierState) -> Iterator[tuple[str, Goal]]:
+    services = {_called(one): one for one in state.services}
+    for called, address in state.addresses.items():
+        namespace, name, *replica = called.split("/")
+        if (service := services.get(f"{namespace}/{name}")) is not None:
+            yield address, Goal(service, "".join(replica))

@@ -1,0 +1,207 @@
+"""What an Instance is told when it asks for a name. Pure.
+
+Who asks is known by its address, and so is its namespace. To it alone that namespace's names exist: ``db``, ``db.team-a`` and
+``db.team-a.veil.internal`` for a workload, ``db-0.db.team-a`` or ``0.db.team-a`` for one of its replicas, ``db-1-0`` for an
+Instance here. ``_http._tcp.db`` has the number of the port that is called so. Manifests that were written for Kubernetes end
+names in ``svc.cluster.local``. Whatever else is asked is somebody else's affair, and goes on to the machine's own resolver, as
+far as NetworkPolicies let the Instance ask at all. What comes back from there with private addresses is the company's, and is
+shown to Instances of its own namespaces alone.
+
+Source: RFC 1035; RFC 2782 for ports; RFC 2308 for names that exist and have nothing of a type. ICANN keeps ``internal`` free for
+private use.
+"""
+
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from ipaddress import IPv6Address, ip_address
+
+import dns.exception
+import dns.flags
+import dns.message
+import dns.name
+import dns.rcode
+import dns.rdataclass
+import dns.rdatatype
+import dns.reversename
+import dns.rrset
+from dns.message import Message
+from dns.rdtypes.IN.SRV import SRV
+from dns.rdtypes.svcbbase import ParamKey
+
+from veil.rollout.names import ZONE
+from veil.services.state import ServedInstance
+from veil.wire.network_policies import Protocol
+
+INSIDE = dns.name.from_text(ZONE)
+KUBERNETES = dns.name.from_text("svc.cluster.local")
+SHORT = dns.name.from_text("svc")
+TTL_S = 30
+
+_PROTOCOLS: dict[str, Protocol] = {"_tcp": "TCP", "_udp": "UDP"}
+
+PortCalled = tuple[str, Protocol, int]
+"""What a port is called, and its number."""
+
+
+class Names:
+    """All names of one node's Instances. ``services`` are addresses, called as in :class:`veil.services.state.CarrierState`."""
+
+    def __init__(
+        self,
+        served: Iterable[ServedInstance],
+        services: Mapping[str, str] | None = None,
+        unheard: Collection[str] = (),
+        *,
+        ports: Mapping[str, Collection[PortCalled]] | None = None,
+        confined: Collection[str] = (),
+    ) -> None:
+        """``unheard`` are namespaces of which no home node has said yet what there is. ``ports`` are those of services that have
+        names. Who has one of the addresses ``confined`` is told of its own namespace alone."""
+        self._ports = ports or {}
+        self._confined = confined
+        self._services = services or {}
+        self._unheard = unheard
+        self._by_address = {one.address: one for one in served}
+        self._addresses: dict[tuple[str, str], list[str]] = {}
+        for one in self._by_address.values():
+            for name in one.names:
+                self._addresses.setdefault((one.namespace, name), []).append(one.address)
+
+    def answer(self, question: Message, address: str) -> Message | None:
+        """What the Instance at ``address`` is told; None when others have to be asked."""
+        asker = self._by_address.get(address)
+        if asker is None or len(question.question) != 1:
+            return _reply(question, dns.rcode.REFUSED)
+        name, kind = question.question[0].name, question.question[0].rdtype
+        if (records := self._ports_at(name, asker.namespace)) is not None:
+            return self._with_ports(question, records if kind in (dns.rdatatype.SRV, dns.rdatatype.ANY) else [], asker)
+        found = self._find(name, asker.namespace)
+        if found:
+            reply = _reply(question, dns.rcode.NOERROR)
+            reply.flags |= dns.flags.AA
+            if kind in (dns.rdatatype.A, dns.rdatatype.ANY):
+                reply.answer.append(dns.rrset.from_text(name, TTL_S, "IN", "A", *found))
+            return reply
+        if _is_inside(name) or (not asker.own and _is_private_reverse(name)):
+            return _reply(question, dns.rcode.NXDOMAIN)
+        return _reply(question, dns.rcode.REFUSED) if address in self._confined else None
+
+    def may_come(self, question: Message, address: str) -> bool:
+        """Whether the Instance at ``address`` asks for a name of its namespace that is unknown only because it is new here."""
+        asker = self._by_address.get(address)
+        if asker is None or asker.namespace not in self._unheard or len(question.question) != 1:
+            return False
+        name = _without_port(question.question[0].name)
+        named = _is_inside(name) and bool(_called(name, asker.namespace))
+        return named and not self._find(name, asker.namespace)
+
+    def shown(self, question: Message, answer: Message, address: str) -> Message:
+        """What the Instance at ``address`` sees of what others have answered.
+
+        Strangers get the records that they asked for and no others, and none of a name that leads to a private address.
+        """
+        asker = self._by_address.get(address)
+        if asker is not None and asker.own:
+            return answer
+        if any(map(_is_private, _addresses(answer))):
+            return _reply(question, dns.rcode.NXDOMAIN)
+        answer.additional.clear()
+        return answer
+
+    def _ports_at(self, name: dns.name.Name, namespace: str) -> list[tuple[int, dns.name.Name]] | None:
+        """The ports that ``_port._protocol.service`` means, each with who has it; None for a name that is none of these."""
+        if (service := _without_port(name)) == name:
+            return None
+        asked = [label.decode("ascii", "replace").lower() for label in name.labels[:2]]
+        called = _called(service, namespace)
+        found = [
+            port
+            for one, protocol, port in self._ports.get("/".join(called), ())
+            if (one.lower(), protocol) == (asked[0][1:], _PROTOCOLS[asked[1]])
+        ]
+        return [(port, dns.name.Name((called[1].encode(), namespace.encode())) + INSIDE) for port in found] or None
+
+    def _with_ports(self, question: Message, records: list[tuple[int, dns.name.Name]], asker: ServedInstance) -> Message:
+        """And the address, which would be asked for next."""
+        reply = _reply(question, dns.rcode.NOERROR)
+        reply.flags |= dns.flags.AA
+        name = question.question[0].name
+        if records:
+            found = [SRV(dns.rdataclass.IN, dns.rdatatype.SRV, 0, 0, port, at) for port, at in records]  # type: ignore[no-untyped-call]
+            reply.answer.append(dns.rrset.from_rdata_list(name, TTL_S, found))
+        for host in sorted({at for _, at in records}):
+            if addresses := self._find(host, asker.namespace):
+                reply.additional.append(dns.rrset.from_text(host, TTL_S, "IN", "A", *addresses))
+        return reply
+
+    def _find(self, name: dns.name.Name, namespace: str) -> list[str]:
+        called = _called(name, namespace)
+        if (address := self._services.get("/".join(called))) is not None:
+            return [address]
+        return self._addresses.get((namespace, called[1]), []) if len(called) == 2 else []
+
+
+def _without_port(name: dns.name.Name) -> dns.name.Name:
+    """The service's, for one that begins with ``_port._protocol``."""
+    asked = [label.lower() for label in name.labels[:2]]
+    is_port = len(asked) == 2 and asked[0].startswith(b"_") and asked[1].decode("ascii", "replace") in _PROTOCOLS
+    return dns.name.Name(name.labels[2:]) if is_port else name
+
+
+def _called(name: dns.name.Name, namespace: str) -> list[str]:
+    """The namespace, the service and perhaps the replica that ``name`` means there; empty for what is none of its names."""
+    zone = next(zone for zone in (INSIDE, KUBERNETES, SHORT, dns.name.root) if name.is_subdomain(zone))
+    labels = [label.decode("ascii", "replace").lower() for label in name.relativize(zone).labels]
+    if labels[1:] and labels[-1] == namespace:
+        labels.pop()
+    elif _is_inside(name) and labels[1:]:
+        return []
+    match labels:
+        case [service]:
+            return [namespace, service]
+        case [replica, service]:
+            return [namespace, service, f"{service}-{replica}" if replica.isdecimal() else replica]
+    return []
+
+
+def _is_inside(name: dns.name.Name) -> bool:
+    """Whether nobody else answers for it."""
+    return name.is_subdomain(INSIDE) or name.is_subdomain(KUBERNETES)
+
+
+def failed(question: Message) -> Message:
+    """What is told when nobody else answers."""
+    return _reply(question, dns.rcode.SERVFAIL)
+
+
+def _reply(question: Message, code: dns.rcode.Rcode) -> Message:
+    reply = dns.message.make_response(question, recursion_available=True)
+    reply.set_rcode(code)
+    return reply
+
+
+def _addresses(answer: Message) -> Iterator[str]:
+    """Those to which an answer leads: its own, those of the hosts that it names, and hints of where a service is (RFC 9460)."""
+    found = [record for records in (*answer.answer, *answer.authority) for record in records]
+    hosts = {getattr(record, "target", getattr(record, "exchange", None)) for records in answer.answer for record in records}
+    found += [record for records in answer.additional if records.name in hosts for record in records]
+    for record in found:
+        if record.rdtype in (dns.rdatatype.A, dns.rdatatype.AAAA):
+            yield record.address
+        for hint in (ParamKey.IPV4HINT, ParamKey.IPV6HINT):
+            if hint in getattr(record, "params", ()):
+                yield from record.params[hint].addresses
+
+
+def _is_private(address: str) -> bool:
+    found = ip_address(address)
+    if isinstance(found, IPv6Address):
+        found = found.ipv4_mapped or found.sixtofour or found
+    return not found.is_global
+
+
+def _is_private_reverse(name: dns.name.Name) -> bool:
+    """Whether it asks what a private address is called."""
+    try:
+        return _is_private(dns.reversename.to_address(name))
+    except (dns.exception.DNSException, ValueError):
+        return False

@@ -1,0 +1,169 @@
+"""Connections of this node's Instances to services, carried to a replica that is ready, wherever it runs.
+
+Who listens for them sees where a program wanted to go, because the firewall only sends them by here. A replica that does not
+answer comes last for a while, and the next one is tried: the program notices nothing but the time.
+"""
+
+import asyncio
+import logging
+import random
+import socket
+import struct
+import time
+from collections import Counter
+from collections.abc import Callable, Iterable
+
+from veil.errors import VeilError
+from veil.identity import Identity
+from veil.services.carrier.connections import Connections
+from veil.services.carrier.lookups import Goal, HostPort, Lookups, ReplicaPort
+from veil.services.policies import ConnectionSource
+from veil.services.relay import LIMIT_BYTES, Failed, RelayOutcome, Stream, carry, join
+from veil.services.sockets import CONNECT_S
+from veil.types import ClusterId, PeerId
+from veil.wire.codec import decode, encode
+from veil.wire.network_policies import Protocol
+from veil.wire.services import ServiceOpen
+from veil.wire.signed import Signed, sign
+
+log = logging.getLogger(__name__)
+
+HOLD_S = 10.0
+"""How long a program waits for a replica where none answers."""
+
+AGAIN_S = 0.5
+AVOIDED_S = 5.0
+CONNECTIONS_MAX = 4096
+"""Of one namespace on this node at a time."""
+
+_SO_ORIGINAL_DST = 80
+"""linux/netfilter_ipv4.h; gives a sockaddr_in."""
+
+
+class Outgoing:
+    """Of one node. ``known`` gives what is known now."""
+
+    def __init__(self, identity: Identity, known: Callable[[], Lookups], connections: Connections) -> None:
+        self._identity = identity
+        self._known = known
+        self._connections = connections
+        self._avoided: dict[ReplicaPort, float] = {}
+        self._open: Counter[str] = Counter()
+
+    @property
+    def count(self) -> int:
+        """Connections that are open."""
+        return self._open.total()
+
+    async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """A connection of an Instance."""
+        asker = self._known().asker(writer.get_extra_info("peername")[0])
+        address, port = meant(writer.get_extra_info("socket"))
+
+        def goal() -> Goal | None:
+            return self._known().goal(asker, address, port) if asker is not None else None
+
+        await self._begin(Stream(reader, writer), goal, port)
+
+    async def enter(self, at: int, entrance: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """A connection of a client from outside, to a port of this machine."""
+        client = str(writer.get_extra_info("peername")[0])
+        await self._begin(Stream(reader, writer), lambda: self._known().entered(at, entrance, client), entrance.port)
+
+    async def visit(self, entrance: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """A connection of a client of a site."""
+        await self._begin(Stream(reader, writer), lambda: self._known().visited(entrance), entrance.port)
+
+    async def _begin(self, program: Stream, goal: Callable[[], Goal | None], port: int) -> None:
+        """Within the bounds of its namespace; nobody hears why another one is refused."""
+        meant = goal()
+        if meant is None or self._open[meant.service.namespace] >= CONNECTIONS_MAX:
+            program.abort()
+            return
+        self._open[meant.service.namespace] += 1
+        try:
+            await self._carry(program, goal, port)
+        finally:
+            program.abort()  # nothing is left of it by now, unless something broke
+            self._open[meant.service.namespace] -= 1
+
+    async def _carry(self, program: Stream, find: Callable[[], Goal | None], port: int) -> None:
+        """To a replica; where none answers, to the first that does within HOLD_S. While a workload is updated, what is known of
+        it may be some seconds old."""
+        until_s = time.monotonic() + HOLD_S
+        while (goal := find()) is not None:
+            for target in in_order(goal.targets(port), self._avoided, time.monotonic(), self._connections.is_away):
+                if await self._carry_to(target, program, goal):
+                    return
+            if time.monotonic() > until_s or program.reader.at_eof():
+                return
+            await asyncio.sleep(AGAIN_S)
+
+    async def _carry_to(self, target: ReplicaPort, program: Stream, goal: Goal) -> bool:
+        """Until the connection has ended. False when there was none."""
+        known = self._known()
+        try:
+            if target.peer == self._identity.peer_id:
+                outcome = await join(program, await _dial(known.here(target.key, target.port, "TCP", goal.source), target.port))
+            else:
+                shared = await self.open_at(known, target, goal.source)
+                outcome = await carry(program, shared)
+                if outcome is RelayOutcome.ENDED:
+                    self._connections.keep(target.peer, shared)
+            if outcome is RelayOutcome.UNUSED:
+                raise ConnectionError("it ended before a word")
+        except (*Failed, TimeoutError, VeilError) as error:
+            now_s = time.monotonic()
+            self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
+            self._avoided[target] = now_s + AVOIDED_S
+            log.info("%s/%s, replica %d: %s", goal.service.namespace, goal.service.name, target.key.replica, error)
+            return False
+        return True
+
+    async def open_at(self, known: Lookups, target: ReplicaPort, source: ConnectionSource, protocol: Protocol = "TCP") -> Stream:
+        """A connection that leads there."""
+        space = known.space(target.key.object_id)
+        if space is None or not space.ticket:
+            raise ConnectionError("no home node has given its word yet")
+        asked = ServiceOpen(
+            to=target.peer,
+            at_s=int(time.time()),
+            object_id=target.key.object_id,
+            generation=target.key.generation,
+            replica=target.key.replica,
+            protocol=protocol,
+            port=target.port,
+            workload=source.workload,
+            client=source.client,
+            ticket=decode(space.ticket, Signed),
+        )
+        return await self._connections.open(target.peer, encode(sign(self._identity, ClusterId(known.state.cluster), asked)))
+
+
+def in_order(
+    targets: Iterable[ReplicaPort],
+    avoided: dict[ReplicaPort, float],
+    now_s: float,
+    is_away: Callable[[PeerId], bool] = lambda peer: False,
+) -> list[ReplicaPort]:
+    """By chance, those last that have just failed, and after them those whose machine does not answer."""
+    listed = list(targets)
+    random.shuffle(listed)
+    return sorted(listed, key=lambda one: (is_away(one.peer), avoided.get(one, 0.0) > now_s))
+
+
+def meant(connection: socket.socket) -> tuple[str, int]:
+    """Where the program connected to, before the firewall sent it here; nowhere for one that came by itself."""
+    try:
+        packed = connection.getsockopt(socket.SOL_IP, _SO_ORIGINAL_DST, 16)
+    except OSError:
+        return "", 0
+    port, address = struct.unpack("!2xH4s8x", packed)
+    return socket.inet_ntoa(address), port
+
+
+async def _dial(host: str, port: int) -> Stream:
+    if not host:
+        raise ConnectionError("it is not here any more")
+    async with asyncio.timeout(CONNECT_S):
+        return Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))

@@ -1,0 +1,182 @@
+"""The process that serves one node's Instances: ``python -m veil.services.carrier.process STATE KEY ADDRESS LISTEN``.
+
+It lives while the node does, and without it while there is anybody to serve. So a node that is away, or is replaced by a newer
+one, takes nobody's names and connections along. When the node's directory is gone, it ends as well. One of another version takes
+its ports, and then it ends with its last connection.
+"""
+
+import asyncio
+import contextlib
+import logging
+import os
+import resource
+import signal
+import socket
+import sys
+import time
+from collections.abc import Callable
+from logging.handlers import RotatingFileHandler
+from pathlib import Path
+
+from msgspec import structs
+
+from veil.identity import Identity
+from veil.printable import Lines
+from veil.runtime.detached import ProcessId, read_record
+from veil.services.addresses import NAMES_PORT, SERVICES_PORT
+from veil.services.carrier.callbacks import WaitingConnections
+from veil.services.carrier.connections import Connections
+from veil.services.carrier.conntrack import Flows
+from veil.services.carrier.datagrams import Datagrams
+from veil.services.carrier.encryption import server_context
+from veil.services.carrier.host_ports import HostPorts
+from veil.services.carrier.incoming import Incoming
+from veil.services.carrier.listener import Listening
+from veil.services.carrier.lookups import Lookups
+from veil.services.carrier.outgoing import Outgoing
+from veil.services.carrier.resolver import Resolving, bound
+from veil.services.carrier.sites import Sites
+from veil.services.carrier.takeover import REST_S, take_over
+from veil.services.meeting import Meetings
+from veil.services.relay import LIMIT_BYTES
+from veil.services.state import ENTRANCES, LOG, PORT, RECORDS, CarrierState, StateFile
+from veil.types import ClusterId
+
+log = logging.getLogger(__name__)
+
+LOG_MAX_BYTES = 1 << 20
+LOOK_S = 1.0
+ALONE_S = 86400.0
+"""How long other nodes are let in beside a node that is away. Home nodes name no replica of such a node after some seconds."""
+
+
+class Current:
+    """What the state file says now; what it said last when it cannot be read.
+
+    Beside a node that has been away for ALONE_S nobody counts as a member: some may have been removed from the registry since.
+    """
+
+    def __init__(self, file: StateFile, now: Callable[[], float] = time.monotonic) -> None:
+        self._file = file
+        self._now = now
+        self._state = CarrierState()
+        self._known = Lookups(self._state)
+        self._node_seen_s = now()
+        self._is_alone = False
+
+    def __call__(self) -> Lookups:
+        with contextlib.suppress(OSError):
+            state = self._file.read()
+            if state is not self._state:
+                self._state = state
+                self._look()
+        return self._known
+
+    def sync(self) -> None:
+        """See whether the node still runs. Level-triggered."""
+        if ProcessId(*self._state.node).alive():
+            self._node_seen_s = self._now()
+        if self._is_alone != (is_alone := self._now() - self._node_seen_s > ALONE_S):
+            self._is_alone = is_alone
+            self._look()
+
+    def _look(self) -> None:
+        self._known = Lookups(structs.replace(self._state, members=()) if self._is_alone else self._state)
+
+
+async def serve(path: Path, key: Path, address: str, listen: str) -> None:
+    """Until there is nobody to serve any more, or SIGTERM. Raises OSError when somebody else has a port."""
+    file, ending, identity = StateFile(path), asyncio.Event(), Identity.load(key)
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ending.set)
+    known = Current(file)
+    meetings = Meetings(identity, lambda: ClusterId(known().state.cluster))
+    connections = Connections(lambda peer: known().door(peer), meetings)
+    outgoing = Outgoing(identity, known, connections)
+    datagrams = Datagrams(identity.peer_id, outgoing, connections, known, Flows((address, SERVICES_PORT)))
+    incoming, context = Incoming(identity, known), server_context(identity)
+    waiting = WaitingConnections(context, incoming.serve)
+    async with Resolving(lambda: known().names).listening(address, NAMES_PORT):
+        inside = await asyncio.start_server(
+            outgoing.serve, sock=bound(address, SERVICES_PORT, socket.SOCK_STREAM), limit=LIMIT_BYTES
+        )
+        await asyncio.get_running_loop().create_datagram_endpoint(
+            lambda: datagrams, sock=bound(address, SERVICES_PORT, socket.SOCK_DGRAM)
+        )
+        outside = Listening(_outside(listen, path.with_name(PORT)), context, incoming, meetings)
+        log.info("serving instances at %s, other nodes at %s", address, outside.place)
+        for listener in (*inside.sockets, outside.listener):
+            take_over(listener)
+        _replace(path.parent)
+        entrances, sites = HostPorts(outgoing, known, path.with_name(ENTRANCES)), Sites(outgoing, known, path.parent)
+        while not ending.is_set() and _is_needed(file):
+            known.sync()
+            await entrances.sync()
+            await sites.sync()
+            waiting.sync(known().state.meetings)
+            datagrams.sweep()
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(LOOK_S):
+                    await ending.wait()
+        entrances.close()
+        waiting.close()
+        meetings.close()
+        if ending.is_set():
+            sites.close()
+            await asyncio.sleep(REST_S)
+        else:
+            sites.stop()
+        datagrams.close()
+        inside.close()
+        outside.close()
+    while ending.is_set() and outgoing.count + incoming.count + meetings.count:  # noqa: ASYNC110 - nobody waits for it
+        await asyncio.sleep(LOOK_S)
+
+
+def _outside(listen: str, remembered: Path) -> socket.socket:
+    """The port of the last time where any will do: other nodes know it. Raises OSError."""
+    host, _, port = listen.rpartition(":")
+    last = remembered.read_text() if port == "0" and remembered.exists() else port
+    try:
+        made = bound(host, int(last), socket.SOCK_STREAM)
+    except OSError:
+        if last == port:
+            raise
+        made = bound(host, 0, socket.SOCK_STREAM)
+    remembered.write_text(str(made.getsockname()[1]))
+    return made
+
+
+def _replace(directory: Path) -> None:
+    """End those of other versions, which have listened until now."""
+    for record in directory.glob(RECORDS):
+        process = read_record(record)
+        if process is not None and process.pid != os.getpid():
+            process.send(signal.SIGTERM)
+            record.unlink(missing_ok=True)
+
+
+def _is_needed(file: StateFile) -> bool:
+    try:
+        state = file.read()
+    except FileNotFoundError:
+        return False
+    return bool(state.served) or ProcessId(*state.node).alive()
+
+
+def main() -> None:
+    """Whoever it serves can have it write lines: no more than LOG_MAX_BYTES are kept, twice."""
+    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # two for each connection
+    path, key, address, listen = sys.argv[1:]
+    handler = RotatingFileHandler(Path(path).with_name(LOG), maxBytes=LOG_MAX_BYTES, backupCount=1)
+    handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
+    logging.basicConfig(level=logging.INFO, handlers=[handler])
+    try:
+        asyncio.run(serve(Path(path), Path(key), address, listen))
+    except OSError as error:
+        log.error("it ends: %s", error)
+        sys.exit(1)
+
+
+if __name__ == "__main__":
+    main()

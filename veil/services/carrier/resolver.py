@@ -1,0 +1,191 @@
+"""Answers questions for names, over UDP and TCP, and asks the machine's own resolvers what it does not know itself.
+
+Each Instance may have some questions open at a time: one that floods is answered more slowly, and others are not.
+Source: RFC 1035, section 4.2; RFC 6891 for how much a client takes over UDP.
+"""
+
+import asyncio
+import contextlib
+import logging
+import socket
+import time
+from collections import Counter
+from collections.abc import AsyncIterator, Callable, Iterator, Sequence
+from pathlib import Path
+from typing import cast
+
+import dns.asyncquery
+import dns.exception
+import dns.message
+import dns.rcode
+from dns.message import Message
+
+from veil.services.carrier.names import Names, failed
+from veil.services.carrier.takeover import take_over
+
+log = logging.getLogger(__name__)
+
+OPEN_MAX = 64
+"""Questions, and connections for them, of one Instance at a time; a browser has some 20."""
+
+UPSTREAM_S = 2.0
+"""For each resolver; clients ask again after 5 s."""
+
+FIRST_S = 4.0
+"""How long an Instance waits for the first word of what is in its namespace; clients give up after 5 s."""
+
+_POLL_S = 0.1
+
+_ASK_THE_NEXT = {dns.rcode.SERVFAIL, dns.rcode.NOTIMP, dns.rcode.REFUSED}
+"""Answers after which programs ask the next server. One in a private network refuses other zones."""
+
+IDLE_S = 10.0
+PLAIN_MAX_BYTES = 512
+"""Over UDP to a client that says nothing of what it takes."""
+
+_IP_FREEBIND = 15
+"""linux/in.h."""
+
+MACHINE = Path("/etc/resolv.conf")
+
+
+def machines_resolvers(path: Path = MACHINE) -> list[str]:
+    """Whom this machine asks."""
+    lines = path.read_text(errors="replace").splitlines() if path.exists() else []
+    return [words[1] for words in map(str.split, lines) if len(words) > 1 and words[0] == "nameserver"]
+
+
+def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
+    """A socket at ``address``, also while nothing has that yet: it is the node's end of each link. ``[::]`` takes IPv4 as well.
+
+    Raises OSError.
+    """
+    family = socket.AF_INET6 if address.startswith("[") else socket.AF_INET
+    protocol = socket.IPPROTO_TCP if kind is socket.SOCK_STREAM else 0  # asyncio sends small messages at once only if it is named
+    made = socket.socket(family, kind, protocol)
+    try:
+        made.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+        if family is socket.AF_INET6:
+            made.setsockopt(socket.IPPROTO_IPV6, socket.IPV6_V6ONLY, 0)
+        else:
+            made.setsockopt(socket.IPPROTO_IP, _IP_FREEBIND, 1)
+        made.bind((address.strip("[]"), port))
+    except OSError:
+        made.close()
+        raise
+    return made
+
+
+class Resolving:
+    """``names`` gives what is known now, ``resolvers`` whom to ask besides."""
+
+    def __init__(self, names: Callable[[], Names], resolvers: Callable[[], Sequence[str]] = machines_resolvers) -> None:
+        self._names = names
+        self._resolvers = resolvers
+        self._open: Counter[str] = Counter()
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    @contextlib.asynccontextmanager
+    async def listening(self, address: str, port: int) -> AsyncIterator[None]:
+        """At both transports. A process that goes on with its work here is replaced by one that listens at the same port."""
+        loop = asyncio.get_running_loop()
+        datagrams, connections = (bound(address, port, kind) for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM))
+        transport, _ = await loop.create_datagram_endpoint(lambda: _Datagrams(self), sock=datagrams)
+        try:
+            server = await asyncio.start_server(self._serve, sock=connections)
+            for listener in (datagrams, connections):
+                take_over(listener)
+            try:
+                yield
+            finally:
+                server.close()
+        finally:
+            transport.close()
+
+    def begin(self, data: bytes, client: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
+        """Answer a datagram. One too many is dropped, as the network may drop any."""
+        if self._open[client[0]] < OPEN_MAX:
+            task = asyncio.get_running_loop().create_task(self._datagram(data, client, transport))
+            self._tasks.add(task)
+            task.add_done_callback(self._tasks.discard)
+
+    async def _datagram(self, data: bytes, client: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
+        answer = await self._answer(data, client[0])
+        if answer is not None:
+            question, reply = answer
+            most = max(PLAIN_MAX_BYTES, question.payload)
+            transport.sendto(reply.to_wire(max_size=most, prefer_truncation=True), client)
+
+    async def _serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        address = writer.get_extra_info("peername")[0]
+        with contextlib.suppress(OSError, TimeoutError, asyncio.IncompleteReadError), contextlib.closing(writer):
+            if self._open[address] >= OPEN_MAX:
+                return
+            with self._counted(address):
+                while True:
+                    async with asyncio.timeout(IDLE_S):
+                        size = int.from_bytes(await reader.readexactly(2))
+                        data = await reader.readexactly(size)
+                    if (answer := await self._answer(data, address)) is None:
+                        return
+                    writer.write(answer[1].to_wire(prepend_length=True))
+                    await writer.drain()
+
+    @contextlib.contextmanager
+    def _counted(self, address: str) -> Iterator[None]:
+        """A question, or a connection for some."""
+        self._open[address] += 1
+        try:
+            yield
+        finally:
+            self._open[address] -= 1
+            if not self._open[address]:
+                del self._open[address]
+
+    async def _answer(self, data: bytes, address: str) -> tuple[Message, Message] | None:
+        """The question and its answer; None for what is no question."""
+        with self._counted(address):
+            try:
+                question = dns.message.from_wire(data)
+                names = await self._ready(question, address)
+                reply = names.answer(question, address)
+                if reply is None:
+                    reply = names.shown(question, await self._elsewhere(question), address)
+                return question, reply
+            except (dns.exception.DNSException, ValueError) as error:
+                log.debug("a question of %s: %s", address, error)
+                return None
+
+    async def _ready(self, question: Message, address: str) -> Names:
+        """Programs look for each other as soon as they start, and many give up when a name does not exist."""
+        names, until_s = self._names(), time.monotonic() + FIRST_S
+        while names.may_come(question, address) and time.monotonic() < until_s:
+            await asyncio.sleep(_POLL_S)
+            names = self._names()
+        return names
+
+    async def _elsewhere(self, question: Message) -> Message:
+        """The first answer that is one, else the last refusal. With an id of its own, so that nobody who sees the Instance's
+        knows it."""
+        refused = failed(question)
+        for server in self._resolvers():
+            asked = dns.message.from_wire(question.to_wire())
+            asked.id = dns.message.Message().id
+            with contextlib.suppress(OSError, dns.exception.DNSException, ValueError):
+                answer, _ = await dns.asyncquery.udp_with_fallback(asked, server, timeout=UPSTREAM_S)
+                answer.id = question.id
+                if answer.rcode() not in _ASK_THE_NEXT:
+                    return answer
+                refused = answer
+        return refused
+
+
+class _Datagrams(asyncio.DatagramProtocol):
+    def __init__(self, resolving: Resolving) -> None:
+        self._resolving = resolving
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        self._transport = cast(asyncio.DatagramTransport, transport)
+
+    def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
+        self._resolving.begin(data, addr, self._transport)

@@ -1,0 +1,216 @@
+"""The sites of this machine: haproxy takes their requests, and hands each connection on to a service.
+
+It is a process of its own, which outlives those that carry connections as they outlive the node: a newer one finds it by its
+record, and gives it a new configuration. haproxy takes that without closing a port or a connection. It runs only while there is a
+site, and is needed for nothing else.
+"""
+
+import asyncio
+import contextlib
+import functools
+import grp
+import logging
+import os
+import pwd
+import shutil
+import socket
+from collections.abc import Callable
+from pathlib import Path
+
+from veil.child import environment
+from veil.errors import ContainerFailed
+from veil.runtime.daemon import search_path
+from veil.runtime.detached import ProcessId, spawn
+from veil.services import proxy
+from veil.services.carrier.haproxy import CONFIGURATION, SOCKETS, WebPorts, files, socket_of
+from veil.services.carrier.lookups import HostPort, Lookups
+from veil.services.carrier.outgoing import Outgoing
+from veil.services.proxy import ProxyStatus
+from veil.services.relay import LIMIT_BYTES
+from veil.services.state import CarrierState, SiteRoute
+
+log = logging.getLogger(__name__)
+
+PROGRAM = "haproxy"
+CHECK_S = 20.0
+LOG = "sites.log"
+NOBODY_ID = 65534
+
+DIRECTORY = "sites"
+"""Beside the state file: what haproxy reads, for its owner alone."""
+
+
+class Sites:
+    """``known`` gives what is known now; ``beside`` is the directory of the state file. :meth:`sync` is level-triggered."""
+
+    def __init__(self, outgoing: Outgoing, known: Callable[[], Lookups], beside: Path) -> None:
+        self._outgoing = outgoing
+        self._known = known
+        self._beside = beside
+        self._directory = beside / DIRECTORY
+        self._servers: dict[str, asyncio.Server] = {}
+        self._given: dict[str, str] = {}
+        """What haproxy was last told by this process."""
+
+    async def sync(self) -> None:
+        """Serve exactly the sites that are known, and say how that goes."""
+        state, told = self._known().state, proxy.read_told(self._beside)
+        if not state.sites:
+            self.close()
+            await asyncio.to_thread(proxy.stop, self._beside)
+            self._given, now = {}, ProxyStatus()
+        else:
+            try:
+                now = await self._serve(state, told)
+            except (OSError, ContainerFailed) as error:
+                now = ProxyStatus(told.ports if proxy.running(self._beside) else (), "NotListening", str(error))
+        if now != told:
+            if now.reason:
+                log.warning("sites: %s: %s", now.reason, now.message)
+            proxy.tell(self._beside, now)
+
+    def close(self) -> None:
+        """Somebody else goes on with it."""
+        for server in self._servers.values():
+            server.close()
+        self._servers.clear()
+
+    def stop(self) -> None:
+        """There is nobody to serve any more. Blocks until haproxy is gone."""
+        self.close()
+        proxy.stop(self._beside)
+
+    async def _serve(self, state: CarrierState, told: ProxyStatus) -> ProxyStatus:
+        """Raises OSError, ContainerFailed."""
+        program = shutil.which(PROGRAM, path=search_path())
+        if program is None:
+            return ProxyStatus(reason="HaproxyMissing", message="there is no haproxy on this machine")
+        await self._listen({socket_of(way): way for site in state.sites for way in site.ways if way.port})
+        process = proxy.running(self._beside)
+        had = told.ports if process is not None else ()
+        ports = WebPorts(*(port if port in had or _is_free(port) else 0 for port in state.site_ports))
+        if any(ports):
+            wanted = files(state, directory=self._directory, ports=ports, user=_worker(), has_ipv6=_has_ipv6())
+            if process is None or wanted != self._given:
+                await self._give(program, wanted, process)
+                await self._until_open([port for port in ports if port])
+                self._given = wanted
+        taken = [str(port) for port in state.site_ports if port not in ports]
+        message = f"another program has port {' and '.join(taken)}" if taken else ""
+        serves = proxy.mark(state.sites, state.certificates)
+        return ProxyStatus(tuple(port for port in ports if port), "SitePortTaken" if taken else "", message, serves)
+
+    async def _give(self, program: str, wanted: dict[str, str], process: ProcessId | None) -> None:
+        """Raises ContainerFailed for what haproxy does not take: it goes on with what it has."""
+        new = self._directory.with_name(f".{DIRECTORY}.new")
+        shutil.rmtree(new, ignore_errors=True)
+        new.mkdir(mode=0o700)
+        for name, text in wanted.items():
+            (new / name).touch(mode=0o600)
+            (new / name).write_text(text.replace(f"{self._directory}/", f"{new}/"))
+        await _check(program, new / CONFIGURATION)
+        shutil.rmtree(new)
+        for name, text in wanted.items():
+            (self._directory / name).touch(mode=0o600)
+            (self._directory / name).write_text(text)
+        if process is not None:
+            await proxy.renew(process)
+        else:
+            command, output = [program, "-W", "-f", str(self._directory / CONFIGURATION)], self._beside / LOG
+            record, home = self._beside / proxy.RECORD, self._directory
+            await spawn(command, record=record, env=environment(), cwd=home, stdout=output, stderr=output)
+        for old in self._directory.glob("*.pem"):
+            if old.name not in wanted:
+                old.unlink()
+
+    async def _until_open(self, ports: list[int]) -> None:
+        """Raises ContainerFailed when haproxy does not stay, or does not listen."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(CHECK_S):
+                while proxy.running(self._beside) is not None:
+                    if all(map(_answers, ports)):
+                        return
+                    await asyncio.sleep(proxy.LOOK_S)
+        raise ContainerFailed(f"haproxy does not listen: {self._beside / LOG} says why")
+
+    async def _listen(self, wanted: dict[str, SiteRoute]) -> None:
+        """One socket for each port of a service. Whoever listened there before is replaced in one step."""
+        sockets = self._directory / SOCKETS
+        self._directory.mkdir(mode=0o700, exist_ok=True)
+        sockets.mkdir(exist_ok=True)
+        for name in self._servers.keys() - wanted.keys():
+            self._servers.pop(name).close()
+            (sockets / name).unlink(missing_ok=True)
+        for name in wanted.keys() - self._servers.keys():
+            way = wanted[name]
+            serve = functools.partial(self._outgoing.visit, HostPort(way.service, way.port))
+            self._servers[name] = await asyncio.start_unix_server(serve, sock=_bound(sockets, name), limit=LIMIT_BYTES)
+
+
+async def _check(program: str, configuration: Path) -> None:
+    """Raises ContainerFailed with the first thing that haproxy complains of."""
+    command = [program, "-c", "-f", str(configuration)]
+    process = await asyncio.create_subprocess_exec(
+        *command, env=environment(), stdout=asyncio.subprocess.PIPE, stderr=asyncio.subprocess.STDOUT
+    )
+    try:
+        async with asyncio.timeout(CHECK_S):
+            said, _ = await process.communicate()
+    except TimeoutError as error:
+        raise ContainerFailed("haproxy does not answer", hint="see whether `haproxy -v` does") from error
+    finally:
+        if process.returncode is None:
+            process.kill()
+            await process.wait()
+    if process.returncode:
+        lines = [line for line in said.decode(errors="replace").splitlines() if "[ALERT]" in line]
+        raise ContainerFailed(f"haproxy refuses its configuration: {(lines or ['it does not say why'])[0]}")
+
+
+def _bound(sockets: Path, name: str) -> socket.socket:
+    """The worker is nobody outside: whoever can enter the directory may connect."""
+    made = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
+    inside = os.open(sockets, os.O_PATH | os.O_DIRECTORY)
+    try:
+        short = f"/proc/self/fd/{inside}/{name}"  # a path that is bound has 108 bytes at most
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(f"{short}.new")
+        made.bind(f"{short}.new")
+        os.chmod(f"{short}.new", 0o666)  # noqa: S103
+        os.rename(f"{short}.new", short)
+    except OSError:
+        made.close()
+        raise
+    finally:
+        os.close(inside)
+    return made
+
+
+def _is_free(port: int) -> bool:
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as trying:
+        trying.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        try:
+            trying.bind(("0.0.0.0", port))  # noqa: S104 - to see whether it can be had
+        except OSError:
+            return False
+    return True
+
+
+def _answers(port: int) -> bool:
+    with socket.socket(socket.AF_INET, socket.SOCK_STREAM) as trying:
+        return trying.connect_ex(("127.0.0.1", port)) == 0
+
+
+def _has_ipv6() -> bool:
+    with contextlib.suppress(OSError), socket.socket(socket.AF_INET6, socket.SOCK_STREAM) as trying:
+        trying.bind(("::", 0))
+        return True
+    return False
+
+
+def _worker() -> tuple[int, int]:
+    """Debian's package brings a user; elsewhere it is the one that everybody takes."""
+    try:
+        return pwd.getpwnam(PROGRAM).pw_uid, grp.getgrnam(PROGRAM).gr_gid
+    except KeyError:
+        return NOBODY_ID, NOBODY_ID

@@ -1,0 +1,259 @@
+"""The node's side of the process that serves its Instances: there is one, it runs this version, and it knows who is here."""
+
+import asyncio
+import contextlib
+import hashlib
+import json
+import logging
+import os
+import signal
+import sys
+import threading
+from collections.abc import Callable, Iterable, Iterator
+from pathlib import Path
+from typing import Any
+
+import msgspec
+from msgspec import structs
+
+from veil.child import environment
+from veil.errors import ContainerFailed
+from veil.runtime.detached import ProcessId, identify, read_record, spawn
+from veil.runtime.leftovers import cgroup_roots
+from veil.services import proxy
+from veil.services.addresses import assign
+from veil.services.policies import Policies, policies_of
+from veil.services.state import (
+    ENTRANCES,
+    LOG,
+    PORT,
+    RECORDS,
+    CarrierState,
+    Certificate,
+    Meeting,
+    ServedInstance,
+    Service,
+    ServiceAddress,
+    Site,
+    Space,
+    StateFile,
+)
+from veil.types import ClusterId, PeerId
+from veil.wire.codec import encode
+from veil.wire.network_policies import CLOSED
+
+log = logging.getLogger(__name__)
+
+PERIOD_S = 2.0
+"""How soon it is noticed that it has ended."""
+
+STATE = "services.json"
+
+END_S = 10.0
+
+LIMITS = {"memory.max": 512 << 20, "memory.limit_in_bytes": 512 << 20, "pids.max": 256}
+"""It works for strangers; some 40 MiB are its own. The files of cgroup v2 and v1."""
+
+
+class Running:
+    """``cgroup`` is where it lives, apart from the node: a service manager that ends the node ends all that is with it."""
+
+    def __init__(
+        self, directory: Path, *, address: str, listen: str, cgroup: str, on_told: Callable[[], None] = lambda: None
+    ) -> None:
+        """``address`` is the node's end of each link, ``listen`` where other nodes connect.
+
+        ``on_told`` is called, in whatever thread, when other Instances are here than before.
+        """
+        self._directory = directory
+        self._file = StateFile(directory / STATE)
+        self._arguments = [str(directory / STATE), str(directory / "peer.key"), address, listen]
+        self._cgroup = cgroup
+        self._on_told = on_told
+        self._record = directory / RECORDS.replace("*", _version())
+        self._state = self._last()
+        self._lock = threading.Lock()
+        self._told = self._started = False
+        self.problem = "it has not started yet"
+        """Why nobody is served."""
+        self.is_narrowed: Callable[[str], bool] = lambda namespace: False
+        """Whether the chain has NetworkPolicies of a namespace."""
+        self.narrow: Callable[[], None] = lambda: None
+        """Called when they come to something else than before."""
+
+    @property
+    def served(self) -> tuple[ServedInstance, ...]:
+        return self._state.served
+
+    @property
+    def services(self) -> tuple[Service, ...]:
+        """What was told last, also by a node before this one."""
+        return self._state.services
+
+    @property
+    def addresses(self) -> dict[str, str]:
+        """By which Instances here know services."""
+        return self._state.addresses
+
+    @property
+    def spaces(self) -> tuple[Space, ...]:
+        return self._state.spaces
+
+    def policies(self, namespace: str) -> Policies:
+        """As they are known now."""
+        return policies_of(self.said(namespace))
+
+    def said(self, namespace: str) -> bytes:
+        """NamespacePolicies, as a home node has said last; empty for none. Nothing is allowed where the chain has some and nobody
+        has said what they come to."""
+        known = next((space for space in self._state.spaces if space.name == namespace), None)
+        if known is not None and (known.ticket or known.policies):
+            return known.policies
+        return encode(CLOSED) if self.is_narrowed(namespace) else b""
+
+    @property
+    def meetings(self) -> tuple[Meeting, ...]:
+        return self._state.meetings
+
+    @property
+    def port(self) -> int:
+        """At which other nodes connect; 0 while it is not known."""
+        with contextlib.suppress(OSError, ValueError):
+            return int((self._directory / PORT).read_text())
+        return 0
+
+    @property
+    def entrances(self) -> set[int]:
+        """The ports at which clients from outside are let in."""
+        with contextlib.suppress(OSError, ValueError):
+            return set(json.loads((self._directory / ENTRANCES).read_text()))
+        return set()
+
+    @property
+    def sites(self) -> tuple[Site, ...]:
+        """What was opened last."""
+        return self._state.sites
+
+    @property
+    def told(self) -> proxy.ProxyStatus:
+        """How the sites fare."""
+        return proxy.read_told(self._directory)
+
+    def open(self, sites: Iterable[Site], certificates: Iterable[Certificate], ports: tuple[int, int]) -> None:
+        """Exactly these host names are served to clients from outside. Blocks. Raises OSError."""
+        self._write(sites=tuple(sites), certificates=tuple(certificates), site_ports=ports)
+
+    def tell(self, served: Iterable[ServedInstance]) -> None:
+        """Exactly these are here. Blocks. Raises OSError."""
+        self._write(served=tuple(served))
+        self._told = True
+        self._on_told()
+
+    def learn(
+        self,
+        *,
+        cluster: ClusterId,
+        members: Iterable[PeerId],
+        spaces: Iterable[Space],
+        services: Iterable[Service],
+        doors: Iterable[ServiceAddress],
+    ) -> None:
+        """This is how others are reached from now on. Blocks. Raises OSError."""
+        self._write(
+            cluster=cluster,
+            members=tuple(sorted(members)),
+            spaces=tuple(spaces),
+            services=tuple(services),
+            doors=tuple(doors),
+        )
+
+    def meet(self, meetings: Iterable[Meeting]) -> None:
+        """Keep connections waiting at exactly these places. Blocks. Raises OSError."""
+        self._write(meetings=tuple(meetings))
+
+    def _write(self, **changed: Any) -> None:
+        node = identify(os.getpid())
+        assert node is not None
+        with self._lock:
+            state = structs.replace(self._state, node=(node.pid, node.start_ticks), **changed)
+            state = structs.replace(state, addresses=assign(_called(state), state.addresses))
+            if state != self._state or not self._told:
+                self._file.write(state)
+                self._state = state
+
+    def _last(self) -> CarrierState:
+        """What was known before the node's start holds until something newer is."""
+        try:
+            return self._file.read()
+        except FileNotFoundError:
+            return CarrierState()
+        except (OSError, msgspec.DecodeError) as error:
+            log.warning("%s is begun anew: %s", self._directory / STATE, error)
+            return CarrierState()
+
+    async def sync(self) -> None:
+        """Level-triggered: start it where it does not run, once there is something to tell."""
+        if not self._told:
+            return
+        process = read_record(self._record)
+        if process is not None and process.alive():
+            self.problem, self._started = "", False
+            return
+        if self._started:
+            self.problem = f"it ended at once: {self._directory / LOG} says why"
+        try:
+            process = await self._start()
+        except ContainerFailed as error:
+            self.problem = error.message
+            return
+        self._started = True
+        _move(process, self._cgroup)
+
+    async def close(self) -> None:
+        """It goes on while there is anybody to serve."""
+        if not self.served:
+            await asyncio.to_thread(end, self._directory)
+
+    async def _start(self) -> ProcessId:
+        output = self._directory / LOG
+        command = [sys.executable, "-m", "veil.services.carrier.process", *self._arguments]
+        return await spawn(command, record=self._record, env=environment(), cwd=self._directory, stdout=output, stderr=output)
+
+
+def end(directory: Path) -> None:
+    """Whatever serves the Instances of the node in ``directory``. Blocks until it is gone. None there = done."""
+    for record in directory.glob(RECORDS):
+        process = read_record(record)
+        if process is not None and process.send(signal.SIGKILL):
+            process.wait_gone_sync(END_S)
+        record.unlink(missing_ok=True)
+    proxy.stop(directory)
+
+
+def _called(state: CarrierState) -> Iterator[str]:
+    """All that needs an address: services, and their replicas, also those that are not ready for the moment."""
+    services = {f"{one.namespace}/{one.name}": one for one in state.services}
+    yield from services
+    for called, one in services.items():
+        yield from (f"{called}/{of.name}-{ready.replica}" for of in one.workloads for ready in of.ready)
+    yield from (called for called in state.addresses if called.rpartition("/")[0] in services)
+
+
+def _version() -> str:
+    """Of what it runs: another one is another process."""
+    sources = sorted(Path(__file__).parent.rglob("*.py"))
+    return hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
+
+
+def _move(process: ProcessId, cgroup: str) -> None:
+    """Into a cgroup of its own, in each hierarchy that takes it."""
+    for root in cgroup_roots():
+        place = root / cgroup.lstrip("/")
+        try:
+            place.mkdir(parents=True, exist_ok=True)
+            for name, limit in LIMITS.items():
+                if (place / name).exists():
+                    (place / name).write_text(str(limit))
+            (place / "cgroup.procs").write_text(str(process.pid))
+        except OSError as error:
+            log.info("%s does not take the process that serves instances: %s", place, error.strerror)
