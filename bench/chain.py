@@ -27,15 +27,15 @@ from typing import Any
 import msgspec
 
 from bench import chain_channel, chain_steps, channel
-from veil.chain.applying import OBJECTS_MAX
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
 from veil.chain.devchain import DevChain
+from veil.chain.endpoints.rpc import LogEntry, Rpc
+from veil.chain.events.projector import follow
+from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import ENVELOPE_MAX_BYTES
-from veil.chain.projector import follow
-from veil.chain.receipts import SentReceipt
-from veil.chain.rpc import LogEntry, Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.object_batches import OBJECTS_MAX
+from veil.chain.transactions.receipts import SentReceipt
+from veil.chain.transactions.signer import LocalSigner
 from veil.identity import Identity
 from veil.runtime.daemon import available as unavailable
 from veil.store.projection import Projection

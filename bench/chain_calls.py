@@ -23,12 +23,12 @@ import aiohttp
 from aiohttp import web
 
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
 from veil.chain.devchain import DevChain
-from veil.chain.pace import GAPS_KEPT
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.events.pace import GAPS_KEPT
+from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import write_settings
 from veil.identity import Identity, peer_id_text
 from veil.types import Address

@@ -3,7 +3,7 @@
 from collections.abc import Mapping
 from typing import Any
 
-from veil.chain.binding import calldata
+from veil.chain.contract import calldata
 from veil.channel.contract import ARTIFACT, SPACING_S, channel_creation
 from veil.channel.signatures import Signatures
 from veil.types import SHARDS, Address

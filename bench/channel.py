@@ -13,7 +13,7 @@ from bench.apply import CPU_MILLI, FEW, Bench
 from bench.rounds import Cluster
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.channel.contract import channel_creation
 from veil.dev.layout import Layout
 from veil.dev.processes import record_of

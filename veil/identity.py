@@ -2,7 +2,7 @@
 
 One Ed25519 key is the libp2p identity and the registry's ``bytes32 peerID``; the X25519 key for sealing is derived from it
 (RFC 7748 birational map, libsodium ``crypto_sign_ed25519_pk_to_curve25519``). The operator's secp256k1 key pays for
-transactions and is a separate thing (:mod:`veil.chain.signer`).
+transactions and is a separate thing (:mod:`veil.chain.transactions.signer`).
 """
 
 import base64

@@ -11,7 +11,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
 from tests.integration.gitops.git_servers import Work
-from veil.chain.logs import topic_of
+from veil.chain.events.logs import topic_of
 from veil.wire.objects import KINDS, object_id
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]

@@ -14,8 +14,8 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually
 from veil.chain.client import RegistryChain
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, NotYet
 from veil.identity import Identity
 from veil.placement.ranking import shard_of

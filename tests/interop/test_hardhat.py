@@ -15,7 +15,7 @@ import pytest
 from tests.integration.chain.chain_conformance import CASES
 from tests.integration.chain.deployed import Deployed, deployed_on
 from tests.integration.chain.liar import Answer, liar
-from veil.chain.rpc import Rpc
+from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
 from veil.types import Address
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 from tests.organisations.operator import Operator
 from tests.storms.cluster import Cluster
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 
 REGISTRY, NODE, CEREMONY, ROTATION = (
     f"how-to/{name}.md" for name in ("run-a-registry", "run-a-node", "hold-a-ceremony", "rotate-keys")

@@ -7,7 +7,7 @@ from pathlib import Path
 
 from bench.mesh_wires import Wire
 from veil.chain.devchain import find_anvil
-from veil.chain.rpc import Rpc
+from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
 
 PORT = 8545

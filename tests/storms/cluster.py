@@ -19,9 +19,9 @@ from tests.storms.disk import Disk
 from tests.storms.machine import Machine
 from tests.storms.meanwhile import meanwhile
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
+from veil.chain.governance.deploy import deploy_registry
 from veil.chain.records import Right
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.client.api import ApiClient
 from veil.client.kinds import CORE_NAMESPACES, NODES
 from veil.client.kubeconfig import KubeConfig

@@ -17,13 +17,13 @@ from eth_hash.auto import keccak
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.upgrade.released import EACH_RELEASE, check_out
 from veil.chain import artifacts
-from veil.chain.binding import calldata
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_code, sending
+from veil.chain.contract import calldata
 from veil.chain.devchain import DevChain
-from veil.chain.governance import execute_upgrade, schedule_upgrade
+from veil.chain.governance.deploy import deploy_code, sending
+from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade
 from veil.chain.records import Right, StakeTerms, role_id
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict
 from veil.types import Address, Digest, Epoch, Generation, PeerId, Shard
 from veil.wire.objects import KINDS, object_id

@@ -6,7 +6,7 @@ On chain most of it is in the contract VeilRegistryExtension, behind the registr
 from collections.abc import Sequence
 from typing import Protocol
 
-from veil.chain.records import Bond, Dispute, EpochParts, EpochRecord, Owner, Right, StakeTerms
+from veil.chain.records import Bond, Dispute, EpochDigests, EpochRecord, NamespaceOwner, Right, StakeTerms
 from veil.types import Address, Digest, Epoch, PeerId, Shard
 
 HOME_PEERS_MAX = 3
@@ -49,7 +49,7 @@ class Administration(Protocol):
         """Everybody who holds ``role`` (32 bytes) owns it then."""
         ...
 
-    async def namespace_owner(self, namespace: bytes) -> Owner: ...
+    async def namespace_owner(self, namespace: bytes) -> NamespaceOwner: ...
 
     async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
         """At most HOME_PEERS_MAX registered nodes; by the owner."""
@@ -162,7 +162,7 @@ class Administration(Protocol):
 
     # key epochs
 
-    async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochParts) -> None:
+    async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochDigests) -> None:
         """Prepared, or active at once if no other is."""
         ...
 

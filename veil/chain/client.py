@@ -5,14 +5,14 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any
 
-from veil.chain.applying import Application, Applying, no_objects
-from veil.chain.binding import Binding, by_signer, mark_down_message, signer_of
 from veil.chain.client_administration import AdministrationClient
-from veil.chain.endpoint import reach
-from veil.chain.endpoints import Endpoints
-from veil.chain.informer import Informer
-from veil.chain.logs import STATUSES
-from veil.chain.pace import POLL_S, Pace
+from veil.chain.contract import Contract, by_signer, mark_down_message, signer_of
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import RpcAnswer, RpcRefused
+from veil.chain.events.informer import Informer
+from veil.chain.events.logs import STATUSES
+from veil.chain.events.pace import POLL_S, PollPace
 from veil.chain.ports import (
     ENVELOPE_MAX_BYTES,
     INFO_MAX_BYTES,
@@ -21,15 +21,15 @@ from veil.chain.ports import (
     BlockEvents,
     Finality,
     Finalized,
-    Head,
     NodeStatus,
+    RegistryHead,
     Rollback,
 )
-from veil.chain.receipts import SentReceipt
 from veil.chain.records import ObjectState
-from veil.chain.rpc import Answer, RpcRefused
-from veil.chain.sender import Sender
-from veil.chain.signer import Signer
+from veil.chain.transactions.object_batches import Application, Applying, no_objects
+from veil.chain.transactions.receipts import SentReceipt
+from veil.chain.transactions.sender import Sender
+from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, ConfigInvalid, LimitExceeded, VeilError
 from veil.identity import cluster_id
 from veil.types import Address, Clock, ClusterId, Digest, Generation, ObjectId, PeerId, Shard
@@ -65,10 +65,10 @@ class RegistryChain(AdministrationClient):
         self.deploy_block = deploy_block
         self._signer = signer
         self.endpoints = Endpoints([rpc] if isinstance(rpc, str) else rpc, registry, compare_s=compare_s, clock=clock)
-        self._binding = Binding(self.endpoints, registry)
+        self._binding = Contract(self.endpoints, registry)
         self._sender = Sender(self.endpoints, signer, clock=clock)
         self._applying = Applying(ask=self._ask, send=self._apply)
-        self._pace = Pace(poll_s, idle_s, far=not self.endpoints.are_local, clock=clock)
+        self._pace = PollPace(poll_s, idle_s, far=not self.endpoints.are_local, clock=clock)
         self._informer = Informer(
             self.endpoints, registry, deploy_block=deploy_block, pace=self._pace, levels=levels, unproven=unproven
         )
@@ -265,12 +265,12 @@ class RegistryChain(AdministrationClient):
         """Those of the ``levels`` that the chain does not seem to have."""
         return self._informer.missing_levels
 
-    async def head(self) -> Head:
+    async def head(self) -> RegistryHead:
         rv, accumulator = await self._binding.read("head")
-        return Head(int(rv), bytes(accumulator))
+        return RegistryHead(int(rv), bytes(accumulator))
 
     def follow(
-        self, *, from_block: int, from_head: Head, known: Sequence[Block] = ()
+        self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()
     ) -> AsyncIterator[BlockEvents | Rollback | Finalized]:
         return self._informer.follow(from_block=from_block, from_head=from_head, known=known)
 
@@ -280,7 +280,7 @@ def _limit(what: str, value: bytes, limit_bytes: int, name: str) -> None:
         raise LimitExceeded(f"{what} of {len(value)} bytes, {name} is {limit_bytes}", hint="shorten it")
 
 
-def _is_known(answer: Answer) -> bool:
+def _is_known(answer: RpcAnswer) -> bool:
     """Whether the registry has the function that was called. One that has it gives a reason when it refuses."""
     try:
         return len(answer.value(str)) > len("0x")

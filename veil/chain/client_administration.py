@@ -4,20 +4,10 @@ from abc import abstractmethod
 from collections.abc import Sequence
 from typing import Any
 
-from veil.chain import logs
-from veil.chain.binding import Binding
-from veil.chain.receipts import SentReceipt
-from veil.chain.records import (
-    Bond,
-    Dispute,
-    EpochParts,
-    EpochRecord,
-    EpochStatus,
-    Owner,
-    Right,
-    StakeTerms,
-    role_id,
-)
+from veil.chain.contract import Contract
+from veil.chain.events import logs
+from veil.chain.records import Bond, Dispute, EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, StakeTerms, role_id
+from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, HeadMismatch, Refused
 from veil.types import Address, Digest, Epoch, PeerId, Shard
 
@@ -28,7 +18,7 @@ EPOCH_STATUSES = tuple(EpochStatus)
 class AdministrationClient:
     """Implements :class:`veil.chain.administration.Administration`."""
 
-    _binding: Binding
+    _binding: Contract
 
     @abstractmethod
     async def _send(self, function: str, *args: Any, value_wei: int = 0) -> SentReceipt: ...
@@ -47,9 +37,9 @@ class AdministrationClient:
     async def set_namespace_owner_role(self, namespace: bytes, role: bytes) -> None:
         await self._send("setNamespaceOwnerRole", namespace, role)
 
-    async def namespace_owner(self, namespace: bytes) -> Owner:
+    async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
         address, role = await self._binding.read("ownerOf", namespace)
-        return Owner(Address(address), bytes(role) if any(role) else b"")
+        return NamespaceOwner(Address(address), bytes(role) if any(role) else b"")
 
     async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
         await self._send("setHomePeers", namespace, list(peers))
@@ -188,7 +178,7 @@ class AdministrationClient:
 
     # key epochs
 
-    async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochParts) -> None:
+    async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochDigests) -> None:
         await self._send("publishEpoch", epoch, digest, _words(parts))
 
     async def activate_epoch(self, epoch: Epoch) -> None:
@@ -237,13 +227,13 @@ class AdministrationClient:
         await self._send("pause" if paused else "unpause")
 
 
-def _words(parts: EpochParts) -> tuple[Any, ...]:
+def _words(parts: EpochDigests) -> tuple[Any, ...]:
     return (parts.public_key, parts.evaluation_keys, parts.circuits, parts.committee, parts.size, parts.threshold)
 
 
-def _parts(words: Any) -> EpochParts:
+def _parts(words: Any) -> EpochDigests:
     key, evaluation, circuits, committee, size, threshold = words
-    return EpochParts(
+    return EpochDigests(
         public_key=Digest(bytes(key)),
         evaluation_keys=Digest(bytes(evaluation)),
         circuits=Digest(bytes(circuits)),

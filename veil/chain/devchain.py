@@ -22,7 +22,7 @@ from pathlib import Path
 
 import msgspec
 
-from veil.chain.rpc import Rpc
+from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.types import Address, Clock, SystemClock
 

@@ -1,7 +1,7 @@
 """Which list of allowed images the registry names: its digest is in the newest event only."""
 
 from veil.chain.client import RegistryChain
-from veil.chain.reading import read_registry
+from veil.chain.events.history import read_registry
 from veil.types import Digest
 
 

@@ -28,14 +28,14 @@ class Finality(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class Head:
+class RegistryHead:
     """The registry's ``head()``: how many events there were, and the hash chain over them."""
 
     rv: int
     accumulator: bytes
 
 
-EMPTY_HEAD = Head(0, bytes(24))
+EMPTY_HEAD = RegistryHead(0, bytes(24))
 """The head before the first event: where a follower without a cursor begins, with ``from_block=0``."""
 
 
@@ -46,7 +46,7 @@ class Block:
     number: int
     hash: bytes
     timestamp_s: int
-    head: Head | None = field(default=None, compare=False)
+    head: RegistryHead | None = field(default=None, compare=False)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -245,7 +245,7 @@ class EpochRetired:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisputeOpened:
-    """Also one that lapsed and is opened again. Not kept by the projection (:mod:`veil.chain.disputes` reads them)."""
+    """Also one that lapsed and is opened again. Not kept by the projection (:mod:`veil.chain.governance.disputes` reads them)."""
 
     rv: int
     dispute: Digest
@@ -305,7 +305,7 @@ class BlockEvents:
 
     block: Block
     events: tuple[ChainEvent, ...]
-    head: Head
+    head: RegistryHead
 
 
 @dataclass(frozen=True, slots=True)
@@ -430,10 +430,10 @@ class Chain(Objects, Protocol):
         """The sequence of the shard's last append, 0 for none."""
         ...
 
-    async def head(self) -> Head: ...
+    async def head(self) -> RegistryHead: ...
 
     def follow(
-        self, *, from_block: int, from_head: Head, known: Sequence[Block] = ()
+        self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()
     ) -> AsyncIterator[BlockEvents | Rollback | Finalized]:
         """Every block with events after ``from_block`` (the cursor: what the caller has stored), gap-checked against
         ``head()``; Rollback and Finalized as they happen; blocks without events are reported only to move the cursor.

@@ -44,7 +44,7 @@ class Right(IntFlag):
 
 
 @dataclass(frozen=True, slots=True)
-class Owner:
+class NamespaceOwner:
     """Of a namespace: an account, or a role (32 bytes) and the address that stands for it; the zero address for nobody."""
 
     address: Address
@@ -68,7 +68,7 @@ class EpochStatus(StrEnum):
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class EpochParts:
+class EpochDigests:
     """Digests of an epoch's public parts. ``threshold`` of the ``size`` members of the committee decrypt."""
 
     public_key: Digest
@@ -81,7 +81,7 @@ class EpochParts:
     threshold: int
 
     @classmethod
-    def of(cls, epoch: KeyEpoch) -> "EpochParts":
+    def of(cls, epoch: KeyEpoch) -> "EpochDigests":
         """Of a published epoch: what the registry must say for it."""
         return cls(
             public_key=Digest(epoch.public_key),
@@ -99,7 +99,7 @@ class EpochRecord:
 
     status: EpochStatus
     digest: Digest
-    parts: EpochParts | None
+    parts: EpochDigests | None
 
 
 @dataclass(frozen=True, slots=True)

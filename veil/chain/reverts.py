@@ -11,9 +11,9 @@ from eth_hash.auto import keccak
 
 from veil.chain import artifacts
 from veil.chain.arguments import wrong_argument
-from veil.chain.logs import STATUSES
+from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.events.logs import STATUSES
 from veil.chain.records import DisputeStatus, EpochStatus, role_id
-from veil.chain.rpc import RpcRefused
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound, NotYet, Refused, VeilError
 from veil.identity import peer_id_text
 from veil.types import PeerId

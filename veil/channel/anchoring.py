@@ -12,7 +12,7 @@ import logging
 from eth_hash.auto import keccak
 
 from veil.channel.catching_up import CatchingUp
-from veil.channel.contract import Anchor, Contract
+from veil.channel.contract import Anchor, AnchorContract
 from veil.channel.forks import Fork, Forks
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
@@ -52,7 +52,7 @@ class Anchoring:
         ledgers: Ledgers,
         catching_up: CatchingUp,
         forks: Forks,
-        contract: Contract,
+        contract: AnchorContract,
         clock: Clock,
     ) -> None:
         self._mesh = mesh

@@ -6,12 +6,12 @@ from collections.abc import Awaitable, Callable
 from pathlib import Path
 
 from veil.chain.ports import ObjectChain
-from veil.chain.signer import Signer
+from veil.chain.transactions.signer import Signer
 from veil.channel.anchoring import Anchoring
 from veil.channel.catching_up import CatchingUp
 from veil.channel.checking import Checking
 from veil.channel.collecting import Collecting
-from veil.channel.contract import Contract
+from veil.channel.contract import AnchorContract
 from veil.channel.forks import Forks
 from veil.channel.home import Home
 from veil.channel.journal import ChannelJournal
@@ -48,7 +48,7 @@ class Channel:
         address: Address,
         chain_id: int,
         chain: ObjectChain,
-        contract: Contract,
+        contract: AnchorContract,
         signer: Signer,
         mesh: Mesh,
         projection: Projection,

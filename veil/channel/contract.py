@@ -9,11 +9,11 @@ from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
 from veil.chain import artifacts
-from veil.chain.binding import Binding, calldata
 from veil.chain.client import RegistryChain
-from veil.chain.endpoint import reach
-from veil.chain.released_code import is_made_by
-from veil.chain.rpc import LogEntry, Rpc
+from veil.chain.contract import Contract, calldata
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.rpc import LogEntry, Rpc
+from veil.chain.governance.released_code import is_made_by
 from veil.channel.forks import Receipt
 from veil.errors import ChainUnavailable, ConfigInvalid, Refused, Untrusted
 from veil.types import Address, Digest, PeerId
@@ -52,7 +52,7 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
     """
     hint = "`veil cluster channel` makes one"
     try:
-        registry = await Binding(chain.endpoints, address, ARTIFACT).read("REGISTRY")
+        registry = await Contract(chain.endpoints, address, ARTIFACT).read("REGISTRY")
     except (Refused, ChainUnavailable) as error:
         raise ConfigInvalid(f"{address} is not the contract of a state channel", hint=hint) from error
     if registry != chain.registry:
@@ -66,7 +66,7 @@ async def is_released(chain: RegistryChain, address: Address) -> bool:
     return await is_made_by(chain.endpoints, address, channel_creation(chain.registry), "Veil channel")
 
 
-class Contract(Protocol):
+class AnchorContract(Protocol):
     """Raises ChainUnavailable, Refused."""
 
     async def last(self) -> int:
@@ -87,12 +87,12 @@ class Contract(Protocol):
 
 
 class ChannelContract:
-    """Implements :class:`Contract` over the registry's endpoints and sender."""
+    """Implements :class:`AnchorContract` over the registry's endpoints and sender."""
 
     def __init__(self, chain: RegistryChain, address: Address) -> None:
         self._chain = chain
         self._address = address
-        self._binding = Binding(chain.endpoints, address, ARTIFACT)
+        self._binding = Contract(chain.endpoints, address, ARTIFACT)
 
     async def last(self) -> int:
         return int((await self._binding.read("head"))[0])

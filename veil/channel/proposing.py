@@ -6,7 +6,7 @@ import random
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 
-from veil.chain.together import Together
+from veil.chain.transactions.batching import Batcher
 from veil.channel.catching_up import CatchingUp
 from veil.channel.collecting import Behind, Collecting, Taken, TooFewReceipts
 from veil.channel.drafting import Change, draft
@@ -58,7 +58,7 @@ class Proposing:
         self._forks = forks
         self._spread = spread
         self._used = used
-        self._together: dict[bytes, Together[Change, Generation]] = {}
+        self._together: dict[bytes, Batcher[Change, Generation]] = {}
 
     async def close(self) -> None:
         """Whoever waits gets ChainUnavailable: what was proposed may still come to count."""
@@ -69,7 +69,7 @@ class Proposing:
         """The object's new generation, once a majority has signed. Raises TooFewReceipts, Conflict, Forbidden, LimitExceeded."""
         namespace = bytes(change.object_id[:16])
         if namespace not in self._together:
-            self._together[namespace] = Together(self._leave, most=ROWS_MAX, name="propose an update")
+            self._together[namespace] = Batcher(self._leave, most=ROWS_MAX, name="propose an update")
         return await self._together[namespace](change)
 
     async def finish(self, proposal: Attested, *, insist: bool = False) -> None:

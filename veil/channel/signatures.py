@@ -4,8 +4,8 @@ other."""
 from functools import lru_cache
 from typing import Any
 
-from veil.chain.binding import signer_of
-from veil.chain.signer import Signer
+from veil.chain.contract import signer_of
+from veil.chain.transactions.signer import Signer
 from veil.types import Address
 from veil.wire.channel import Update
 from veil.wire.codec import digest

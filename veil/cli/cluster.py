@@ -25,8 +25,8 @@ from veil.types import rfc3339
 
 if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
-    from veil.chain.deploy import Deployment
-    from veil.chain.governance import Status
+    from veil.chain.governance.deploy import Deployment
+    from veil.chain.governance.upgrades import Status
     from veil.types import Address
 
 DELAY_S = 10 * 24 * 3600
@@ -48,7 +48,7 @@ class _CallText(click.ParamType[bytes]):
     name = "call"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
-        from veil.chain.call_text import written_call
+        from veil.chain.governance.call_text import written_call
 
         try:
             return value if isinstance(value, bytes) else written_call(value)
@@ -90,9 +90,9 @@ def deploy(
     The account that pays keeps a role only if you name it, or if you name nobody. Between organisations that do not trust each
     other the roles are a multisig's, which every command serves with --print-call. More than ten vote: --governor names them.
     """
-    from veil.chain.deploy import UNBOND_PERIOD_S, deploy_governed
-    from veil.chain.governance import too_short
-    from veil.chain.levels import deepest
+    from veil.chain.endpoints.finality import deepest
+    from veil.chain.governance.deploy import UNBOND_PERIOD_S, deploy_governed
+    from veil.chain.governance.upgrades import too_short
     from veil.channel.contract import channel_creation
     from veil.errors import ConfigInvalid
 
@@ -168,17 +168,17 @@ def status(output: str, directory: Path) -> None:
 
     codeOfThisRelease names the parts whose code on the chain is the one that came with this program, byte for byte.
     """
-    from veil.chain import governance
+    from veil.chain.governance import upgrades
     from veil.config import load_settings
 
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
         async with registry(directory, None) as chain:
-            found = await governance.status(chain, load_settings(directory).contract_block)
+            found = await upgrades.status(chain, load_settings(directory).contract_block)
             return chain, found, await _channel_fields(chain, found)
 
     chain, found, channel = asyncio.run(read())
     if found.timelock is not None:
-        _warn(governance.too_short(found.delay_s, found.unbond_period_s))
+        _warn(upgrades.too_short(found.delay_s, found.unbond_period_s))
     fields: dict[str, Any] = {
         "registry": chain.registry,
         "implementation": found.implementation,
@@ -273,16 +273,16 @@ async def _upgrade(
     keystore: Path | str | None,
     directory: Path,
 ) -> dict[str, Any]:
-    from veil.chain import governance
-    from veil.chain.deploy import deploy_code
+    from veil.chain.governance import upgrades
+    from veil.chain.governance.deploy import deploy_code
 
     async with registry(directory, keystore) as chain:
         if scheduled is not None:
-            operation = await governance.execute_upgrade(chain, scheduled, migration)
+            operation = await upgrades.execute_upgrade(chain, scheduled, migration)
             return {"state": "Upgraded", "implementation": scheduled, "timelock": operation.timelock}
         if only_code:
             return {"state": "Deployed", "implementation": await deploy_code(chain.sender)}
-        code, waiting = await governance.schedule_upgrade(chain, code, migration)
+        code, waiting = await upgrades.schedule_upgrade(chain, code, migration)
         if waiting is None:
             return {"state": "Upgraded", "implementation": code}
         return {
@@ -305,10 +305,10 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
     """Credit ACCOUNT with AMOUNT (in ether) of what stakes and bonds forfeited. It gets it with `veil node withdraw`."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain import governance
+        from veil.chain.governance import upgrades
 
         async with registry(directory, keystore) as chain:
-            operation = await governance.pay_pool(chain, account, amount, execute=execute)
+            operation = await upgrades.pay_pool(chain, account, amount, execute=execute)
             fields: dict[str, Any] = {"state": "Paid", "account": account}
             if operation is not None and not execute:
                 fields |= {"state": "Scheduled", "timelock": operation.timelock, "readyAt": rfc3339(operation.ready_at_s)}

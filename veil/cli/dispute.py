@@ -139,7 +139,7 @@ def list_(every: bool, output: str, directory: Path) -> None:
     """Show the open disputes, oldest first."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain.disputes import read_disputes
+        from veil.chain.governance.disputes import read_disputes
         from veil.chain.records import DisputeStatus
 
         async with registry(directory, None) as chain:

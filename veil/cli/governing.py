@@ -55,10 +55,10 @@ def unpause(execute: bool, output: str, keystore: "Path | str | None", directory
     """End a pause before it ends by itself; through the timelock, after its delay."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain import governance
+        from veil.chain.governance import upgrades
 
         async with registry(directory, keystore) as chain:
-            operation = await governance.unpause(chain, execute=execute)
+            operation = await upgrades.unpause(chain, execute=execute)
             return {"paused": bool(await chain.read("paused")), **change_fields(operation, execute)}
 
     show_change(asyncio.run(act()), output)
@@ -71,11 +71,11 @@ def scheduled(output: str, directory: Path) -> None:
     """Show what the timelock is to do: from when on, and what each thing changes. Until then who disagrees can leave."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain import governance
-        from veil.chain.scheduled import shown
+        from veil.chain.governance import upgrades
+        from veil.chain.governance.timelock_queue import shown
 
         async with registry(directory, None) as chain:
-            found, now_s = await governance.scheduled(chain, first_block(directory)), await governance.now_s_of(chain)
+            found, now_s = await upgrades.scheduled(chain, first_block(directory)), await upgrades.now_s_of(chain)
             return [{**shown(one, chain.registry), "ready": one.ready_at_s <= now_s} for one in found]
 
     found = asyncio.run(read())
@@ -113,11 +113,11 @@ def cancel(operation: "Digest", output: str, keystore: "Path | str | None", dire
 
 def _end(operation: "Digest", state: str, output: str, keystore: "Path | str | None", directory: Path) -> None:
     async def act() -> dict[str, Any]:
-        from veil.chain import governance
-        from veil.chain.scheduled import shown
+        from veil.chain.governance import upgrades
+        from veil.chain.governance.timelock_queue import shown
 
         async with registry(directory, keystore) as chain:
-            end = governance.execute if state == "Done" else governance.cancel
+            end = upgrades.execute if state == "Done" else upgrades.cancel
             return {"state": state, **shown(await end(chain, operation, first_block(directory)), chain.registry)}
 
     fields = asyncio.run(act())

@@ -110,7 +110,7 @@ def _addresses(address: str | None) -> dict[str, str]:
 
 def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list[Path]]:
     """What the node is, and which of its files were there. An account that cannot be opened leaves nothing behind."""
-    from veil.chain.signer import LocalSigner
+    from veil.chain.transactions.signer import LocalSigner
     from veil.config import ENV_FILE, read_env_file
     from veil.errors import ConfigInvalid
     from veil.identity import Identity, peer_id_text

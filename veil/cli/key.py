@@ -178,14 +178,14 @@ def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> No
 
 async def _publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> None:
     from veil.ceremony.epoch_files import hand_over
-    from veil.chain.records import EpochParts
+    from veil.chain.records import EpochDigests
     from veil.mesh.blobs import BlobStore
     from veil.types import Epoch
     from veil.wire.codec import digest
 
     async with registry(directory, keystore) as chain:
         epoch = hand_over(epoch_directory, BlobStore(directory / "blobs"))
-        await chain.publish_epoch(Epoch(epoch.epoch), digest(epoch), EpochParts.of(epoch))
+        await chain.publish_epoch(Epoch(epoch.epoch), digest(epoch), EpochDigests.of(epoch))
     click.echo(f"epoch {epoch.epoch} published")
 
 

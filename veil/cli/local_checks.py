@@ -15,8 +15,8 @@ from pathlib import Path
 
 import psutil
 
-from veil.chain import levels
-from veil.chain.rpc import Answer, Call, Header, Rpc
+from veil.chain.endpoints import finality
+from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.cli import route_checks
 from veil.cli.node_checks import Finding, Level
 from veil.config import NodeSettings, load_settings
@@ -131,8 +131,8 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Find
     calls: list[Call] = [
         ("eth_chainId", []),
         ("eth_getCode", [settings.contract, "latest"]),
-        levels.ask("latest"),
-        levels.ask(settings.finality),
+        finality.ask("latest"),
+        finality.ask(settings.finality),
         ("eth_getCode", [settings.contract, hex(max(settings.contract_block - 1, 0))]),
     ]
     try:
@@ -153,7 +153,7 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Find
     return [*found, _finality(settings.finality, final, int(block.number, 16)), _age(now_s - int(block.timestamp, 16))]
 
 
-def _wrong_block(block: int, newest: int, before: Answer) -> str:
+def _wrong_block(block: int, newest: int, before: RpcAnswer) -> str:
     """What is wrong with VEIL_CONTRACT_BLOCK. ``before``: the registry's code a block earlier, which few endpoints still know."""
     if block > newest:
         return f"VEIL_CONTRACT_BLOCK={block} is after the chain's newest block, {newest}"
@@ -164,10 +164,10 @@ def _wrong_block(block: int, newest: int, before: Answer) -> str:
     return f"VEIL_CONTRACT_BLOCK={block} is after the registry's first block" if is_late else ""
 
 
-def _finality(level: str, answer: Answer, newest: int) -> Finding:
-    if (number := levels.block_of(answer, newest)) is None:
+def _finality(level: str, answer: RpcAnswer, newest: int) -> Finding:
+    if (number := finality.block_of(answer, newest)) is None:
         text = f"the chain has no {level} block, and placements wait for one before they start"
-        return Finding("finality", Level.FAIL, text, levels.HINT)
+        return Finding("finality", Level.FAIL, text, finality.HINT)
     return Finding("finality", Level.OK, f"placements start once their block is {level}: now {number}")
 
 

@@ -65,7 +65,7 @@ def _operators(projection: "Projection", peer: "PeerId") -> "set[Address]":
 
 
 async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> dict[str, Any]:
-    from veil.chain.binding import mark_down_message
+    from veil.chain.contract import mark_down_message
 
     chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
     message = mark_down_message(chain_id, chain.registry, peer, incarnation)
@@ -76,7 +76,7 @@ async def _mark(
     chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "set[Address]"
 ) -> dict[str, Any]:
     """With the signature of who runs the command, unless that is to print a call."""
-    from veil.chain.binding import contract_of
+    from veil.chain.contract import contract_of
     from veil.errors import Forbidden
     from veil.identity import peer_id_text
 

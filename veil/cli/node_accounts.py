@@ -78,7 +78,7 @@ def operator(account: "Address", output: str, keystore: "Path | str | None", dir
 
 async def _decided(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:
     """What the registry has of the node. Raises NotFound, and Forbidden if the account that signs is not to change it."""
-    from veil.chain.unsigned import sender_of
+    from veil.chain.governance.unsigned import sender_of
     from veil.errors import Forbidden, NotFound
 
     found = await registered(chain, peer)

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from enum import StrEnum
 from typing import NamedTuple
 
-from veil.chain import levels
+from veil.chain.endpoints import finality
 from veil.errors import Untrusted
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj
@@ -41,7 +41,7 @@ ADVICE = {
     "Registered": "have the node registered and approved",
     "ChainSynced": "see that the RPC endpoints (VEIL_CHAIN_RPC) answer and their blocks advance; HeadMismatch: use others",
     "ChainEndpointsAgree": "take the named RPC endpoint out of VEIL_CHAIN_RPC, or name a third one to tell which of two lies",
-    "BlocksFinal": levels.HINT,
+    "BlocksFinal": finality.HINT,
     "Funded": "send ether to the account that the message names",
     "MeshJoined": "check this node's network and firewall, VEIL_LIBP2P_LISTEN and VEIL_LIBP2P_BOOTSTRAP",
     "Dialled": "open the port in the firewalls of this machine and its network; where others know the machine by another address "

@@ -188,12 +188,12 @@ def stake_terms(output: str, keystore: "Path | str | None", directory: Path, **g
 async def _terms(changes: dict[str, int], keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     from dataclasses import replace
 
-    from veil.chain import governance
+    from veil.chain.governance import upgrades
 
     async with registry(directory, keystore) as chain:
         if changes:
             await chain.set_stake_terms(replace(await chain.stake_terms(), **changes))
-        if "unbond_period_s" in changes and (warning := await governance.warning_of(chain)):
+        if "unbond_period_s" in changes and (warning := await upgrades.warning_of(chain)):
             click.echo(f"warning: {warning}", err=True)
         found = await chain.stake_terms()
         return {

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     """What the registry has of the node now."""
-    from veil.chain.logs import STATUSES
+    from veil.chain.events.logs import STATUSES
     from veil.identity import peer_id_text
 
     found = await chain.read("getNode", peer)

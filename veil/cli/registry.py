@@ -14,8 +14,8 @@ from veil.types import rfc3339
 
 if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
-    from veil.chain.signer import Signer
-    from veil.chain.timelock import Operation
+    from veil.chain.governance.timelock import Operation
+    from veil.chain.transactions.signer import Signer
     from veil.config import NodeSettings
     from veil.store.projection import Projection
 
@@ -117,7 +117,7 @@ def print_fields(fields: dict[str, Any]) -> None:
 
 def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, default: Path | None = None) -> "Signer":
     """Who signs: what is named, else the raw key in the environment, else ``default``. Raises ConfigInvalid, Forbidden."""
-    from veil.chain.keystore import RAW_KEY, open_signer, signer_of_environment
+    from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
     from veil.errors import ConfigInvalid
 
     if not keystore and (found := signer_of_environment()) is not None:
@@ -158,14 +158,14 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
 
 
 def _has_key(settings: "NodeSettings") -> bool:
-    from veil.chain.keystore import RAW_KEY
+    from veil.chain.transactions.keystore import RAW_KEY
 
     return bool(settings.operator_keystore or os.environ.get(RAW_KEY)) or (settings.directory / "operator.key").exists()
 
 
 @asynccontextmanager
 async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
-    from veil.chain.unsigned import AccountUnknown, CallToMake, UnsignedRegistry, safe_batch
+    from veil.chain.governance.unsigned import AccountUnknown, CallToMake, UnsignedRegistry, safe_batch
     from veil.errors import ConfigInvalid
     from veil.types import Address
 
@@ -197,7 +197,7 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
 @asynccontextmanager
 async def registry_read(directory: Path, keystore: Path | str | None) -> "AsyncIterator[tuple[RegistryChain, Projection]]":
     """The same, with all that it says."""
-    from veil.chain.reading import read_registry
+    from veil.chain.events.history import read_registry
     from veil.cli.output import progress
 
     async with registry(directory, keystore) as chain:

@@ -35,7 +35,7 @@ def list_(output: str, directory: Path) -> None:
     """Show who holds each role, and which role administers it."""
 
     async def read() -> dict[str, Any]:
-        from veil.chain.governance import role_admin, role_holders
+        from veil.chain.governance.upgrades import role_admin, role_holders
 
         async with registry(directory, None) as chain:
             held = await role_holders(chain)
@@ -75,7 +75,7 @@ def revoke(name: str, account: "Address", execute: bool, output: str, keystore: 
 async def _change(
     name: str, account: "Address", held: bool, execute: bool, keystore: "Path | str | None", directory: Path
 ) -> dict[str, Any]:
-    from veil.chain.governance import change_role
+    from veil.chain.governance.upgrades import change_role
 
     async with registry(directory, keystore) as chain:
         operation = await change_role(chain, name, account, held=held, execute=execute)
@@ -98,7 +98,7 @@ def set_admin(name: str, admin_role: str, execute: bool, output: str, keystore: 
     """Let the holders of ADMIN_ROLE grant and revoke ROLE from now on, so that a team looks after itself."""
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import change_role_admin, role_admin
+        from veil.chain.governance.upgrades import change_role_admin, role_admin
 
         async with registry(directory, keystore) as chain:
             operation = await change_role_admin(chain, name, admin_role, execute=execute)

@@ -5,9 +5,9 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-from veil.chain import governance
-from veil.chain.scheduled import shown
-from veil.chain.unsigned import UnsignedRegistry
+from veil.chain.governance import upgrades
+from veil.chain.governance.timelock_queue import shown
+from veil.chain.governance.unsigned import UnsignedRegistry
 from veil.cli.node_checks import Finding, Level
 from veil.config import load_settings
 from veil.errors import NotFound, VeilError
@@ -36,6 +36,6 @@ async def _scheduled(directory: Path) -> list[dict[str, Any]]:
     chain = UnsignedRegistry(settings.rpc_urls, Address(settings.contract), None, deploy_block=settings.contract_block)
     try:
         await chain.start()
-        return [shown(one, chain.registry) for one in await governance.scheduled(chain, settings.contract_block)]
+        return [shown(one, chain.registry) for one in await upgrades.scheduled(chain, settings.contract_block)]
     finally:
         await chain.close()

@@ -33,7 +33,7 @@ class _Accounts(click.ParamType["tuple[Address, ...]"]):
     name = "accounts"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "tuple[Address, ...]":
-        from veil.chain.deploy import VOTERS_MAX
+        from veil.chain.governance.deploy import VOTERS_MAX
 
         if isinstance(value, tuple):
             return value

@@ -13,7 +13,7 @@ from veil.cli.values import ADDRESS, CONTENT, DIGEST
 from veil.types import rfc3339
 
 if TYPE_CHECKING:
-    from veil.chain.governor import Proposal
+    from veil.chain.governance.governor import Proposal
     from veil.types import Address, Digest
 
 
@@ -44,7 +44,7 @@ def propose(
         raise ConfigInvalid("what is proposed?", hint="name a file that a command printed with --print-call, or --admit, --expel")
 
     async def act() -> dict[str, Any]:
-        from veil.chain import voting
+        from veil.chain.governance import votes as voting
 
         calls = voting.calls_of(file) if file is not None else []
         async with registry(directory, keystore) as chain:
@@ -61,7 +61,7 @@ def proposals(output: str, directory: Path) -> None:
     """Show what was proposed: what it changes, why, until when votes are taken, and how many there are."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain import voting
+        from veil.chain.governance import votes as voting
 
         async with registry(directory, None) as chain:
             found = await voting.proposals(chain, first_block(directory))
@@ -89,7 +89,7 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
     """Vote on PROPOSAL, which `veil cluster proposals` names. A vote is not changed afterwards."""
 
     async def act() -> dict[str, int]:
-        from veil.chain import voting
+        from veil.chain.governance import votes as voting
 
         async with registry(directory, keystore) as chain:
             return await voting.vote(chain, first_block(directory), proposal, choice)
@@ -107,7 +107,7 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
     """Give PROPOSAL, once it was accepted, to the timelock; any account can. `veil cluster execute` does it after the delay."""
 
     async def act() -> dict[str, str]:
-        from veil.chain import voting
+        from veil.chain.governance import votes as voting
 
         async with registry(directory, keystore) as chain:
             return change_fields(await voting.schedule(chain, first_block(directory), proposal), executed=False)
@@ -119,7 +119,7 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
 
 
 def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
-    from veil.chain.scheduled import effects
+    from veil.chain.governance.timelock_queue import effects
 
     return {
         "proposal": proposal.id.hex(),

@@ -7,7 +7,7 @@ from pathlib import Path
 from veil.ceremony.keyplan import ENCODING
 from veil.ceremony.publication import publication
 from veil.chain.client import RegistryChain
-from veil.chain.records import EpochParts
+from veil.chain.records import EpochDigests
 from veil.fhe.ceremony import hold_ceremony
 from veil.fhe.circuits.spec import CircuitSpec, epoch_circuits
 from veil.mesh.blobs import BlobStore
@@ -57,4 +57,4 @@ async def publish_epoch(dealt: DevEpoch, admin: RegistryChain, *, blobs: Path) -
     store = BlobStore(blobs)
     for content in dealt.blobs.values():
         store.put(content)
-    await admin.publish_epoch(Epoch(dealt.epoch.epoch), digest(dealt.epoch), EpochParts.of(dealt.epoch))
+    await admin.publish_epoch(Epoch(dealt.epoch.epoch), digest(dealt.epoch), EpochDigests.of(dealt.epoch))

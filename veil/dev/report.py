@@ -10,10 +10,10 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 
-from veil.chain.logs import decode as decode_log
-from veil.chain.logs import in_chain, parse
+from veil.chain.endpoints.rpc import LogEntry, Rpc
+from veil.chain.events.logs import decode as decode_log
+from veil.chain.events.logs import in_chain, parse
 from veil.chain.ports import ChainEvent, EpochPublished, ObjectApplied, PlacementsAppended
-from veil.chain.rpc import LogEntry, Rpc
 from veil.client.api import ApiClient
 from veil.client.kinds import INSTANCES
 from veil.client.kubeconfig import KubeConfig

@@ -3,7 +3,7 @@
 import asyncio
 
 from veil.chain.devchain import DevChain
-from veil.chain.rpc import Rpc
+from veil.chain.endpoints.rpc import Rpc
 from veil.dev.access import give_access, say_how_to_go_on
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.nodes import containerd_of, runs, start_containerd, start_node, wait_ready

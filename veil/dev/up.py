@@ -8,10 +8,10 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
 from veil.chain.devchain import DevChain
+from veil.chain.governance.deploy import deploy_registry
 from veil.chain.records import Right
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.client.kinds import CORE_NAMESPACES
 from veil.config import write_settings
 from veil.dev.access import give_access, say_how_to_go_on

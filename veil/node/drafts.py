@@ -4,8 +4,8 @@ from eth_utils.address import is_address, to_checksum_address
 
 from veil.api.drafts import ImageChange, SettingsChange
 from veil.chain.client import RegistryChain
-from veil.chain.endpoint import reach
-from veil.chain.unsigned import CallToMake, safe_batch
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.governance.unsigned import CallToMake, safe_batch
 from veil.errors import InvalidInput, NotFound, Unavailable, WireInvalid
 from veil.mesh.ports import Mesh
 from veil.objects.agreed import images_shown

@@ -1,7 +1,7 @@
 """Reading the chain: the projection follows it, and says so when it does not.
 
-A chain that is away is waited for below (:mod:`veil.chain.informer`), without an error. Some chains make no blocks while there
-are no transactions: what tells such a one from one that cannot be read is when the endpoint last answered.
+A chain that is away is waited for below (:mod:`veil.chain.events.informer`), without an error. Some chains make no blocks while
+there are no transactions: what tells such a one from one that cannot be read is when the endpoint last answered.
 """
 
 import asyncio
@@ -9,8 +9,8 @@ import logging
 from collections.abc import Callable
 
 from veil import metrics
+from veil.chain.events.history import keep_up
 from veil.chain.ports import BlockEvents, Chain
-from veil.chain.reading import keep_up
 from veil.errors import VeilError
 from veil.store.projection import Projection
 from veil.types import Clock

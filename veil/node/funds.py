@@ -1,7 +1,7 @@
 """Whether the operator's account can pay for transactions: without them the node neither says where it is nor places anything."""
 
 from veil import metrics
-from veil.chain.endpoints import Endpoints
+from veil.chain.endpoints.failover import Endpoints
 from veil.types import Address, Clock
 
 PERIOD_S = 15.0

@@ -7,7 +7,7 @@ from veil.agent.capacity import MeasuredCapacity
 from veil.agent.gpus import LIBRARY, Gpus
 from veil.agent.pressure import Pressure, Pressures
 from veil.agent.standing import Standing
-from veil.chain.endpoints import Endpoints
+from veil.chain.endpoints.failover import Endpoints
 from veil.errors import NotFound
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh, PeerState

@@ -3,11 +3,11 @@
 import asyncio
 
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import ADMIN
-from veil.chain.governance import timelock_among
+from veil.chain.governance.deploy import ADMIN
+from veil.chain.governance.timelock_events import read_timelock
+from veil.chain.governance.timelock_queue import shown
+from veil.chain.governance.upgrades import timelock_among
 from veil.chain.records import role_id
-from veil.chain.scheduled import shown
-from veil.chain.timelock_events import read_timelock
 from veil.store.projection import Projection
 from veil.types import Clock, Obj
 

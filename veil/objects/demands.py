@@ -13,8 +13,8 @@ from dataclasses import dataclass
 
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_random_exponential
 
-from veil.chain.applying import OBJECTS_MAX
 from veil.chain.ports import Objects
+from veil.chain.transactions.object_batches import OBJECTS_MAX
 from veil.errors import Conflict, Refused, Unavailable, VeilError, WireInvalid
 from veil.identity import Identity
 from veil.mesh.ports import Mesh

@@ -6,8 +6,8 @@ Errors of parts that are down know what was slow or away. Whoever applied a hund
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+from veil.chain.events.history import until_read
 from veil.chain.ports import Chain
-from veil.chain.reading import until_read
 from veil.errors import DeadlineExceeded, NotSeenYet, Unavailable, VeilError
 from veil.store.projection import Projection
 

@@ -11,15 +11,7 @@ from tests.doubles.chain.liability import FakeLiability
 from veil.chain import ports
 from veil.chain.administration import COMMITTEE_MAX, EPOCH_AHEAD_MAX, HOME_PEERS_MAX, TURN_S
 from veil.chain.ports import ChainEvent, NodeStatus
-from veil.chain.records import (
-    EpochParts,
-    EpochRecord,
-    EpochStatus,
-    Owner,
-    Right,
-    role_address,
-    role_id,
-)
+from veil.chain.records import EpochDigests, EpochRecord, EpochStatus, NamespaceOwner, Right, role_address, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound, NotYet
 from veil.types import Address, Digest, Epoch, ObjectId, PeerId, Shard
 from veil.wire.merkle import is_in
@@ -77,12 +69,12 @@ class FakeAdministration(FakeLiability):
 
         self.ledger.write(change)
 
-    async def namespace_owner(self, namespace: bytes) -> Owner:
+    async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
         state = self.ledger.read()
         record = state.objects.get((NAMESPACE, namespace + bytes(16)))
         if record is None or not record.live:
-            return Owner(NOBODY)
-        return Owner(record.owner, state.owner_roles.get(record.owner, b""))
+            return NamespaceOwner(NOBODY)
+        return NamespaceOwner(record.owner, state.owner_roles.get(record.owner, b""))
 
     async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
         if len(peers) > HOME_PEERS_MAX:
@@ -201,7 +193,7 @@ class FakeAdministration(FakeLiability):
 
     # key epochs
 
-    async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochParts) -> None:
+    async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochDigests) -> None:
         if not all(map(any, (digest, parts.public_key, parts.evaluation_keys, parts.circuits, parts.committee))):
             raise InvalidInput("a digest is zero")
         if parts.size > COMMITTEE_MAX:

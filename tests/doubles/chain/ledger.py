@@ -10,16 +10,7 @@ import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from veil.chain.ports import (
-    EMPTY_HEAD,
-    Block,
-    ChainEvent,
-    Head,
-    NodeStatus,
-    NodeStatusChanged,
-    OtherEvent,
-    RightsEnded,
-)
+from veil.chain.ports import EMPTY_HEAD, Block, ChainEvent, NodeStatus, NodeStatusChanged, OtherEvent, RegistryHead, RightsEnded
 from veil.chain.records import Bond, Dispute, EpochRecord, Right, StakeTerms, role_id
 from veil.errors import ChainUnavailable, Conflict, Forbidden, InvalidInput, NotFound, Refused
 from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
@@ -106,7 +97,7 @@ class State:
     role_admins: dict[str, str] = field(default_factory=dict)
     policy: bytes = b""
     down_signers: int = 0
-    head: Head = EMPTY_HEAD
+    head: RegistryHead = EMPTY_HEAD
 
     def copy(self) -> "State":
         return replace(
@@ -137,7 +128,7 @@ class State:
         """The event with the next rv; moves the head."""
         event = make(self.head.rv + 1)
         text = hashlib.sha256(self.head.accumulator + repr(event).encode()).digest()
-        self.head = Head(self.head.rv + 1, text[:24])
+        self.head = RegistryHead(self.head.rv + 1, text[:24])
         return event
 
     def other(self, name: str) -> ChainEvent:
@@ -229,7 +220,7 @@ class State:
 class FakeBlock:
     block: Block
     events: tuple[ChainEvent, ...]
-    head: Head
+    head: RegistryHead
 
 
 class Ledger:

@@ -35,11 +35,11 @@ from veil.chain.ports import (
     ChainEvent,
     Finality,
     Finalized,
-    Head,
     NodeStatus,
+    RegistryHead,
     Rollback,
 )
-from veil.chain.records import EpochParts, ObjectState, Right
+from veil.chain.records import EpochDigests, ObjectState, Right
 from veil.errors import AlreadyExists, Conflict, HeadMismatch, InvalidInput, LimitExceeded
 from veil.identity import cluster_id
 from veil.types import SHARDS, Address, Digest, Generation, ObjectId, PeerId, Shard
@@ -48,7 +48,7 @@ from veil.wire.objects import KINDS
 
 FAKE_REGISTRY = Address("0x" + "fa" * 20)
 
-FAKE_PARTS = EpochParts(
+FAKE_PARTS = EpochDigests(
     public_key=Digest(b"k" * 32),
     evaluation_keys=Digest(b"e" * 32),
     circuits=Digest(b"c" * 32),
@@ -440,12 +440,12 @@ class FakeChain(FakeAdministration):
 
     # reading
 
-    async def head(self) -> Head:
+    async def head(self) -> RegistryHead:
         self.ledger.reachable()
         return self.ledger.state.head
 
     async def follow(
-        self, *, from_block: int, from_head: Head, known: Sequence[Block] = ()
+        self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()
     ) -> AsyncIterator[BlockEvents | Rollback | Finalized]:
         cursor = _Cursor(self.ledger, from_block, from_head, known)
         while True:
@@ -468,7 +468,7 @@ class FakeChain(FakeAdministration):
 class _Cursor:
     """Where one follower stands, and which hashes it remembers."""
 
-    def __init__(self, ledger: Ledger, tip: int, head: Head, known: Sequence[Block]) -> None:
+    def __init__(self, ledger: Ledger, tip: int, head: RegistryHead, known: Sequence[Block]) -> None:
         self._ledger = ledger
         self.tip = tip
         self.head = head

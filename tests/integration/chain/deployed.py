@@ -6,9 +6,9 @@ from dataclasses import dataclass
 from typing import Any, TypeVar
 
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
-from veil.chain.rpc import Header, Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.rpc import Header, Rpc
+from veil.chain.governance.deploy import deploy_registry
+from veil.chain.transactions.signer import LocalSigner
 from veil.types import Address
 
 MINED_AT_ONCE = 50

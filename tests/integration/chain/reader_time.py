@@ -5,8 +5,8 @@ from collections.abc import Iterator
 from typing import Any
 
 from veil.chain.client import RegistryChain
-from veil.chain.informer import MEASURED_BLOCKS
-from veil.chain.rpc import Header
+from veil.chain.endpoints.rpc import Header
+from veil.chain.events.informer import MEASURED_BLOCKS
 
 
 class ReaderTime:

@@ -12,9 +12,9 @@ import pytest
 from aiohttp import web
 
 from tests.integration.chain.chain_clients import PROFILES, Profile, answering
-from veil.chain import refusals
-from veil.chain import rpc as module
-from veil.chain.rpc import AskedTooOften, Rpc, RpcRefused
+from veil.chain.endpoints import refusals
+from veil.chain.endpoints import rpc as module
+from veil.chain.endpoints.rpc import AskedTooOften, Rpc, RpcRefused
 from veil.errors import ChainUnavailable
 
 pytestmark = pytest.mark.chain

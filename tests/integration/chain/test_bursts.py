@@ -9,13 +9,15 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.liar import liar
-from veil.chain import departures, informer, rpc
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
 from veil.chain.devchain import DevChain
-from veil.chain.endpoints import HEAD_CALL
+from veil.chain.endpoints import rpc
+from veil.chain.endpoints.failover import HEAD_CALL
+from veil.chain.events import informer
+from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions import departures
+from veil.chain.transactions.signer import LocalSigner
 from veil.types import Generation
 from veil.wire.objects import object_id
 

@@ -11,11 +11,11 @@ import pytest
 
 from tests.integration.chain.chain_clients import PROFILES, Endpoint, Profile, answering
 from tests.integration.chain.reader_time import ReaderTime
-from veil.chain import levels
 from veil.chain.client import RegistryChain
+from veil.chain.endpoints import finality
+from veil.chain.events.history import read_registry
 from veil.chain.images import image_list_digest
 from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized
-from veil.chain.reading import read_registry
 from veil.types import Digest, Generation
 from veil.wire.objects import object_id
 
@@ -138,7 +138,7 @@ def _levels(items: list[Any]) -> list[Finalized]:
 @pytest.mark.parametrize("profile", PROFILES, ids=lambda profile: profile.name)
 async def test_a_new_registry_is_told_what_its_nodes_can_wait_for(profile: Profile, deployed: Any) -> None:
     async with answering(profile, deployed.chain.rpc_url) as endpoint:
-        assert await levels.deepest([endpoint.url]) == (Finality.FINALIZED if profile.levels else Finality.LATEST)
+        assert await finality.deepest([endpoint.url]) == (Finality.FINALIZED if profile.levels else Finality.LATEST)
 
 
 def _asked(endpoint: Endpoint) -> int:

@@ -11,7 +11,7 @@ import pytest
 
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.client import RegistryChain
-from veil.chain.projector import follow
+from veil.chain.events.projector import follow
 from veil.chain.records import Right
 from veil.channel.channel import Channel
 from veil.channel.contract import ChannelContract, channel_creation

@@ -12,7 +12,7 @@ from eth_hash.auto import keccak
 from eth_utils.abi import get_abi_input_types
 
 from veil.chain import artifacts
-from veil.chain.rpc import RpcRefused
+from veil.chain.endpoints.rpc import RpcRefused
 
 pytestmark = pytest.mark.chain
 CONTRACTS = Path(__file__).parents[3] / "contracts"

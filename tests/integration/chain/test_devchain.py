@@ -12,11 +12,11 @@ from pathlib import Path
 import pytest
 
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
 from veil.chain.devchain import DevChain
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ConfigInvalid
 from veil.types import Generation, Secret
 from veil.wire.objects import object_id

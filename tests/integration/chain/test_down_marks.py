@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.mesh.network import FakeNetwork
-from veil.chain.projector import follow
+from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.peers.down_marks import DownMarks

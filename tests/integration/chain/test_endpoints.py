@@ -8,12 +8,12 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.liar import liar
-from veil.chain import endpoints as module
-from veil.chain import logs
 from veil.chain.client import RegistryChain
-from veil.chain.ports import Head
-from veil.chain.projector import follow
-from veil.chain.reading import read_registry
+from veil.chain.endpoints import failover as module
+from veil.chain.events import logs
+from veil.chain.events.history import read_registry
+from veil.chain.events.projector import follow
+from veil.chain.ports import RegistryHead
 from veil.errors import ChainUnavailable, ConfigInvalid, HeadMismatch
 from veil.store.projection import Projection
 from veil.types import Generation
@@ -28,7 +28,7 @@ def honest(_method: str, _params: list[Any], answer: dict[str, Any]) -> dict[str
     return answer
 
 
-def shown(head: Head) -> str:
+def shown(head: RegistryHead) -> str:
     """What head() returns."""
     return "0x" + head.rv.to_bytes(32, "big").hex() + head.accumulator.hex() + "00" * 8
 
@@ -166,7 +166,7 @@ async def test_a_state_that_is_ahead_of_its_block_is_no_lie(deployed: Any, monke
         if method != "eth_call" or params[0].get("data") != module.HEAD_CALL or params[1]["blockHash"] in ahead:
             return answer
         ahead.add(params[1]["blockHash"])
-        return {**answer, "result": shown(Head(told.rv + 1, b"n" * 24))}
+        return {**answer, "result": shown(RegistryHead(told.rv + 1, b"n" * 24))}
 
     async with world(deployed, honest, early, censor) as found:
         told = await truth.head()

@@ -8,12 +8,24 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.liar import liar
-from veil.chain import governance, logs, ranges, rpc
 from veil.chain.client import RegistryChain
-from veil.chain.disputes import read_disputes
-from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized, Head, ObjectApplied, OtherEvent, RoleChanged, Rollback
-from veil.chain.rpc import LogEntry
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints import rpc
+from veil.chain.endpoints.rpc import LogEntry
+from veil.chain.events import logs, ranges
+from veil.chain.governance import upgrades
+from veil.chain.governance.disputes import read_disputes
+from veil.chain.ports import (
+    EMPTY_HEAD,
+    BlockEvents,
+    Finality,
+    Finalized,
+    ObjectApplied,
+    OtherEvent,
+    RegistryHead,
+    RoleChanged,
+    Rollback,
+)
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid, Conflict, Forbidden, HeadMismatch, Refused
 from veil.types import Address, Digest, Generation, PeerId
 from veil.wire.objects import object_id
@@ -30,7 +42,7 @@ async def fill(chain: RegistryChain, count: int) -> None:
         await chain.apply_object(2, object_id("default", f"w{index}"), Generation(0), b"%d" % index)
 
 
-async def collect(chain: RegistryChain, head: Head, *, timeout_s: float = 8) -> list[Any]:
+async def collect(chain: RegistryChain, head: RegistryHead, *, timeout_s: float = 8) -> list[Any]:
     """The events up to ``head`` but those of roles and pauses, rolled back ones taken out."""
     blocks: list[BlockEvents] = []
     async with asyncio.timeout(timeout_s):
@@ -91,7 +103,7 @@ async def test_a_lie_about_logs_is_noticed(deployed: Any, twist: Any) -> None:
     async with liar(deployed.chain.rpc_url, lie) as url:
         chain = await deployed.client(rpc_url=url)
         with pytest.raises(HeadMismatch):
-            await collect(chain, Head(5, b""))
+            await collect(chain, RegistryHead(5, b""))
         await chain.close()
 
 
@@ -236,7 +248,7 @@ async def test_an_endpoint_without_old_states_is_checked_at_the_newest(deployed:
 
     async with liar(deployed.chain.rpc_url, forget) as url:
         pruned = await deployed.client(rpc_url=url)
-        stale = pruned.follow(from_block=latest - 1, from_head=Head(4, b"?" * 24))
+        stale = pruned.follow(from_block=latest - 1, from_head=RegistryHead(4, b"?" * 24))
         assert isinstance(await asyncio.wait_for(anext(stale), 5), Rollback)
         assert len(await collect(pruned, await chain.head())) == 5
         await pruned.close()
@@ -268,7 +280,7 @@ async def _with_lost_blocks(deployed: Any, lost: range, body: Any) -> None:
 async def test_a_block_that_the_endpoint_lost_is_gone_back_over(deployed: Any) -> None:
     """As anvil does when a block by the clock falls into a reorg: a height below the newest at which there is nothing."""
 
-    async def body(stream: Any, _hidden: set[str], head: Head) -> None:
+    async def body(stream: Any, _hidden: set[str], head: RegistryHead) -> None:
         found = [await anext(stream)]
         while not (isinstance(found[-1], BlockEvents) and found[-1].head == head):
             found.append(await anext(stream))
@@ -281,7 +293,7 @@ async def test_a_block_that_the_endpoint_lost_is_gone_back_over(deployed: Any) -
 async def test_an_endpoint_that_shows_no_block_at_all_is_waited_for(deployed: Any) -> None:
     """It contradicts nothing, so that nothing is taken back."""
 
-    async def body(stream: Any, hidden: set[str], head: Head) -> None:
+    async def body(stream: Any, hidden: set[str], head: RegistryHead) -> None:
         waiting = asyncio.create_task(anext(stream))
         assert await asyncio.wait({waiting}, timeout=1.5) == (set(), {waiting})
         hidden.clear()
@@ -394,7 +406,7 @@ async def test_a_contract_that_is_no_timelock_can_hold_the_highest_role(deployed
     """Such as somebody's wallet with several owners: the registry's state can be read all the same."""
     chain = await deployed.client()
     await chain.grant_role("DEFAULT_ADMIN_ROLE", deployed.registry)
-    found = await governance.status(chain)
+    found = await upgrades.status(chain)
     assert deployed.registry in found.roles["DEFAULT_ADMIN_ROLE"]
     assert found.timelock is None
 

@@ -9,11 +9,11 @@ from pathlib import Path
 import pytest
 
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import BLOCK_GAS_MIN, deploy_governed
 from veil.chain.devchain import find_anvil
-from veil.chain.governance import status
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.governance.deploy import BLOCK_GAS_MIN, deploy_governed
+from veil.chain.governance.upgrades import status
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.types import Generation
 from veil.wire.objects import object_id

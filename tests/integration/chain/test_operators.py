@@ -9,7 +9,7 @@ from tests.integration.chain.deployed import Deployed
 from veil.access.access import Access
 from veil.access.table import Party
 from veil.chain.client import RegistryChain
-from veil.chain.reading import read_registry
+from veil.chain.events.history import read_registry
 from veil.channel.standing import Standing
 from veil.identity import Identity
 from veil.types import Generation

@@ -11,7 +11,7 @@ import pytest
 
 from veil.chain import devchain
 from veil.chain.devchain import PORTS, DevChain
-from veil.chain.rpc import Rpc
+from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ConfigInvalid
 
 pytestmark = pytest.mark.chain

@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from veil.chain.devchain import DevChain
-from veil.chain.endpoints import Endpoints
-from veil.chain.flight import FEE_GROWTH_MAX, FEE_STEP, REPLACEMENTS_MAX
-from veil.chain.rpc import Rpc
-from veil.chain.sender import Sender
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.transactions.flight import FEE_GROWTH_MAX, FEE_STEP, REPLACEMENTS_MAX
+from veil.chain.transactions.sender import Sender
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import DeadlineExceeded
 from veil.types import Address
 

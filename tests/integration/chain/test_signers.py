@@ -13,14 +13,14 @@ from aiohttp import web
 from eth_account import Account
 from eth_account.messages import encode_typed_data
 
-from veil.chain.binding import mark_down_message, signer_of
 from veil.chain.client import RegistryChain
-from veil.chain.deploy import deploy_registry
+from veil.chain.contract import mark_down_message, signer_of
 from veil.chain.devchain import find_anvil
-from veil.chain.keystore import RAW_KEY, open_signer, save_keystore, signer_of_environment
-from veil.chain.remote_signer import RemoteSigner
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.governance.deploy import deploy_registry
+from veil.chain.transactions.keystore import RAW_KEY, open_signer, save_keystore, signer_of_environment
+from veil.chain.transactions.remote_signer import RemoteSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid, Forbidden, SignatureInvalid
 from veil.types import Address, Generation, PeerId, Secret
 from veil.wire.objects import object_id

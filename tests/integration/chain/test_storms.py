@@ -16,11 +16,11 @@ import aiohttp
 import pytest
 
 from tests.integration.chain.liar import liar
-from veil.chain import ranges
 from veil.chain.client import RegistryChain
-from veil.chain.projector import follow
-from veil.chain.reading import read_registry
-from veil.chain.rpc import RpcRefused
+from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.events import ranges
+from veil.chain.events.history import read_registry
+from veil.chain.events.projector import follow
 from veil.errors import Refused, VeilError
 from veil.store.projection import Projection
 from veil.types import Digest, Generation, PeerId, Shard

@@ -13,12 +13,12 @@ from hexbytes import HexBytes
 
 from tests.integration.chain.chain_clients import PROFILES, Profile, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
-from veil.chain import departures
 from veil.chain.devchain import DevChain
-from veil.chain.endpoints import Endpoints
-from veil.chain.rpc import Rpc
-from veil.chain.sender import Sender
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.transactions import departures
+from veil.chain.transactions.sender import Sender
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, Refused
 from veil.types import Address
 

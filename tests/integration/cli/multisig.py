@@ -10,9 +10,9 @@ from eth_abi.abi import encode as abi_encode
 from eth_account.messages import encode_defunct
 from web3 import Web3
 
-from veil.chain.deploy import sending
-from veil.chain.signer import LocalSigner
-from veil.chain.unsigned import checksum
+from veil.chain.governance.deploy import sending
+from veil.chain.governance.unsigned import checksum
+from veil.chain.transactions.signer import LocalSigner
 from veil.types import Address
 
 HERE = Path(__file__).parent

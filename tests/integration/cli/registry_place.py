@@ -12,9 +12,9 @@ import pytest
 from tests.unit.cli.invocation import Ran
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
-from veil.chain.keystore import open_signer
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner, Signer
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.transactions.keystore import open_signer
+from veil.chain.transactions.signer import LocalSigner, Signer
 from veil.cli.main import run
 from veil.config import load_settings
 from veil.types import Address

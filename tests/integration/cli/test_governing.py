@@ -7,12 +7,12 @@ import pytest
 
 from tests.integration.chain.liar import Answer, liar
 from tests.integration.cli.registry_place import DELAY_S, Place
-from veil.chain.binding import calldata
-from veil.chain.deploy import deploy_registry, sending, timelock_creation
+from veil.chain.contract import calldata
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.governance.deploy import deploy_registry, sending, timelock_creation
+from veil.chain.governance.timelock import NONE
 from veil.chain.records import role_id
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
-from veil.chain.timelock import NONE
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import load_settings, write_settings
 
 pytestmark = pytest.mark.chain
@@ -105,7 +105,7 @@ async def test_a_timelock_may_be_older_than_its_registry(place: Place, monkeypat
         await sender.send(timelock, call)
     rpc = Rpc(place.chain.rpc_url)
     await rpc.find(object, "anvil_mine", hex(50))
-    monkeypatch.setattr("veil.chain.timelock_events.RANGE_MAX_BLOCKS", 10)
+    monkeypatch.setattr("veil.chain.governance.timelock_events.RANGE_MAX_BLOCKS", 10)
     await rpc.close()
     registry, block = await deploy_registry(place.chain.rpc_url, admin, timelock)
     settings = {"VEIL_NODE_NAME": "node-1", "VEIL_CHAIN_RPC": place.chain.rpc_url, "VEIL_CONTRACT_ADDRESS": registry}

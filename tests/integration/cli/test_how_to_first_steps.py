@@ -8,7 +8,7 @@ import pytest
 
 from tests.organisations.reader import Reader
 from veil.chain.devchain import DevChain
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.types import Address
 
 pytestmark = pytest.mark.chain

@@ -11,8 +11,8 @@ import pytest
 from tests.integration.cli.multisig import Multisig, compiled
 from tests.organisations.reader import Reader
 from veil.chain.devchain import DevChain
-from veil.chain.rpc import Rpc
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Refused
 from veil.types import Address
 

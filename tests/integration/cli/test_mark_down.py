@@ -7,7 +7,7 @@ from eth_account.messages import encode_typed_data
 
 from tests.integration.cli.multisig import Multisig, compiled
 from tests.integration.cli.registry_place import Place
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import read_env_file, write_settings
 from veil.identity import Identity, peer_id_text
 

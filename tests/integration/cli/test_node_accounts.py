@@ -8,7 +8,7 @@ import pytest
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.integration.cli.registry_place import Place, make
 from veil.chain.client import RegistryChain
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.identity import Identity
 from veil.store.journal import Journal
 from veil.types import Address, Digest, Epoch

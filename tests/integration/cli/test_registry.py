@@ -8,10 +8,10 @@ import click
 import pytest
 
 from tests.integration.cli.registry_place import DELAY_S, Place, make
-from veil.chain.deploy import UNBOND_PERIOD_S
+from veil.chain.governance.deploy import UNBOND_PERIOD_S
+from veil.chain.governance.unsigned import checksum
 from veil.chain.records import role_address, role_id
-from veil.chain.signer import LocalSigner
-from veil.chain.unsigned import checksum
+from veil.chain.transactions.signer import LocalSigner
 from veil.cli.main import veil
 from veil.config import write_settings
 from veil.errors import Forbidden

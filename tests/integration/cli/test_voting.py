@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.integration.cli.registry_place import DELAY_S, Place
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import write_settings
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(300)]

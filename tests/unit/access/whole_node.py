@@ -21,7 +21,7 @@ from tests.unit.wire.test_vectors import example
 from veil.access.table import Content, Party
 from veil.agent.use import Used
 from veil.chain.records import Right
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text

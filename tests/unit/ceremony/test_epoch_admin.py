@@ -10,7 +10,7 @@ from tests.unit.node.epochs.test_epochs import others, published
 from veil.ceremony.dealing import next_number
 from veil.ceremony.epoch_admin import activate, retire, states
 from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, blobs_of, hand_over, load_epoch, save_epoch
-from veil.chain.reading import read_registry
+from veil.chain.events.history import read_registry
 from veil.errors import ConfigInvalid, NotFound
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore

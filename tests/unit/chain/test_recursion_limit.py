@@ -9,7 +9,7 @@ NESTED_JSON = "import msgspec\ntry: msgspec.json.decode(b'[' * 200_000)\nexcept 
 
 
 def test_nested_input_is_refused_and_ends_nobody() -> None:
-    code = f"import veil.chain.signer\n{NESTED_JSON}"
+    code = f"import veil.chain.transactions.signer\n{NESTED_JSON}"
     done = subprocess.run([sys.executable, "-W", "ignore", "-c", code], capture_output=True, text=True, timeout=60)
     assert (done.returncode, done.stdout.strip()) == (0, "refused")
 

@@ -8,7 +8,7 @@ import pytest
 from msgspec.structs import replace
 
 from tests.unit.channel.world import API, HALF, WEB, WORKLOAD, Node, World, cluster, envelope
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.channel.drafting import Change, draft
 from veil.channel.home import Reasons
 from veil.channel.signatures import Signatures

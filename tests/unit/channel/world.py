@@ -11,9 +11,9 @@ from eth_utils.address import to_checksum_address
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from veil.chain.projector import follow
+from veil.chain.events.projector import follow
 from veil.chain.records import Right
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.channel.channel import Channel
 from veil.channel.contract import Anchor
 from veil.channel.forks import Receipt

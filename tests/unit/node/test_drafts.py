@@ -10,10 +10,10 @@ from eth_hash.auto import keccak
 from tests.unit.node.world import World
 from veil.api.drafts import ImageChange, SettingsChange, respond
 from veil.chain.client import RegistryChain
+from veil.chain.endpoints.rpc import RpcRefused
 from veil.chain.records import role_id
 from veil.chain.reverts import REVERTED
-from veil.chain.rpc import RpcRefused
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Forbidden, InvalidInput, Unavailable
 from veil.node.drafts import PolicyDrafts
 from veil.store.rows import ImagesRow

@@ -15,7 +15,7 @@ import pytest
 from cryptography import x509
 
 from tests.unit.node.world import OPERATOR, World
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings
 from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, StorageUnavailable
 from veil.identity import Identity, peer_id_text

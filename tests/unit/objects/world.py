@@ -10,7 +10,7 @@ from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.doubles.fhe import FakeEncryptor
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
-from veil.chain.projector import follow
+from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.manifest.references import Objects
 from veil.manifest.validate import validate_object

@@ -18,12 +18,12 @@ from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.test_vectors import example
 from veil.ceremony.dealing import Dealt
-from veil.chain.deploy import Deployment
-from veil.chain.governance import Status
-from veil.chain.governor import Proposal
-from veil.chain.logs import STATUSES
-from veil.chain.signer import LocalSigner
-from veil.chain.timelock import Call, Operation
+from veil.chain.events.logs import STATUSES
+from veil.chain.governance.deploy import Deployment
+from veil.chain.governance.governor import Proposal
+from veil.chain.governance.timelock import ContractCall, Operation
+from veil.chain.governance.upgrades import Status
+from veil.chain.transactions.signer import LocalSigner
 from veil.config import write_settings
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
 from veil.dev.processes import record_of
@@ -44,7 +44,7 @@ NOWHERE = "http://127.0.0.1:0"
 SCHEDULED = Operation(b"o" * 32, Address(SOMEBODY), 1_700_000_000)
 EPOCH: KeyEpoch = example(inspect.type_info(KeyEpoch), count(1))
 
-PROPOSED = Proposal(Address(SOMEBODY), (Call(Address(SOMEBODY), b"call"),), "why", 1_700_000_000)
+PROPOSED = Proposal(Address(SOMEBODY), (ContractCall(Address(SOMEBODY), b"call"),), "why", 1_700_000_000)
 VOTES = {"against": 0, "for": 1, "abstain": 0}
 
 GOVERNANCE = {
@@ -143,9 +143,9 @@ def _registry_in_memory(home: Path) -> Iterator[_Place]:
     with contextlib.ExitStack() as stack:
         stack.enter_context(patch("veil.chain.client.RegistryChain", place.chain))
         for function, answer in GOVERNANCE.items():
-            stack.enter_context(patch(f"veil.chain.governance.{function}", AsyncMock(return_value=answer)))
+            stack.enter_context(patch(f"veil.chain.governance.upgrades.{function}", AsyncMock(return_value=answer)))
         for function, answer in VOTING.items():
-            stack.enter_context(patch(f"veil.chain.voting.{function}", AsyncMock(return_value=answer)))
+            stack.enter_context(patch(f"veil.chain.governance.votes.{function}", AsyncMock(return_value=answer)))
         yield place
 
 
@@ -230,8 +230,8 @@ def _governance(place: _Place) -> None:
         place.told("cluster", "channel")
     deployed = Deployment(Address(SOMEBODY), 1, Address(SOMEBODY), Address(SOMEBODY))
     with (
-        patch("veil.chain.deploy.deploy_governed", AsyncMock(return_value=deployed)),
-        patch("veil.chain.levels.deepest", AsyncMock(return_value="finalized")),
+        patch("veil.chain.governance.deploy.deploy_governed", AsyncMock(return_value=deployed)),
+        patch("veil.chain.endpoints.finality.deepest", AsyncMock(return_value="finalized")),
     ):
         key = str(place.home / "operator.key")
         place.told("cluster", "deploy", "--rpc", NOWHERE, "--keystore", key, directory=False)

@@ -6,7 +6,7 @@ from dataclasses import MISSING
 from typing import Any
 
 from tests.unit.surface.entries import Entries, Facts, Name, facts
-from veil.chain.keystore import RAW_KEY
+from veil.chain.transactions.keystore import RAW_KEY
 from veil.client import kubeconfig
 from veil.config import settings_by_variable
 

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from veil.access.log import AccessLog
 from veil.chain.client import RegistryChain
-from veil.chain.keystore import open_signer
+from veil.chain.transactions.keystore import open_signer
 from veil.config import NodeSettings
 from veil.identity import Identity, peer_id_text
 from veil.manifest.marks import place_of

@@ -1,12 +1,7 @@
 """Following the events: finality, cursors and reorganisations."""
 
 from tests.integration.chain.chain_conformance.setting import WEB, WORKLOAD, Bench, View, caught_up, fill, replay, until
-from veil.chain.ports import (
-    EMPTY_HEAD,
-    Finality,
-    Head,
-    ObjectApplied,
-)
+from veil.chain.ports import EMPTY_HEAD, Finality, ObjectApplied, RegistryHead
 from veil.types import Generation
 
 
@@ -76,7 +71,7 @@ async def a_cursor_of_another_history(bench: Bench) -> None:
     chain = await bench.client()
     await fill(chain, 2)
     view = View()
-    stream = chain.follow(from_block=(await replay(chain)).known[-1].number, from_head=Head(2, b"\1" * 24))
+    stream = chain.follow(from_block=(await replay(chain)).known[-1].number, from_head=RegistryHead(2, b"\1" * 24))
     await until(stream, view, lambda seen: seen.rollbacks > 0)
     await caught_up(chain, stream, view)
     assert view.events == (await replay(chain)).events

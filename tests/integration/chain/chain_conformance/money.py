@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.integration.chain.chain_conformance.setting import PROOF, TERMS, Bench, digest, join, peer, replay
-from veil.chain.disputes import read_disputes
+from veil.chain.governance.disputes import read_disputes
 from veil.chain.ports import (
     DisputeClosed,
     DisputeOpened,

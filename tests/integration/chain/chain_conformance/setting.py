@@ -5,17 +5,7 @@ import hashlib
 from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
-from veil.chain.ports import (
-    EMPTY_HEAD,
-    Block,
-    BlockEvents,
-    ChainEvent,
-    Finality,
-    Finalized,
-    Head,
-    Registry,
-    Rollback,
-)
+from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, Registry, RegistryHead, Rollback
 from veil.chain.records import StakeTerms
 from veil.types import Digest, Generation, PeerId
 from veil.wire.objects import KINDS, object_id
@@ -61,7 +51,7 @@ class View:
     """What a follower has made of the events: the same from every way that leads to one head."""
 
     def __init__(self) -> None:
-        self.blocks: list[tuple[Block, tuple[ChainEvent, ...], Head]] = []
+        self.blocks: list[tuple[Block, tuple[ChainEvent, ...], RegistryHead]] = []
         self.rollbacks = 0
         self.finalized: dict[Finality, int] = {}
 
@@ -78,7 +68,7 @@ class View:
                 self.finalized[level] = number
 
     @property
-    def head(self) -> Head:
+    def head(self) -> RegistryHead:
         return self.blocks[-1][2] if self.blocks else EMPTY_HEAD
 
     @property

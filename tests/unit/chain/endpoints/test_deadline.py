@@ -6,8 +6,8 @@ from typing import Any
 
 import pytest
 
-from veil.chain.busy import patience
-from veil.chain.endpoint import ANSWER_DEADLINE_S, reach
+from veil.chain.endpoints.deadline import patience
+from veil.chain.endpoints.endpoint import ANSWER_DEADLINE_S, reach
 from veil.errors import ChainUnavailable
 
 pytestmark = pytest.mark.looptime

@@ -6,8 +6,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from veil.chain.levels import YOUNG_BLOCKS, block_of
-from veil.chain.rpc import Answer, _Response
+from veil.chain.endpoints.finality import YOUNG_BLOCKS, block_of
+from veil.chain.endpoints.rpc import RpcAnswer, _Response
 
 
 def header(number: int) -> dict[str, Any]:
@@ -29,4 +29,4 @@ def test_a_level_that_a_chain_has_not_is_told_from_one_that_it_has_not_reached(
     answer: dict[str, Any], newest: int, block: int | None
 ) -> None:
     response = msgspec.json.decode(json.dumps(answer), type=_Response)
-    assert block_of(Answer("http://chain", response, "eth_getBlockByNumber"), newest) == block
+    assert block_of(RpcAnswer("http://chain", response, "eth_getBlockByNumber"), newest) == block

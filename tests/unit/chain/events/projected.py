@@ -7,10 +7,10 @@ from contextlib import asynccontextmanager, suppress
 from typing import Any
 
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
+from veil.chain.events.projector import follow
 from veil.chain.ports import (
     NodeStatus,
 )
-from veil.chain.projector import follow
 from veil.errors import VeilError
 from veil.identity import Identity
 from veil.store.projection import Projection

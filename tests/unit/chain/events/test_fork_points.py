@@ -5,26 +5,26 @@ from typing import Any
 
 import pytest
 
-from veil.chain.cursor import BLOCKS_REMEMBERED, FORK_SHARE, THINNED_EACH, Cursor
-from veil.chain.ports import EMPTY_HEAD, Block, Head
-from veil.chain.unproven import Unproven
+from veil.chain.events.cursor import BLOCKS_REMEMBERED, FORK_SHARE, THINNED_EACH, LogCursor
+from veil.chain.events.unproven import Unproven
+from veil.chain.ports import EMPTY_HEAD, Block, RegistryHead
 from veil.types import Address
 
 HOUR_BLOCKS = 4 * 3600
 REGISTRY = Address("0x" + "11" * 20)
 
 
-def head(rv: int) -> Head:
-    return Head(rv, rv.to_bytes(24, "big"))
+def head(rv: int) -> RegistryHead:
+    return RegistryHead(rv, rv.to_bytes(24, "big"))
 
 
-def follower(known: tuple[Block, ...] = ()) -> Cursor:
+def follower(known: tuple[Block, ...] = ()) -> LogCursor:
     rpc: Any = SimpleNamespace(log_blocks_refused=None, log_blocks_granted=0)
     at = known[-1] if known else Block(0, bytes(32), 0, EMPTY_HEAD)
-    return Cursor(rpc, REGISTRY, at.number, at.head or EMPTY_HEAD, known, Unproven(None, REGISTRY))
+    return LogCursor(rpc, REGISTRY, at.number, at.head or EMPTY_HEAD, known, Unproven(None, REGISTRY))
 
 
-def seen(cursor: Cursor) -> list[int]:
+def seen(cursor: LogCursor) -> list[int]:
     return [block.number for block in cursor.seen]
 
 

@@ -10,12 +10,14 @@ from eth_hash.auto import keccak
 from hypothesis import given
 from hypothesis import strategies as st
 
-from veil.chain import artifacts, endpoints, logs, ports, reverts
-from veil.chain.binding import by_signer, mark_down_message
-from veil.chain.logs import STATUSES, RawLog
-from veil.chain.ports import EMPTY_HEAD, Head
-from veil.chain.rpc import LogEntry
-from veil.chain.signer import LocalSigner
+from veil.chain import artifacts, ports, reverts
+from veil.chain.contract import by_signer, mark_down_message
+from veil.chain.endpoints import failover
+from veil.chain.endpoints.rpc import LogEntry
+from veil.chain.events import logs
+from veil.chain.events.logs import STATUSES, RawLog
+from veil.chain.ports import EMPTY_HEAD, RegistryHead
+from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, Forbidden, HeadMismatch, Refused
 from veil.types import Address, PeerId, Secret
 from veil.wire import objects
@@ -41,9 +43,9 @@ def test_the_head_chain_has_its_golden_value() -> None:
     first = event("ObjectApplied", b"\1" * 32, word(2), ["uint48", "address", "bytes"], [1, OWNER, b"envelope"])
     second = event("DownSignersChanged", word(3), word(OWNER), [], [], rv=2)
     one = logs.fold(EMPTY_HEAD, first)
-    assert one == Head(1, bytes.fromhex("e69eed4b4f9c74bc646015030b11c5cc60d11722b136a43d"))
+    assert one == RegistryHead(1, bytes.fromhex("e69eed4b4f9c74bc646015030b11c5cc60d11722b136a43d"))
     two = logs.fold(one, second)
-    assert two == Head(2, bytes.fromhex("a49703fd0692d23b8b9e4edd4a163f7f652e9733118dc6ae"))
+    assert two == RegistryHead(2, bytes.fromhex("a49703fd0692d23b8b9e4edd4a163f7f652e9733118dc6ae"))
     types = ["bytes24", "uint64", "bytes32", "bytes32", "bytes32", "bytes32"]
     preimage = abi_encode(types, [one.accumulator, 2, *second.topics[:1], *second.topics[2:], keccak(b"")])
     assert two.accumulator == keccak(preimage)[:24]
@@ -116,7 +118,7 @@ def test_the_interface_of_the_earlier_stack() -> None:
     assert ("registerNode", ("bytes32", "address"), (), "nonpayable") in signatures
     assert ("anchorDeployment", ("bytes32",), ("bool",), "nonpayable") in signatures
     assert ("getClusterPolicy", (), ("bytes",), "view") in signatures
-    assert "0x" + keccak(b"head()")[:4].hex() == endpoints.HEAD_CALL
+    assert "0x" + keccak(b"head()")[:4].hex() == failover.HEAD_CALL
     assert ports.ENVELOPE_MAX_BYTES == objects.ENVELOPE_MAX_BYTES
 
 

@@ -10,12 +10,8 @@ import pytest
 
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.unit.chain.events.projected import WORKLOAD, History, caught_up, content, envelope, following, replayed
-from veil.chain.ports import (
-    BlockEvents,
-    Finality,
-    Head,
-)
-from veil.chain.projector import BATCH_MAX, follow
+from veil.chain.events.projector import BATCH_MAX, follow
+from veil.chain.ports import BlockEvents, Finality, RegistryHead
 from veil.errors import DeadlineExceeded, HeadMismatch, StorageUnavailable
 from veil.store.projection import Projection
 from veil.types import Digest, Epoch, Generation, ObjectId, Shard
@@ -273,7 +269,7 @@ class Stream:
         self.cluster = cluster
         self.changes = changes
 
-    def follow(self, *, from_block: int, from_head: Head, known: Any = ()) -> AsyncIterator[Any]:
+    def follow(self, *, from_block: int, from_head: RegistryHead, known: Any = ()) -> AsyncIterator[Any]:
         return self.changes()
 
 

@@ -15,18 +15,18 @@ from tests.unit.chain.events.projected import (
     register,
     replayed,
 )
+from veil.chain.events.projector import apply
 from veil.chain.ports import (
     Block,
     BlockEvents,
     ChainEvent,
-    Head,
     NodeInfoPublished,
     NodeRegistered,
     NodeStatus,
     NodeStatusChanged,
     PlacementsAppended,
+    RegistryHead,
 )
-from veil.chain.projector import apply
 from veil.chain.records import Right, role_id
 from veil.node.view import NodeView
 from veil.placement.ranking import Ranking
@@ -104,7 +104,7 @@ def told(projection: Projection, number: int, *events: ChainEvent) -> None:
     rv = projection.head()[0] + len(events)
     block = Block(number, number.to_bytes(32, "big"), number)
     with projection.batch() as writer:
-        apply(BlockEvents(block, events, Head(rv, rv.to_bytes(24, "big"))), writer, projection.cluster)
+        apply(BlockEvents(block, events, RegistryHead(rv, rv.to_bytes(24, "big"))), writer, projection.cluster)
 
 
 @pytest.mark.parametrize(("new_operator", "gone_first"), [(0, True), (1, True), (1, False)])
@@ -364,7 +364,7 @@ def test_what_a_node_appended_counts_under_its_next_operator() -> None:
         nonlocal number
         number += 1
         with projection.batch() as writer:
-            head = Head(number * 10, bytes(24))
+            head = RegistryHead(number * 10, bytes(24))
             apply(BlockEvents(Block(number, bytes([number]) * 32, number, head), events, head), writer, cluster)
 
     def registered(by: Address) -> NodeRegistered:

@@ -9,15 +9,9 @@ import pytest
 from tests.doubles.chain.registry import FakeChain
 from tests.unit.chain.events.projected import WORKLOAD, caught_up, content, following
 from veil import metrics
-from veil.chain.ports import (
-    Block,
-    BlockEvents,
-    Head,
-    PolicyChanged,
-    Rollback,
-)
-from veil.chain.projector import Change, apply
-from veil.chain.reading import keep_up
+from veil.chain.events.history import keep_up
+from veil.chain.events.projector import Change, apply
+from veil.chain.ports import Block, BlockEvents, PolicyChanged, RegistryHead, Rollback
 from veil.store import writer as writer_module
 from veil.store.projection import Projection
 from veil.store.tables import TABLES, UNDO_BLOCKS, UNDO_S
@@ -85,7 +79,7 @@ def test_a_reorg_in_the_batch_of_what_it_undoes(chain: FakeChain, batches: int) 
     """Then a deeper one: what the first left in place can still be undone."""
     changes: list[Change] = []
     for number in range(1, 5):
-        head = Head(number, number.to_bytes(24, "big"))
+        head = RegistryHead(number, number.to_bytes(24, "big"))
         event = PolicyChanged(rv=number, policy=bytes([number]))
         changes.append(BlockEvents(Block(number, bytes(32), number), (event,), head))
     changes += [Rollback(3), Rollback(2)]
@@ -113,7 +107,7 @@ def followed(chain: FakeChain, blocks: int, block_s: float, *, batches: int = 1)
         with projection.batch() as writer:
             for number in range(index * blocks // batches + 1, (index + 1) * blocks // batches + 1):
                 event = PolicyChanged(rv=number, policy=number.to_bytes(2, "big"))
-                head = Head(number, number.to_bytes(24, "big"))
+                head = RegistryHead(number, number.to_bytes(24, "big"))
                 apply(BlockEvents(Block(number, bytes(32), ceil(number * block_s)), (event,), head), writer, chain.cluster)
     return projection
 

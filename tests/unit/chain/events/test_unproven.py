@@ -4,9 +4,9 @@ from pathlib import Path
 
 import pytest
 
-from veil.chain.logs import RawLog
-from veil.chain.ports import EMPTY_HEAD, Head
-from veil.chain.unproven import Unproven
+from veil.chain.events.logs import RawLog
+from veil.chain.events.unproven import Unproven
+from veil.chain.ports import EMPTY_HEAD, RegistryHead
 from veil.types import Address
 
 REGISTRY, OTHER = Address("0x" + "11" * 20), Address("0x" + "22" * 20)
@@ -33,9 +33,9 @@ def test_a_restart_finds_what_was_kept_and_goes_on(tmp_path: Path) -> None:
 
 
 @pytest.mark.parametrize(
-    ("registry", "tip", "head"), [(OTHER, 0, EMPTY_HEAD), (REGISTRY, 5, EMPTY_HEAD), (REGISTRY, 0, Head(1, bytes(24)))]
+    ("registry", "tip", "head"), [(OTHER, 0, EMPTY_HEAD), (REGISTRY, 5, EMPTY_HEAD), (REGISTRY, 0, RegistryHead(1, bytes(24)))]
 )
-def test_what_follows_something_else_is_not_used(registry: Address, tip: int, head: Head, tmp_path: Path) -> None:
+def test_what_follows_something_else_is_not_used(registry: Address, tip: int, head: RegistryHead, tmp_path: Path) -> None:
     kept(tmp_path / "unproven")
     assert Unproven(tmp_path / "unproven", registry).recall(tip, head) == ([], tip)
 

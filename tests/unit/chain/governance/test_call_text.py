@@ -4,8 +4,8 @@ import random
 
 import pytest
 
-from veil.chain.binding import calldata
-from veil.chain.call_text import described, effect, written_call
+from veil.chain.contract import calldata
+from veil.chain.governance.call_text import described, effect, written_call
 from veil.chain.records import role_id
 
 WHO = "0x" + "22" * 20

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 
 import pytest
 
-from veil.chain.together import Together
+from veil.chain.transactions.batching import Batcher
 from veil.errors import ChainUnavailable
 
 pytestmark = pytest.mark.unit
@@ -27,7 +27,7 @@ class Asked:
 
 async def test_one_request_for_all_of_a_moment_and_errors_apart() -> None:
     asked = Asked()
-    together = Together(asked, most=4, name="test")
+    together = Batcher(asked, most=4, name="test")
     found = await asyncio.gather(*(together(one) for one in range(6)), return_exceptions=True)
     assert asked.batches == [[0, 1, 2, 3], [4, 5]]
     assert [found[index] for index in (0, 2, 4)] == [0, 4, 8]
@@ -38,7 +38,7 @@ async def test_who_stops_waiting_takes_nobody_along() -> None:
     """Neither the one whose question began the request, nor one that waits for the next."""
     asked = Asked()
     asked.free.clear()
-    together = Together(asked, most=4, name="test")
+    together = Batcher(asked, most=4, name="test")
     first, second = asyncio.create_task(together(0)), asyncio.create_task(together(2))
     while not asked.batches:
         await asyncio.sleep(0)
@@ -59,7 +59,7 @@ async def test_what_fails_as_a_whole_fails_for_all_and_the_next_is_asked() -> No
             raise failures.pop()
         return list(questions)
 
-    together = Together(ask, most=4, name="test")
+    together = Batcher(ask, most=4, name="test")
     found = await asyncio.gather(together(1), together(2), return_exceptions=True)
     assert [type(one) for one in found] == [OSError, OSError]
     assert await together(3) == 3
@@ -68,7 +68,7 @@ async def test_what_fails_as_a_whole_fails_for_all_and_the_next_is_asked() -> No
 async def test_who_waits_when_it_is_closed_is_told_so() -> None:
     asked = Asked()
     asked.free.clear()
-    together = Together(asked, most=1, name="test")
+    together = Batcher(asked, most=1, name="test")
     waiting = [asyncio.create_task(together(one)) for one in (0, 2)]
     while not asked.batches:
         await asyncio.sleep(0)

@@ -9,10 +9,10 @@ from eth_abi.abi import decode as abi_decode
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
-from veil.chain.applying import OBJECTS_MAX, Application, Applying
-from veil.chain.binding import calldata
-from veil.chain.logs import RawLog, topic_of
-from veil.chain.receipts import SentReceipt
+from veil.chain.contract import calldata
+from veil.chain.events.logs import RawLog, topic_of
+from veil.chain.transactions.object_batches import OBJECTS_MAX, Application, Applying
+from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import ChainUnavailable, Conflict
 from veil.types import Generation
 from veil.wire.objects import object_id

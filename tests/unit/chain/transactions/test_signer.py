@@ -5,7 +5,7 @@ import random
 import pytest
 from eth_account import Account
 
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.types import Secret
 
 pytestmark = pytest.mark.unit

@@ -14,8 +14,8 @@ import psutil
 import pytest
 
 from tests.doubles.api import FakeNode
-from veil.chain.rpc import Answer, _Response
-from veil.chain.signer import LocalSigner
+from veil.chain.endpoints.rpc import RpcAnswer, _Response
+from veil.chain.transactions.signer import LocalSigner
 from veil.cli import local_checks
 from veil.cli.doctor import exit_code
 from veil.cli.main import run
@@ -201,11 +201,11 @@ class FakeRpc:
         self.closed = False
         self.name = "http://chain"
 
-    async def batch(self, calls: Sequence[tuple[str, Any]]) -> list[Answer]:
+    async def batch(self, calls: Sequence[tuple[str, Any]]) -> list[RpcAnswer]:
         if self.away:
             raise ChainUnavailable("http://x does not answer", hint="start the chain")
         responses = [_Response(id=i, result=msgspec.Raw(msgspec.json.encode(value))) for i, value in enumerate(self.values)]
-        return [Answer("http://x", response, method) for response, (method, _) in zip(responses, calls, strict=True)]
+        return [RpcAnswer("http://x", response, method) for response, (method, _) in zip(responses, calls, strict=True)]
 
     async def close(self) -> None:
         self.closed = True

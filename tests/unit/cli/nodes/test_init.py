@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.chain.signer import LocalSigner
+from veil.chain.transactions.signer import LocalSigner
 from veil.cli import init
 from veil.cli.main import run
 from veil.cli.route_checks import SUBNETS

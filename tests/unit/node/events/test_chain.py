@@ -8,9 +8,9 @@ from veil.chain.ports import (
     DisputeClosed,
     DisputeOpened,
     EpochActivated,
-    Head,
     ObjectDeleted,
     PolicyChanged,
+    RegistryHead,
 )
 from veil.chain.records import DisputeStatus
 from veil.node.chain_events import ChainEvents
@@ -25,7 +25,7 @@ def heard(noted: Noted) -> ChainEvents:
 
 
 def block(noted: Noted, *events: ChainEvent, age_s: float = 0) -> BlockEvents:
-    return BlockEvents(Block(7, b"", int(noted.clock.time - age_s)), events, Head(1, b""))
+    return BlockEvents(Block(7, b"", int(noted.clock.time - age_s)), events, RegistryHead(1, b""))
 
 
 def found(noted: Noted) -> set[tuple[str, str, str, str, int]]:

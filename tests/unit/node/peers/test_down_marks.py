@@ -14,8 +14,8 @@ from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain, fake_signature
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.node.world import LoopClock, SeededRandom
+from veil.chain.events.projector import follow
 from veil.chain.ports import NodeMarkedDown, NodeMarkedUp
-from veil.chain.projector import follow
 from veil.errors import ChainUnavailable
 from veil.identity import Identity
 from veil.mesh.ports import PeerState

@@ -11,7 +11,7 @@ from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.placement.simulator.doubles import GIB, Reports, SimpleCapacity, Workload, identity_of, key_epoch_of, parts_of
-from veil.chain.projector import follow
+from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.epochs.facts import sealing_keys

@@ -1,0 +1,120 @@
+"""The registry's functions as web3 knows them: calldata in, values out, and what an operator signs.
+
+Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain.
+"""
+
+import functools
+from collections.abc import Sequence
+from typing import Any
+
+from eth_abi.abi import encode as abi_encode
+from eth_account import Account
+from eth_account.messages import encode_typed_data
+from eth_hash.auto import keccak
+from eth_keys.exceptions import BadSignature
+from eth_utils.abi import collapse_if_tuple
+from eth_utils.address import to_checksum_address
+from eth_utils.exceptions import ValidationError
+from web3.exceptions import BadFunctionCallOutput
+
+from veil.chain import artifacts
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.provider import connect
+from veil.errors import ChainUnavailable, Forbidden
+from veil.types import Address, PeerId
+
+SIGNATURE_BYTES = 65
+"""(r, s, v)."""
+
+ADDRESS_BYTES = 20
+
+
+class Contract:
+    """One deployed registry, or another contract of which there is an artifact."""
+
+    def __init__(self, endpoints: Endpoints, address: Address, artifact: str = "VeilRegistry") -> None:
+        self.address = address
+        self._endpoints = endpoints
+        self._artifact = artifact
+        abi = artifacts.load(artifact).abi
+        self._contract: Any = connect(endpoints).eth.contract(address=address, abi=abi)  # type: ignore[call-overload]
+
+    def encode(self, function: str, *args: Any) -> bytes:
+        """The calldata of a call."""
+        return calldata(function, *args, artifact=self._artifact)
+
+    async def read(self, function: str, *args: Any) -> Any:
+        """The value of a view now, a tuple when there are several. Raises what the contract says, or ChainUnavailable."""
+        view = self._contract.functions[function](*args)
+        try:
+            return await reach(self._endpoints, lambda _: view.call(), call=self.encode(function, *args))
+        except BadFunctionCallOutput as error:
+            raise ChainUnavailable(
+                f"{self.address} gave no value of {function}", hint="is there such a contract on this chain?"
+            ) from error
+
+
+def calldata(function: str, *args: Any, artifact: str = "VeilRegistry") -> bytes:
+    """Of a call of one of the contract's functions. Not by web3, which takes ten times as long for it."""
+    selector, types = _functions(artifact)[function]
+    return selector + abi_encode(types, args)
+
+
+@functools.cache
+def _functions(artifact: str) -> dict[str, tuple[bytes, list[str]]]:
+    """Name to selector and types."""
+    result = {}
+    for item in artifacts.load(artifact).abi:
+        if item["type"] == "function":
+            types = [collapse_if_tuple(part) for part in item["inputs"]]
+            result[item["name"]] = (bytes(keccak(f"{item['name']}({','.join(types)})".encode())[:4]), types)
+    return result
+
+
+def mark_down_message(chain_id: int, registry: Address, peer: PeerId, incarnation: int) -> dict[str, Any]:
+    """What an operator signs to accuse a node: an EIP-712 message, ``MarkDown(bytes32 peerID,uint64 incarnation)``."""
+    return {
+        "types": {
+            "EIP712Domain": _fields(name="string", version="string", chainId="uint256", verifyingContract="address"),
+            "MarkDown": _fields(peerID="bytes32", incarnation="uint64"),
+        },
+        "primaryType": "MarkDown",
+        "domain": {"name": "Veil", "version": "1", "chainId": chain_id, "verifyingContract": registry},
+        "message": {"peerID": bytes(peer), "incarnation": incarnation},
+    }
+
+
+def _fields(**types: str) -> list[dict[str, str]]:
+    return [{"name": name, "type": kind} for name, kind in types.items()]
+
+
+def by_signer(message: dict[str, Any], signatures: Sequence[bytes]) -> list[bytes]:
+    """``signatures`` of ``message`` in the order that the contract wants, one per signer.
+
+    Raises Forbidden for what is no signature.
+    """
+    found: dict[str, bytes] = {}
+    for signature in signatures:
+        signer = signer_of(message, signature) or contract_of(signature)
+        if signer is None:
+            raise Forbidden("one of the signatures is none", hint="each operator signs anew")
+        found[signer.lower()] = signature
+    return [found[address] for address in sorted(found)]
+
+
+def contract_of(signature: bytes) -> Address | None:
+    """Whose signature that says to be: a contract's address, then what that takes (ERC-1271). Only the chain can ask it."""
+    if len(signature) == SIGNATURE_BYTES or len(signature) < ADDRESS_BYTES:
+        return None
+    return Address(to_checksum_address(signature[:ADDRESS_BYTES]))
+
+
+def signer_of(message: dict[str, Any], signature: bytes) -> Address | None:
+    """Whose signature of ``message`` that is; None for what is no signature."""
+    if len(signature) != SIGNATURE_BYTES:
+        return None
+    try:
+        return Address(Account.recover_message(encode_typed_data(full_message=message), signature=signature))
+    except (ValueError, BadSignature, ValidationError):
+        return None

@@ -1,0 +1,39 @@
+"""How final a chain's blocks get: many know only ``latest``, as Besu's QBFT and clique do."""
+
+from collections.abc import Sequence
+
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Call, Header, RpcAnswer, RpcRefused
+from veil.chain.ports import Finality
+from veil.types import Address
+
+YOUNG_BLOCKS = 64
+"""Before that block a chain may say that nothing but its first one is final."""
+
+HINT = "set VEIL_FINALITY=latest on all nodes if the chain's blocks are final at once (QBFT, IBFT), or ask an endpoint that knows"
+
+
+def ask(level: str) -> Call:
+    """For the newest block of ``level``; :func:`block_of` reads the answer."""
+    return "eth_getBlockByNumber", [level, False]
+
+
+def block_of(answer: RpcAnswer, newest: int) -> int | None:
+    """Its number; None where the chain has no such blocks. ``newest``: its newest of all."""
+    try:
+        header = answer.optional(Header)
+    except RpcRefused:
+        return None
+    number = int(header.number, 16) if header is not None else 0
+    return None if header is None or (number == 0 and newest > YOUNG_BLOCKS) else number
+
+
+async def deepest(rpc: Sequence[str]) -> Finality:
+    """The level that the nodes of a new registry can wait for. Raises ChainUnavailable."""
+    endpoints = Endpoints(rpc, registry=Address("0x" + "0" * 40))
+    try:
+        newest, final = await endpoints.current().batch([ask(Finality.LATEST), ask(Finality.FINALIZED)])
+        known = block_of(final, int(newest.value(Header).number, 16)) is not None
+        return Finality.FINALIZED if known else Finality.LATEST
+    finally:
+        await endpoints.close()

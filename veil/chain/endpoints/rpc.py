@@ -1,0 +1,308 @@
+"""JSON-RPC over kept connections, many calls in one request, each answer decoded straight from the response's bytes.
+
+An endpoint that takes no batches, or only shorter ones, gets shorter ones, down to single calls. One that says that it is asked
+too often is left alone for as long as it wants, whoever asks (:mod:`veil.chain.endpoints.refusals` tells that from other
+refusals). Providers count each call of a batch, and a long one can be more than they ever allow in a second: the next is shorter
+then.
+"""
+
+import asyncio
+import logging
+from collections.abc import Mapping, Sequence
+from ipaddress import ip_address
+from typing import Any, TypeVar
+from urllib.parse import urlsplit
+
+import aiohttp
+import msgspec
+
+from veil.chain.endpoints import refusals
+from veil.chain.endpoints.deadline import patience
+from veil.errors import ChainUnavailable
+from veil.types import Clock, SystemClock
+
+Call = tuple[str, Sequence[Any]]
+"""Method and parameters."""
+
+RESPONSE_DEADLINE_S = 30.0
+"""How long one request may take before the endpoint counts as away."""
+
+ALIVE: Call = ("eth_chainId", [])
+"""What an endpoint can answer whatever else it does."""
+
+AWAY_HINT = "start the chain, or set VEIL_CHAIN_RPC to an endpoint that is up"
+NO_ENDPOINT_HINT = "is this an RPC endpoint?"
+OFTEN_HINT = "use an endpoint with a higher limit, or one of your own"
+
+logger = logging.getLogger(__name__)
+
+BATCH_MAX = 256
+"""Calls in one request."""
+
+REST_FIRST_S = 1.0
+"""How long an endpoint that is asked too often is left alone, when it does not say how long. Each further time doubles it."""
+
+REST_MAX_S = 60.0
+RETRY_AFTER_MAX_S = 3600.0
+
+REST_WAITED_S = 8.0
+"""A call waits for so much of a rest; before a longer one it fails at once."""
+
+T = TypeVar("T")
+
+
+class RpcRefused(ChainUnavailable):
+    """The endpoint answered with an error: a range too large, a state it no longer has, a contract that reverts.
+
+    ``said`` is its text, ``revert`` what the contract gave with its refusal.
+    """
+
+    def __init__(self, method: str, code: int, message: str, revert: bytes = b"") -> None:
+        super().__init__(f"{method}: the RPC endpoint says {message!r} (code {code})", hint="see the endpoint's limits")
+        self.code = code
+        self.said = message
+        self.revert = revert
+
+
+class AskedTooOften(ChainUnavailable):
+    """The endpoint wants fewer calls."""
+
+
+class LogEntry(msgspec.Struct, frozen=True, gc=False, rename="camel"):
+    """One log as ``eth_getLogs`` gives it; numbers are hexadecimal text."""
+
+    topics: list[str]
+    data: str
+    block_number: str
+    block_hash: str
+    block_timestamp: str | None = None
+
+
+class Header(msgspec.Struct, frozen=True, rename="camel"):
+    """The parts of a block that are used here."""
+
+    number: str
+    hash: str
+    parent_hash: str
+    timestamp: str
+
+
+class _Error(msgspec.Struct, frozen=True):
+    code: int = 0
+    message: str = ""
+    data: Any = None
+
+    @property
+    def revert(self) -> bytes:
+        """The contract's data, which some endpoints wrap in an object or precede by a word."""
+        data = self.data.get("data") if isinstance(self.data, dict) else self.data
+        try:
+            return bytes.fromhex(data.rpartition("0x")[2]) if isinstance(data, str) and "0x" in data else b""
+        except ValueError:
+            return b""
+
+
+class _Response(msgspec.Struct, frozen=True):
+    id: int | str | float | None = None
+    result: msgspec.Raw = msgspec.Raw(b"")
+    error: _Error | None = None
+
+    @property
+    def is_answer(self) -> bool:
+        """Other JSON objects have neither."""
+        return self.error is not None or len(memoryview(self.result)) > 0
+
+
+_ANY = msgspec.json.Decoder(list[_Response] | _Response)
+
+
+class Rpc:
+    """One endpoint. Raises ChainUnavailable when it is away, RpcRefused when it answers with an error.
+
+    ``busy_max_s``: how long a request may take, instead of ``deadline_s``, while the endpoint answers another one.
+    """
+
+    def __init__(
+        self, url: str, *, deadline_s: float = RESPONSE_DEADLINE_S, busy_max_s: float = 0, clock: Clock | None = None
+    ) -> None:
+        self.url = url
+        parts = urlsplit(url)
+        self.name = f"{parts.scheme}://{parts.hostname}" + (f":{parts.port}" if parts.port else "")
+        """What people see: without the path, in which many providers have a secret."""
+        self.is_local = _is_loopback(parts.hostname or "")
+        self._deadline_s = deadline_s
+        self._busy_max_s = busy_max_s
+        self._session: aiohttp.ClientSession | None = None
+        self.log_blocks_granted = 0
+        """The most blocks that it has searched for logs at once."""
+        self.log_blocks_refused: int | None = None
+        """The fewest that it has refused."""
+        self._batch_max = BATCH_MAX
+        self._at_once = BATCH_MAX
+        """How many calls it has not found too many lately."""
+        self._clock = clock or SystemClock()
+        self._rests = 0
+        """How often in a row it wanted fewer calls."""
+        self._rested_s = float("-inf")
+        """When it may be asked again."""
+        self.answered_s = float("-inf")
+        """When it last answered, by the monotonic clock."""
+
+    async def close(self) -> None:
+        """Closes the connections; the next call opens them again."""
+        session, self._session = self._session, None
+        if session is not None:
+            await session.close()
+
+    async def call(self, kind: type[T], method: str, *params: Any) -> T:
+        """One call, its result as ``kind``."""
+        return (await self._answer(method, params)).value(kind)
+
+    async def find(self, kind: type[T], method: str, *params: Any) -> T | None:
+        """One call whose result may be null."""
+        return (await self._answer(method, params)).optional(kind)
+
+    async def _answer(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
+        found = await self._post({"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
+        if isinstance(found, list):
+            raise ChainUnavailable(f"{self.name}: many answers to one call", hint=NO_ENDPOINT_HINT)
+        return RpcAnswer(self.name, found, method)
+
+    async def batch(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
+        """Several calls in one request; each answer is read on its own, as one may fail without the others."""
+        answers: list[RpcAnswer] = []
+        while len(answers) < len(calls):
+            chunk = calls[len(answers) : len(answers) + self._at_once]
+            try:
+                if self._batch_max == 1:
+                    answers += await asyncio.gather(*(self._answer(*call) for call in chunk))
+                else:
+                    answers += await self._together(chunk[: self._batch_max]) or []
+            except AskedTooOften:
+                if len(chunk) == 1:
+                    raise
+                self._at_once = max(1, len(chunk) // 4)
+            else:
+                self._at_once = min(self._at_once + 1, BATCH_MAX)
+        return answers
+
+    async def _together(self, calls: Sequence[Call]) -> list["RpcAnswer"] | None:
+        """None when the endpoint refuses so many in one request; the next one has half as many."""
+        found = await self._post(
+            [{"jsonrpc": "2.0", "id": i, "method": method, "params": params} for i, (method, params) in enumerate(calls)]
+        )
+        if isinstance(found, _Response):
+            self._batch_max = max(1, len(calls) // 2)
+            logger.info("%s takes no batch of %d calls (%s)", self.name, len(calls), found.error and found.error.message)
+            return None
+        by_id = {str(response.id): response for response in found}
+        if missing := [method for index, (method, _) in enumerate(calls) if str(index) not in by_id]:
+            raise ChainUnavailable(f"{self.name}: a batch without the answer to {missing[0]}", hint=NO_ENDPOINT_HINT)
+        return [RpcAnswer(self.name, by_id[str(index)], method) for index, (method, _) in enumerate(calls)]
+
+    async def _post(self, body: Any) -> list[_Response] | _Response:
+        await self._rest()
+        data = msgspec.json.encode(body)
+        try:
+            try:
+                status, headers, text = await self._exchange(data)
+            except (aiohttp.ServerDisconnectedError, ConnectionResetError):
+                # Endpoints close connections that were idle, perhaps in this moment.
+                status, headers, text = await self._exchange(data)
+        except (TimeoutError, OSError, aiohttp.ClientError) as error:
+            said = str(error) or (f"nothing came in {self._deadline_s:g} s" if isinstance(error, TimeoutError) else repr(error))
+            raise ChainUnavailable(f"the chain's endpoint {self.name} does not answer: {said}", hint=AWAY_HINT) from error
+        found = self._read(status, headers, text)
+        self.answered_s = self._clock.monotonic_s()
+        return found
+
+    def _read(self, status: int, headers: Mapping[str, str], text: bytes) -> list[_Response] | _Response:
+        """The JSON-RPC answers in an HTTP one. Raises AskedTooOften, or ChainUnavailable if there are none."""
+        found: list[_Response] | _Response | None
+        try:
+            found = _ANY.decode(text)
+        except (msgspec.DecodeError, UnicodeDecodeError):
+            found = None
+        each = found if isinstance(found, list) else [] if found is None else [found]
+        errors = [one.error for one in each if one.error is not None]
+        often = next((error.message for error in errors if refusals.is_asked_too_often(error.code, error.message)), "")
+        if status in refusals.TOO_OFTEN_STATUSES or often:
+            self._leave_alone(refusals.retry_after_s(headers.get("Retry-After", ""), self._clock.now_s()))
+            raise AskedTooOften(
+                f"{self.name} wants fewer calls: {often or refusals.first_words(text) or f'HTTP {status}'}", hint=OFTEN_HINT
+            )
+        if status == refusals.TOO_LARGE_STATUS and not errors:
+            return _Response(error=_Error(status, refusals.first_words(text) or "the request is too large"))
+        if found is None or not all(one.is_answer for one in each):
+            said = f"HTTP {status}: {refusals.first_words(text) or 'nothing'}"
+            raise ChainUnavailable(f"{self.name} gives no JSON-RPC answer, but {said}", hint=refusals.hint(status))
+        self._rests = 0
+        return found
+
+    def _leave_alone(self, wanted_s: float) -> None:
+        """``wanted_s``: for how long it said; 0 for not said."""
+        self._rests = min(self._rests + 1, 16)
+        rest_s = min(wanted_s, RETRY_AFTER_MAX_S) or min(REST_FIRST_S * 2 ** (self._rests - 1), REST_MAX_S)
+        now_s = self._clock.monotonic_s()
+        level = logging.WARNING if now_s > self._rested_s + REST_MAX_S else logging.DEBUG  # not for each of many in a row
+        self._rested_s = now_s + rest_s
+        logger.log(level, "%s wants fewer calls: none for %.0f s", self.name, rest_s)
+
+    async def _rest(self) -> None:
+        """Until it may be asked again. Raises AskedTooOften where that is long."""
+        left_s = self._rested_s - self._clock.monotonic_s()
+        if left_s > REST_WAITED_S:
+            raise AskedTooOften(f"{self.name} wants no calls for {left_s:.0f} s more", hint=OFTEN_HINT)
+        if left_s > 0:
+            await asyncio.sleep(left_s)
+
+    async def _exchange(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
+        """Raises TimeoutError, OSError, aiohttp.ClientError."""
+        async with patience(self._deadline_s, self._busy_max_s, self._ask_short):
+            return await self._send(data)
+
+    async def _ask_short(self) -> None:
+        method, params = ALIVE
+        await self._send(msgspec.json.encode({"jsonrpc": "2.0", "id": 0, "method": method, "params": params}))
+
+    async def _send(self, data: bytes) -> tuple[int, Mapping[str, str], bytes]:
+        if self._session is None:
+            # Proxies of the environment, as every other program here uses them; never for this machine itself.
+            self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=None), trust_env=not self.is_local)
+        async with self._session.post(self.url, data=data, headers={"Content-Type": "application/json"}) as response:
+            return response.status, response.headers, await response.read()
+
+
+def _is_loopback(host: str) -> bool:
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+class RpcAnswer:
+    """One answer, not read yet."""
+
+    def __init__(self, endpoint: str, response: _Response, method: str) -> None:
+        self._endpoint = endpoint
+        self._response = response
+        self._method = method
+
+    def value(self, kind: type[T]) -> T:
+        """The result. Raises RpcRefused or, when it has another form (or is null), ChainUnavailable."""
+        found = self.optional(kind)
+        if found is None:
+            raise ChainUnavailable(f"{self._endpoint}: {self._method} found nothing", hint="does the endpoint lag?")
+        return found
+
+    def optional(self, kind: type[T]) -> T | None:
+        """The result, or None where the endpoint says null. Raises as :meth:`value`."""
+        if self._response.error is not None:
+            error = self._response.error
+            raise RpcRefused(self._method, error.code, error.message, error.revert)
+        if bytes(memoryview(self._response.result)[:4]) == b"null":
+            return None
+        try:
+            return msgspec.json.decode(self._response.result, type=kind)
+        except (msgspec.DecodeError, UnicodeDecodeError) as error:
+            raise ChainUnavailable(f"{self._endpoint}: {self._method} gave something else: {error}") from error

@@ -1,0 +1,165 @@
+"""Where one follower of the registry stands: what it has given out, what it remembers, and what it has read and not proven yet.
+
+Logs are proven by a ``head()`` that they lead to. That may come later than they: of a block whose state is gone there is
+none, and while a block is being mined some endpoints show its state before they show the block. So a head that is ahead of
+the logs is kept, and proves them once they reach it.
+"""
+
+import bisect
+from collections.abc import Sequence
+from itertools import pairwise
+
+from veil.chain.endpoints.rpc import Rpc
+from veil.chain.events import logs
+from veil.chain.events.logs import RawLog
+from veil.chain.events.ranges import Ranges
+from veil.chain.events.unproven import Unproven
+from veil.chain.ports import Block, Finality, RegistryHead, Rollback
+from veil.store.collector import collector_paused
+from veil.types import Address
+
+BLOCKS_REMEMBERED = 4096
+"""How many blocks a fork point is looked for among, at most; deeper, everything is read again. An hour of a chain with four
+blocks a second leaves some 200, beside those with events."""
+
+THINNED_EACH = 512
+"""After so many more blocks the older ones are thinned out."""
+
+FORK_SHARE = 1 / 16
+"""Of a reorg's depth: how much deeper than necessary the remembered block may be that is gone back to."""
+
+
+class SeenBlock:
+    """One remembered block; ``head`` is unknown for those that the caller stored."""
+
+    __slots__ = ("hash", "head", "number")
+
+    def __init__(self, number: int, block_hash: bytes, head: RegistryHead | None) -> None:
+        self.number = number
+        self.hash = block_hash
+        self.head = head
+
+
+class LogCursor:
+    """Everything up to block ``tip`` was given out; ``unchecked`` is what follows, up to block ``fetched``."""
+
+    def __init__(self, rpc: Rpc, registry: Address, tip: int, head: RegistryHead, known: Sequence[Block], kept: Unproven) -> None:
+        self.rpc = rpc
+        self.registry = registry
+        self.told_by_another = bool(known)
+        """Whether an earlier endpoint (or one of an earlier run) said what is remembered, and this one not yet the same."""
+        self.tip = tip
+        self.head = head
+        self.seen = _thinned([SeenBlock(b.number, b.hash, head if b.number == tip else b.head) for b in known if b.number <= tip])
+        self.ranges = Ranges(rpc, registry)
+        self.unchecked: list[RawLog] = []
+        self.heads = [head]
+        """The heads before, between and after ``unchecked``; fewer than that where a log is missing or out of order."""
+        self.promised: RegistryHead | None = None
+        """The newest head() that was ahead of the logs."""
+        self.fetched = self.newest = tip
+        """``newest`` is the endpoint's newest block as of the last look."""
+        self._kept = kept
+        found, self.fetched = kept.recall(tip, head)
+        self.add(found)
+        self.mismatches = 0
+        self.lost = 0
+        """How often in a row the endpoint had no block where it must have one."""
+        self.unproven = 0
+        """How often in a row there was no head() to prove what is unchecked."""
+        self.levels: dict[Finality, int] = {}
+        self.eventful = next((one.number for one in self.seen if one.head == head), tip)
+        """No event was given out of a block after this one."""
+        self.quiet = True
+        """Whether the registry may be where the cursor is: not while there are events to catch up with."""
+        self.looks = 0
+
+    def ask(self, rpc: Rpc) -> None:
+        """Go on with ``rpc``."""
+        if rpc is not self.rpc:
+            self.begin_again()
+            self.rpc, self.told_by_another = rpc, True
+            self.ranges = Ranges(rpc, self.registry)
+            self.mismatches = self.unproven = self.lost = 0
+
+    @property
+    def tip_hash(self) -> bytes | None:
+        return self.seen[-1].hash if self.seen and self.seen[-1].number == self.tip else None
+
+    def remember(self, number: int, block_hash: bytes, head: RegistryHead) -> None:
+        self.seen.append(SeenBlock(number, block_hash, head))
+        if len(self.seen) % THINNED_EACH == 0:
+            self.seen = _thinned(self.seen)
+
+    @collector_paused()
+    def add(self, found: Sequence[RawLog]) -> None:
+        """Logs that follow ``unchecked``."""
+        for log in found:
+            if self.whole and log.rv == self.heads[-1].rv + 1:
+                self.heads.append(logs.fold(self.heads[-1], log))
+            self.unchecked.append(log)
+
+    def keep(self) -> None:
+        """``unchecked`` will be there after a restart."""
+        self._kept.keep(self.tip, self.head, self.unchecked, self.fetched)
+
+    @property
+    def whole(self) -> bool:
+        """Whether ``unchecked`` has no gap."""
+        return len(self.heads) > len(self.unchecked)
+
+    def agrees(self, head: RegistryHead | None) -> bool:
+        """Whether ``unchecked`` leads to ``head`` without a gap."""
+        return self.whole and self.heads[-1] == head
+
+    def is_before(self, head: RegistryHead) -> bool:
+        """Whether ``head`` may be what ``unchecked`` leads to once more of it is read."""
+        return self.whole and head.rv > self.heads[-1].rv
+
+    def proven(self) -> int | None:
+        """How many of the logs the promised head proves; None when they contradict it."""
+        if self.promised is None or self.promised.rv > self.heads[-1].rv:
+            return 0
+        count = self.promised.rv - self.head.rv
+        return count if self.heads[count] == self.promised else None
+
+    def settle(self, tip: int, count: int) -> None:
+        """Block ``tip`` and the first ``count`` logs were given out."""
+        self.tip, self.head = tip, self.heads[count]
+        self._kept.forget()
+        self.unchecked, self.heads = self.unchecked[count:], self.heads[count:]
+        if not self.unchecked:
+            self.fetched = tip
+        self.mismatches = self.unproven = 0
+        self.told_by_another = False
+        if self.promised is not None and self.promised.rv <= self.head.rv:
+            self.promised = None
+
+    def begin_again(self) -> None:
+        """Go on from ``tip``: what came after it is asked for once more."""
+        self.ranges.forget()
+        self._move(self.tip, self.head)
+
+    def _move(self, tip: int, head: RegistryHead) -> None:
+        self._kept.forget()
+        self.tip = self.fetched = tip
+        self.head = head
+        self.unchecked, self.heads, self.promised = [], [head], None
+
+    def back_to(self, tip: int, head: RegistryHead) -> Rollback:
+        self.seen = self.seen[: bisect.bisect_right([block.number for block in self.seen], tip)]
+        self._move(tip, head)
+        self.ranges.forget()
+        self.mismatches = 0
+        self.levels = {level: min(number, tip) for level, number in self.levels.items()}
+        self.eventful = min(self.eventful, tip)
+        return Rollback(tip)
+
+
+def _thinned(seen: list[SeenBlock]) -> list[SeenBlock]:
+    """The fewer blocks the older they are, but all with events: so nothing is taken back that still holds."""
+    kept = seen[:1]
+    for one, after in pairwise(seen[1:]):
+        if one.head != kept[-1].head or after.number - kept[-1].number > (seen[-1].number - one.number) * FORK_SHARE:
+            kept.append(one)
+    return [*kept, *seen[1:][-1:]][-BLOCKS_REMEMBERED:]

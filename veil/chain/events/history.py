@@ -1,0 +1,79 @@
+"""All of a registry's history: once, for programs that run no node, and anew when the chain replaced more than can be undone."""
+
+import asyncio
+import logging
+from collections.abc import Callable
+
+from veil.chain.events.projector import follow
+from veil.chain.ports import BlockEvents, Chain
+from veil.errors import DeadlineExceeded
+from veil.store.projection import Projection
+from veil.store.writer import TooDeep
+
+READ_TIMEOUT_S = 120.0
+"""How long the chain may give no answer while all of a registry's history is read."""
+
+logger = logging.getLogger(__name__)
+
+
+async def keep_up(chain: Chain, projection: Projection, hear: Callable[[BlockEvents], None] = lambda block: None) -> None:
+    """Keep ``projection`` up to date, through reorgs of any depth. As :func:`veil.chain.events.projector.follow`.
+
+    While its history is read anew the projection stays as it was, so that nothing seems to be gone.
+    """
+    while True:
+        try:
+            await follow(chain, projection, hear)
+        except TooDeep as error:
+            logger.warning("%s: reading the registry's history anew", error.message)
+            fresh = await read_registry(chain)
+            try:
+                projection.become(fresh)
+            finally:
+                fresh.close()
+
+
+async def read_registry(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> Projection:
+    """A projection in memory, as of now; it is not kept up to date. The caller closes it.
+
+    Raises ChainUnavailable, HeadMismatch, DeadlineExceeded.
+    """
+    head = await chain.head()
+    projection = Projection(None, chain.cluster)
+    following = asyncio.create_task(follow(chain, projection))
+    reached = until_read(chain, projection, lambda: projection.head()[0] >= head.rv, silence_s=timeout_s)
+    waiting = asyncio.create_task(reached)
+    try:
+        await asyncio.wait((following, waiting), return_when=asyncio.FIRST_COMPLETED)
+        if following.done():
+            following.result()
+        await waiting
+    except BaseException as error:
+        projection.close()
+        if isinstance(error, DeadlineExceeded):
+            text = f"the registry's history cannot be read: no answer came for {timeout_s:g} s"
+            raise DeadlineExceeded(text, hint=error.hint) from error
+        raise
+    finally:
+        for task in (following, waiting):
+            task.cancel()
+        await asyncio.gather(following, waiting, return_exceptions=True)
+    return projection
+
+
+async def until_read(
+    chain: Chain, projection: Projection, holds: Callable[[], bool], *, silence_s: float, longest_s: float = float("inf")
+) -> None:
+    """Returns once ``holds`` of ``projection``, which follows ``chain``.
+
+    Raises DeadlineExceeded when nothing was read for ``silence_s``, or after ``longest_s``.
+    """
+    now = asyncio.get_running_loop().time
+    last_s = now() + longest_s
+    while True:
+        looked_s = chain.looked_s
+        try:
+            return await projection.wait_until(holds, min(silence_s, last_s - now()))
+        except DeadlineExceeded:
+            if chain.looked_s == looked_s or now() >= last_s:
+                raise

@@ -1,0 +1,384 @@
+"""Every block's events once, in order, checked; and the way back after a reorg.
+
+Four rules make it right. (1) Nothing is given out before the fold over the logs equals a ``head()`` that the endpoint gave:
+a gap, a repeated or a changed log cannot pass. (2) Reorgs are found by comparing hashes of remembered blocks, never by
+``removed`` logs, which many endpoints do not send. (3) Errors of the endpoint are waited out, or another endpoint is used;
+a contradiction that lasts makes it leave the endpoint, and is an error (HeadMismatch) when there is no other. (4) What one
+endpoint said is believed of another only after that one has said the same: after a change the way back is looked for among
+the remembered blocks whose hash and head() both agree.
+
+The same path serves the newest block and a cold sync: ranges of logs (:mod:`veil.chain.events.ranges`). Where an endpoint has no
+state of a block, or shows one that is ahead of it, the check waits for what comes next (:mod:`veil.chain.events.cursor`).
+
+While nothing happens in the registry, a new block costs two calls: the block, and a ``head()`` that is still the same; then there
+are no logs. ``safe`` and ``finalized`` are asked for only while an event waits for them.
+"""
+
+import asyncio
+import logging
+import random
+from collections.abc import AsyncIterator, Sequence
+from itertools import groupby
+from pathlib import Path
+
+from veil.chain.endpoints import finality as levels
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Header, RpcAnswer
+from veil.chain.events import logs
+from veil.chain.events.cursor import LogCursor, SeenBlock
+from veil.chain.events.logs import RawLog
+from veil.chain.events.pace import PollPace
+from veil.chain.events.ranges import head_call, head_of
+from veil.chain.events.unproven import Unproven
+from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, RegistryHead, Rollback
+from veil.errors import ChainUnavailable, HeadMismatch
+from veil.store.collector import collector_paused
+from veil.types import Address
+
+logger = logging.getLogger(__name__)
+
+AWAY_FIRST_S = 0.05
+AWAY_MAX_S = 2.0
+"""The longest pause between looks for an endpoint that is away."""
+
+AWAY_ATTEMPTS = 2
+"""How often in a row an endpoint may fail to answer before another is used: in the middle of a reorg it can."""
+
+MISMATCH_ATTEMPTS = 5
+"""How often in a row logs and ``head()`` may disagree: an endpoint behind a balancer can lag. The pauses between double."""
+
+MISMATCH_FIRST_S = 0.1
+"""The first of those pauses."""
+
+LOST_LOOKS = 4
+"""How often in a row an endpoint may lack a block below its newest one: servers behind one name lag. Then it was lost."""
+
+HURRIES = 20
+"""How often it is looked again at once for what proves the newest logs: there is none while another block is being mined."""
+
+HURRY_S = 0.005
+"""Between those looks."""
+
+LEVEL_LOOKS = 3
+"""How often in a row a chain may have no block of a level before it counts as one without: a node that just began has none."""
+
+LEVEL_REST = 64
+"""A level that the chain does not have is asked for again after so many looks."""
+
+SLOW_LEVEL_REST = 4
+"""A level that an event waits for is asked for after so many looks at a slow chain, where it takes dozens of blocks."""
+
+MEASURED_BLOCKS = 16
+"""Over which it is found out at the start how often blocks come."""
+
+Item = BlockEvents | Rollback | Finalized
+
+
+class Informer:
+    """Follows one registry through one endpoint at a time. ``deploy_block`` is where its first event can be."""
+
+    def __init__(
+        self,
+        endpoints: Endpoints,
+        registry: Address,
+        *,
+        deploy_block: int = 0,
+        pace: PollPace | None = None,
+        levels: Sequence[Finality] = (Finality.SAFE, Finality.FINALIZED),
+        unproven: Path | None = None,
+    ) -> None:
+        self._endpoints = endpoints
+        self._registry = registry
+        self._start = max(deploy_block - 1, 0)
+        self._pace = pace or PollPace()
+        self._levels = [level for level in levels if level is not Finality.LATEST]
+        self._unproven = unproven
+        self._without: dict[Finality, int] = dict.fromkeys(self._levels, 0)
+        """In how many looks in a row the chain had no block of a level."""
+
+    @property
+    def missing_levels(self) -> list[Finality]:
+        """Those that the chain does not seem to have: placements that wait for them wait for ever."""
+        return [level for level, looks in self._without.items() if looks >= LEVEL_LOOKS]
+
+    async def follow(self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()) -> AsyncIterator[Item]:
+        """See :meth:`veil.chain.ports.Chain.follow`. A cursor that cannot be proven canonical is rolled back to the start."""
+        kept = Unproven(self._unproven, self._registry)
+        cursor = LogCursor(self._endpoints.current(), self._registry, max(from_block, self._start), from_head, known, kept)
+        away = 0
+        try:
+            while True:
+                cursor.ask(self._endpoints.trusted())
+                try:
+                    items = await self._step(cursor)
+                    away = 0
+                except HeadMismatch as error:
+                    if not self._endpoints.leave(cursor.rpc, f"contradicts itself ({error.message})", lied=True):
+                        raise
+                    continue
+                except ChainUnavailable as error:
+                    if away >= AWAY_ATTEMPTS and self._endpoints.leave(cursor.rpc, f"cannot be read ({error.message})"):
+                        away = 0
+                        continue
+                    if away == 0:
+                        logger.warning("waiting for the chain: %s", error.message)
+                    away = min(away + 1, 8)
+                    await asyncio.sleep(random.uniform(0.5, 1) * min(AWAY_FIRST_S * 2**away, AWAY_MAX_S))  # noqa: S311
+                    continue
+                if any(isinstance(item, BlockEvents) and item.events for item in items):
+                    self._pace.expect("the registry changes")  # what is written is mostly answered by more
+                for item in items:
+                    yield item
+                if cursor.fetched >= cursor.newest:
+                    await (asyncio.sleep(HURRY_S) if 0 < cursor.unproven <= HURRIES else self._pace.pause())
+        finally:
+            cursor.ranges.forget()
+
+    async def _step(self, cursor: LogCursor) -> list[Item]:
+        """One look at the chain: a rollback, or the next blocks, or nothing."""
+        wanted = self._wanted_levels(cursor)
+        latest_answer, *told = await cursor.rpc.batch([levels.ask(level) for level in (Finality.LATEST, *wanted)])
+        latest = latest_answer.value(Header)
+        cursor.newest = int(latest.number, 16)
+        if not self._pace.knows_the_chain and cursor.newest > MEASURED_BLOCKS:
+            older = await cursor.rpc.find(Header, "eth_getBlockByNumber", hex(cursor.newest - MEASURED_BLOCKS), False)
+            if older is not None:
+                self._pace.saw(int(older.number, 16), int(older.timestamp, 16))
+        self._pace.saw(cursor.newest, int(latest.timestamp, 16))
+        if not await self._canonical(cursor, await self._tip_now(cursor, latest), cursor.newest):
+            return [await self._back(cursor)]
+        items: list[Item] = []
+        if cursor.newest > cursor.tip:
+            items += await self._forward(cursor, latest)
+        return items + self._finalized(cursor, wanted, told)
+
+    async def _tip_now(self, cursor: LogCursor, latest: Header) -> str | None:
+        """The hash of the block that is now where the cursor stands; None where the endpoint has none."""
+        if cursor.newest == cursor.tip:
+            return latest.hash
+        if cursor.newest == cursor.tip + 1:
+            return latest.parent_hash
+        header = await cursor.rpc.find(Header, "eth_getBlockByNumber", hex(cursor.tip), False)
+        return header.hash if header else None
+
+    async def _canonical(self, cursor: LogCursor, at_tip: str | None, latest: int) -> bool:
+        if cursor.tip <= self._start and not cursor.seen:
+            return True
+        if at_tip is None:
+            # The endpoint is behind this cursor: it lags, or it came back without its newest blocks. It is waited for
+            # unless what it has contradicts what is remembered.
+            older = [block for block in cursor.seen if block.number <= latest]
+            if not older:
+                return True
+            header = await cursor.rpc.find(Header, "eth_getBlockByNumber", hex(older[-1].number), False)
+            if header is not None:
+                return _bytes(header.hash) == older[-1].hash
+            cursor.lost += 1
+            if cursor.lost < LOST_LOOKS:
+                raise ChainUnavailable(
+                    f"{cursor.rpc.name} has no block {older[-1].number}, its newest is {latest}", hint="does the endpoint lag?"
+                )
+            return False
+        cursor.lost = 0
+        if cursor.tip_hash is not None and not cursor.told_by_another:
+            return _bytes(at_tip) == cursor.tip_hash
+        if cursor.tip_hash not in (None, _bytes(at_tip)):
+            return False
+        head = await self._head_at(cursor, at_tip, expected=cursor.head)
+        if head is None and cursor.tip_hash is not None:
+            return True  # no state of that block: the next one's head() tells
+        if head != cursor.head:
+            return False
+        if cursor.tip_hash is None:
+            cursor.remember(cursor.tip, _bytes(at_tip), cursor.head)
+        cursor.told_by_another = False
+        return True
+
+    async def _back(self, cursor: LogCursor, *, strict: bool = False) -> Rollback:
+        """To the newest remembered block that is still canonical, or to the start. See :meth:`_proven` for ``strict``."""
+        has_any = False
+        older = [block for block in cursor.seen if block.number < cursor.tip or cursor.tip_hash is not None]
+        for first in range(len(older), 0, -32):
+            chunk = older[max(0, first - 32) : first]
+            answers = await cursor.rpc.batch([("eth_getBlockByNumber", [hex(block.number), False]) for block in chunk])
+            for block, answer in zip(reversed(chunk), reversed(answers), strict=True):
+                header = answer.optional(Header)
+                has_any = has_any or header is not None
+                if header is None or _bytes(header.hash) != block.hash:
+                    continue
+                head = await self._proven(cursor, block, strict=strict)
+                if head is not None:
+                    block.head = head
+                    logger.info("back from block %d to %d", cursor.tip, block.number)
+                    return cursor.back_to(block.number, head)
+        if older and not has_any:
+            raise ChainUnavailable(f"{cursor.rpc.name} has none of the remembered blocks", hint="use another RPC endpoint")
+        logger.warning("no remembered block is canonical: reading the chain again from block %d", self._start)
+        cursor.told_by_another = False
+        return cursor.back_to(self._start, EMPTY_HEAD)
+
+    async def _proven(self, cursor: LogCursor, block: SeenBlock, *, strict: bool) -> RegistryHead | None:
+        """The head after a remembered block that is canonical; None when this endpoint contradicts what is remembered.
+
+        ``strict``: also when it cannot say, because it has no state of that block.
+        """
+        if block.head is not None and not cursor.told_by_another:
+            return block.head
+        told = await self._head_at(cursor, "0x" + block.hash.hex(), expected=block.head)
+        if told is None and not strict:
+            return block.head
+        if block.head not in (None, told):
+            return None
+        cursor.told_by_another = False
+        return told
+
+    async def _forward(self, cursor: LogCursor, latest: Header) -> list[Item]:
+        """Fetch the next range, check it against head(), give out its blocks."""
+        target, marks = latest, list[Header]()
+        quiet = await self._quiet(cursor, latest)
+        if quiet is not None:
+            return self._accept(cursor, [*quiet, latest], 0)
+        if cursor.newest > cursor.fetched:
+            found = await cursor.ranges.read(cursor.fetched, latest, known=cursor.tip)
+            if found is None:
+                return []
+            target, head, marks = found.end, found.head, found.marks
+            cursor.add(found.logs)
+            cursor.fetched = int(target.number, 16)
+        else:
+            head = await self._head_at(cursor, latest.hash)
+        if cursor.agrees(head):
+            return self._accept(cursor, [*marks, target], len(cursor.unchecked))
+        if head is None or (cursor.is_before(head) and cursor.unproven < HURRIES):
+            return await self._proven_later(cursor, target, head)
+        return await self._mismatch(cursor, target, head)
+
+    async def _quiet(self, cursor: LogCursor, latest: Header) -> list[Header] | None:
+        """Blocks to remember before ``latest`` when nothing happened in the registry since the cursor. None: ask for logs.
+
+        That is tried once for a stretch of blocks, and not while something is expected.
+        """
+        if cursor.unchecked or not cursor.quiet or self._pace.expecting:
+            return None
+        marks = await cursor.ranges.quiet(cursor.head, latest, known=cursor.tip)
+        cursor.quiet = marks is not None
+        return marks
+
+    async def _proven_later(self, cursor: LogCursor, target: Header, head: RegistryHead | None) -> list[Item]:
+        """There is no head() of the block that the logs end with: what was read so far waits for a later one.
+
+        Chains that keep no old states have none as soon as they have mined another block; and while they mine it they give
+        that block's instead. Such a head proves the logs up to it once they are there, so that a reader gets on though the
+        chain never rests.
+        """
+        proven = cursor.proven()
+        if proven is None or (proven and _splits_a_block(cursor.unchecked, proven)):
+            return await self._mismatch(cursor, target, cursor.promised)
+        items = self._accept(cursor, [], proven) if proven else []
+        cursor.promised = head or cursor.promised
+        if cursor.fetched < cursor.newest:
+            cursor.keep()
+        else:
+            cursor.unproven += 1
+            if cursor.unproven == HURRIES:
+                logger.warning("the endpoint gives no head() at its newest block %d: waiting", cursor.newest)
+        return items
+
+    async def _mismatch(self, cursor: LogCursor, target: Header, head: RegistryHead | None) -> list[Item]:
+        """Start the range over if the block is gone by now; if it lasts, from where both endpoints agree, or raise."""
+        shown = len(cursor.unchecked)
+        cursor.begin_again()
+        now = await cursor.rpc.find(Header, "eth_getBlockByNumber", target.number, False)
+        if now is None or now.hash != target.hash:
+            await asyncio.sleep(HURRY_S)
+            return []
+        cursor.mismatches += 1
+        if cursor.told_by_another and cursor.mismatches > 1:
+            return [await self._back(cursor, strict=True)]
+        if cursor.mismatches >= MISMATCH_ATTEMPTS:
+            raise HeadMismatch(
+                f"up to block {int(target.number, 16)} the endpoint shows {shown} events after rv {cursor.head.rv}, "
+                f"its head() says rv {head.rv if head else 'nothing'}, and the hash chain over them differs",
+                hint="events are missing or changed: use another RPC endpoint"
+                if cursor.head.rv
+                else "use another RPC endpoint; if each shows this, VEIL_CONTRACT_BLOCK is after the registry's first block",
+            )
+        await asyncio.sleep(MISMATCH_FIRST_S * 2 ** (cursor.mismatches - 1))
+        return []
+
+    def _accept(self, cursor: LogCursor, marks: list[Header], count: int) -> list[Item]:
+        """The first ``count`` logs are proven: they become items, and the cursor moves.
+
+        ``marks``: blocks that are given out also without events, the range's end last; none when the logs end before it.
+        """
+        proven = cursor.unchecked[:count]
+        blocks = _blocks(marks, proven, cursor.heads)
+        for done in blocks:
+            cursor.remember(done.block.number, done.block.hash, done.head)
+        cursor.settle(blocks[-1].block.number, count)
+        if count:
+            cursor.eventful = cursor.tip
+        cursor.quiet = cursor.tip == cursor.newest
+        return [*blocks, Finalized(Finality.LATEST, cursor.tip)]
+
+    def _wanted_levels(self, cursor: LogCursor) -> list[Finality]:
+        """Those that the newest event has not reached. One that the chain does not have is seldom asked for."""
+        cursor.looks += 1
+        in_doubt = any(0 < looks < LEVEL_LOOKS for looks in self._without.values())
+        if self._pace.is_slow and cursor.looks % SLOW_LEVEL_REST != 1 and not in_doubt:
+            return []
+        waiting = [level for level in self._levels if cursor.levels.get(level, -1) < cursor.eventful]
+        return [level for level in waiting if self._without[level] < LEVEL_LOOKS or cursor.looks % LEVEL_REST == 0]
+
+    def _finalized(self, cursor: LogCursor, asked: Sequence[Finality], answers: Sequence[RpcAnswer]) -> list[Item]:
+        items: list[Item] = []
+        for level, answer in zip(asked, answers, strict=True):
+            reached = levels.block_of(answer, cursor.newest)
+            if reached != 0:
+                self._without[level] = 0 if reached else self._without[level] + 1
+            if self._without[level] == LEVEL_LOOKS:
+                logger.warning("the chain has no %s block: what waits for one waits for ever", level)
+            number = min(reached or 0, cursor.tip)
+            if number > cursor.levels.get(level, 0):
+                cursor.levels[level] = number
+                items.append(Finalized(level, number))
+        return items
+
+    async def _head_at(self, cursor: LogCursor, block_hash: str, *, expected: RegistryHead | None = None) -> RegistryHead | None:
+        """head() after a block, None when the endpoint has no state of it.
+
+        One that is ahead of what is ``expected`` is asked for twice: while a block is being mined it can be that block's.
+        """
+        head = head_of((await cursor.rpc.batch([head_call(self._registry, block_hash)]))[0])
+        if expected is None or head is None or head.rv <= expected.rv:
+            return head
+        await asyncio.sleep(MISMATCH_FIRST_S)
+        return await self._head_at(cursor, block_hash)
+
+
+@collector_paused()
+def _blocks(marks: Sequence[Header], pending: Sequence[RawLog], heads: Sequence[RegistryHead]) -> list[BlockEvents]:
+    """The blocks of ``marks`` and those of ``pending``, in order, each with its events and the head after them."""
+    found: dict[int, tuple[Block, tuple[ChainEvent, ...]]] = {}
+    for mark in marks:
+        number = int(mark.number, 16)
+        found[number] = (Block(number, _bytes(mark.hash), int(mark.timestamp, 16)), ())
+    for (number, block_hash, timestamp_s), group in groupby(
+        pending, key=lambda log: (log.block, log.block_hash, log.timestamp_s)
+    ):
+        found[number] = (Block(number, block_hash, timestamp_s or 0), tuple(map(logs.decode, group)))
+    result: list[BlockEvents] = []
+    done = 0
+    for _, (block, events) in sorted(found.items()):
+        done += len(events)
+        result.append(BlockEvents(block, events, heads[done]))
+    return result
+
+
+def _splits_a_block(found: Sequence[RawLog], count: int) -> bool:
+    """Whether the block of the log before ``count`` goes on after it: no state is between those two."""
+    return count < len(found) and found[count].block == found[count - 1].block
+
+
+def _bytes(text: str) -> bytes:
+    return bytes.fromhex(text[2:])

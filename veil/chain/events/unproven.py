@@ -1,0 +1,84 @@
+"""Logs that were read and cannot be proven yet, kept over a restart.
+
+Most endpoints have the states of the newest blocks only. A first sync from such a one is proven as a whole, at its end: until
+then nothing is given out. What was read of it is in this file meanwhile, so that a restart goes on with it. It is proven as
+everything else is: a file that is old, cut off or wrong costs time and nothing else.
+"""
+
+import contextlib
+import logging
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+
+from veil.chain.events.logs import RawLog
+from veil.chain.ports import RegistryHead
+from veil.types import Address
+
+logger = logging.getLogger(__name__)
+
+
+class _Begin(msgspec.Struct, frozen=True):
+    """The first line: what follows came after block ``tip``, where the registry was at ``rv``."""
+
+    registry: str
+    tip: int
+    rv: int
+    accumulator: bytes
+
+
+class _Part(msgspec.Struct, frozen=True):
+    """Each other line: the next logs, up to block ``last``."""
+
+    last: int
+    logs: list[RawLog]
+
+
+class Unproven:
+    """The file at ``path``; None keeps nothing."""
+
+    def __init__(self, path: Path | None, registry: Address) -> None:
+        self._path = path
+        self._registry = registry
+        self._written: int | None = None
+        """How many logs this reader has put into the file; None: it begins the file anew."""
+
+    def recall(self, tip: int, head: RegistryHead) -> tuple[list[RawLog], int]:
+        """What was kept of the logs after block ``tip``, and the block up to which that goes."""
+        found: list[RawLog] = []
+        last = tip
+        try:
+            lines = self._path.read_bytes().splitlines() if self._path and self._path.exists() else []
+            if lines and msgspec.json.decode(lines[0], type=_Begin) == self._begin(tip, head):
+                for line in lines[1:]:
+                    part = msgspec.json.decode(line, type=_Part)
+                    found += part.logs
+                    last = part.last
+        except (OSError, msgspec.DecodeError) as error:
+            logger.info("%s is read up to block %d: %s", self._path, last, error)
+        return found, last
+
+    def keep(self, tip: int, head: RegistryHead, logs: Sequence[RawLog], last: int) -> None:
+        """``logs``: all that were read after block ``tip``, up to block ``last``."""
+        if self._path is None:
+            return
+        begin = [self._begin(tip, head)] if self._written is None else []
+        lines = msgspec.json.Encoder().encode_lines([*begin, _Part(last, list(logs[self._written or 0 :]))])
+        try:
+            with self._path.open("wb" if begin else "ab") as file:
+                file.write(lines)
+        except OSError as error:
+            logger.warning("what is read of the chain is not kept for a restart: %s", error)
+            self._path = None
+        self._written = len(logs)
+
+    def forget(self) -> None:
+        """It is proven, or wrong."""
+        if self._path is not None:
+            with contextlib.suppress(OSError):
+                self._path.unlink()
+        self._written = None
+
+    def _begin(self, tip: int, head: RegistryHead) -> _Begin:
+        return _Begin(self._registry, tip, head.rv, head.accumulator)

@@ -1,0 +1,140 @@
+"""Calls of a registry and its timelock in words, for who signs them or has to live with them; and written by people."""
+
+import functools
+import re
+from typing import Any
+
+from eth_abi.abi import decode as abi_decode
+from eth_abi.abi import encode as abi_encode
+from eth_abi.exceptions import DecodingError
+from eth_hash.auto import keccak
+from eth_utils.abi import collapse_if_tuple
+from eth_utils.address import is_address, to_checksum_address
+
+from veil.chain import artifacts
+from veil.chain.events.logs import STATUSES
+from veil.chain.governance import timelock
+from veil.chain.records import role_id
+from veil.chain.reverts import ROLES
+from veil.identity import peer_id_text
+from veil.types import PeerId
+
+TEXT_MAX = 96
+"""Characters of one value in a description. What is signed is the call's data, not the description."""
+
+
+_EFFECTS = {
+    "upgradeToAndCall": "the registry's code becomes that at {newImplementation}",
+    "grantRole": "{account} gets the role {role}",
+    "revokeRole": "{account} loses the role {role}",
+    "setRoleAdmin": "who holds {adminRole} gives and takes the role {role}",
+    "unpause": "the pause ends",
+    "setNamespaceOwner": "{owner} owns the namespace {namespace}",
+    "setNamespaceOwnerRole": "who holds {role} owns the namespace {namespace}",
+    "payPool": "{to} is credited with {amount} wei of what was forfeited",
+    "updateDelay": "whatever is scheduled afterwards waits {newDelay} s",
+}
+
+_ROLES = {role_id(name): name for name in (*ROLES, *timelock.ROLES)}
+
+
+def effect(data: bytes) -> str:
+    """What a call of the registry, or of the timelock itself, changes: a sentence, or else :func:`described`."""
+    name, said = _decoded(data)
+    if name not in _EFFECTS:
+        return described(data)
+    sentence = _EFFECTS[name].format(**said)
+    return f"{sentence}; then {said['data']}" if name == "upgradeToAndCall" and said["data"] != "0x" else sentence
+
+
+def described(data: bytes) -> str:
+    """A call in words: ``approveNode(peerID: 12D3KooW…)``; one that a timelock is to make, with what it is."""
+    name, said = _decoded(data)
+    if not data:
+        return "no data"
+    if not name:
+        return f"0x{data[:4].hex()} with {max(len(data) - 4, 0)} bytes"
+    return f"{name}({', '.join(f'{argument}: {text}' for argument, text in said.items())})"
+
+
+def _decoded(data: bytes) -> tuple[str, dict[str, str]]:
+    """The function and its arguments; no name for what is none of ours, or no call at all: anybody can write such bytes."""
+    name, inputs = _functions().get(data[:4], ("", []))
+    try:
+        values = abi_decode([collapse_if_tuple(part) for part in inputs], data[4:])
+        return name, {part["name"].strip("_"): _said(value, part) for value, part in zip(values, inputs, strict=True)}
+    except (DecodingError, IndexError, ValueError, OverflowError):
+        return "", {}
+
+
+def written_call(text: str) -> bytes:
+    """The calldata of ``function(value, …)`` of this release's registry; or 0x and the data itself. Raises ValueError."""
+    if re.fullmatch(r"0x([0-9a-fA-F]{2}){4,}", text):
+        return bytes.fromhex(text[2:])
+    call = re.fullmatch(r"(\w+)\((.*)\)", text.strip())
+    if call is None:
+        raise ValueError("write a call as function(value, …), or its data as 0x…")
+    given = [value.strip() for value in call[2].split(",")] if call[2].strip() else []
+    types = next((types for name, types in _signatures() if name == call[1] and len(types) == len(given)), None)
+    if types is None:
+        raise ValueError(f"this release's registry has no function {call[1]} of {len(given)} values")
+    values = [_value(value, kind) for value, kind in zip(given, types, strict=True)]
+    return bytes(keccak(f"{call[1]}({','.join(types)})".encode())[:4]) + abi_encode(types, values)
+
+
+def _value(text: str, kind: str) -> Any:
+    if kind == "bytes32" and re.fullmatch(r"[A-Z_]+", text):
+        return role_id(text)
+    if kind == "address" and is_address(text):
+        return text
+    if kind == "bool" and text in ("true", "false"):
+        return text == "true"
+    if re.fullmatch(r"bytes\d*", kind) and text.startswith("0x") and kind[5:] in ("", str(len(text) // 2 - 1)):
+        return bytes.fromhex(text[2:])
+    if re.fullmatch(r"uint\d+", kind) and text.isdigit():
+        return int(text)
+    raise ValueError(f"{text!r} is no {kind}; lists and records are written as the call's data, 0x…")
+
+
+def _said(value: Any, part: dict[str, Any]) -> str:
+    """A value as people know it. ``part`` is its place in the ABI."""
+    if isinstance(value, tuple | list):
+        if part["type"].endswith("]"):
+            one = {**part, "type": part["type"].rpartition("[")[0]}
+            return "[" + ", ".join(_said(inner, one) for inner in value) + "]"
+        named = zip(value, part["components"], strict=True)
+        return "(" + ", ".join(f"{one['name']}: {_said(inner, one)}" for inner, one in named) + ")"
+    if part.get("internalType") == "enum NodeStatus":
+        return str(STATUSES[value])
+    if part["type"] == "address":
+        return to_checksum_address(value)
+    if isinstance(value, bytes):
+        return _said_bytes(value, part["name"])
+    return str(value)
+
+
+def _said_bytes(value: bytes, name: str) -> str:
+    if name.lower() in ("peerid", "peers", "accused"):
+        return peer_id_text(PeerId(value))
+    if value[:4] in _functions():
+        return described(value)
+    text = _ROLES.get(value) or "0x" + value.hex()
+    return text if len(text) <= TEXT_MAX else f"{text[:TEXT_MAX]}…"
+
+
+@functools.cache
+def _signatures() -> list[tuple[str, list[str]]]:
+    abi = artifacts.load("VeilRegistry").abi
+    return [(item["name"], [collapse_if_tuple(part) for part in item["inputs"]]) for item in abi if item["type"] == "function"]
+
+
+@functools.cache
+def _functions() -> dict[bytes, tuple[str, list[dict[str, Any]]]]:
+    """Selector to name and inputs, of the registry and of who governs it."""
+    found = {}
+    contracts = ("VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry")
+    for item in (item for contract in contracts for item in artifacts.load(contract).abi):
+        if item["type"] == "function":
+            types = ",".join(collapse_if_tuple(part) for part in item["inputs"])
+            found[bytes(keccak(f"{item['name']}({types})".encode())[:4])] = (item["name"], item["inputs"])
+    return found

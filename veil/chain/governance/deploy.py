@@ -1,0 +1,206 @@
+"""Putting a registry on a chain: the implementation in its two halves, the proxy that everybody talks to, and who governs it."""
+
+from collections.abc import AsyncIterator, Callable, Sequence
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from typing import Any, Literal
+
+from eth_abi.abi import encode as abi_encode
+from eth_hash.auto import keccak
+
+from veil.chain import artifacts
+from veil.chain.contract import Contract, calldata
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Rpc, RpcAnswer, RpcRefused
+from veil.chain.records import role_id
+from veil.chain.transactions.receipts import SentReceipt
+from veil.chain.transactions.sender import Sender
+from veil.chain.transactions.signer import Signer
+from veil.errors import ChainUnavailable, ConfigInvalid
+from veil.types import Address
+from veil.wire.codec import encode
+from veil.wire.policy import LeastVersionPolicy
+
+NOWHERE = Address("0x" + "0" * 40)
+ADMIN = "DEFAULT_ADMIN_ROLE"
+UNBOND_PERIOD_S = 7 * 24 * 3600
+"""Of a new registry: for so long a stake stays liable after its node left. The contract's own figure."""
+
+BLOCK_GAS_MIN = 5_500_000
+"""What the largest transaction of a deployment takes of a block, a little more."""
+
+_NEEDED_OPERATIONS = "0x46475000"
+"""chainid, selfbalance, pop, stop: the youngest that the contracts need, those of the Istanbul fork."""
+
+VOTERS_MAX = 50
+"""Of a new Governor: more do not fit into BLOCK_GAS_MIN. Others get their vote by a vote."""
+
+DAILY_ROLES = ("NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN")
+"""What those who run a cluster do every day, without the timelock."""
+
+
+@dataclass(frozen=True, slots=True)
+class Deployment:
+    """A new registry; ``block`` is that of its first event, where reading starts."""
+
+    registry: Address
+    block: int
+    implementation: Address
+    timelock: Address
+    governor: Address | None = None
+    channel: Address | None = None
+
+
+async def deploy_registry(rpc_url: str, signer: Signer, admin: Address) -> tuple[Address, int]:
+    """The registry's address and the block of its first event. ``admin`` gets every role; ``signer`` only pays.
+
+    The proxy is initialized in its constructor, so that nobody can do it first.
+    """
+    async with sending([rpc_url], signer) as sender:
+        return await _deploy_proxy(sender, await deploy_code(sender), admin)
+
+
+async def deploy_governed(
+    rpc: Sequence[str],
+    signer: Signer,
+    *,
+    admin: Address,
+    guardian: Address,
+    proposers: Sequence[Address],
+    delay_s: int,
+    arbiter: Address | None = None,
+    voters: Sequence[Address] = (),
+    finality: Literal["latest", "safe", "finalized"] | None = None,
+    channel: Callable[[Address], bytes] | None = None,
+) -> Deployment:
+    """A registry whose upgrades and roles are a timelock's alone: ``proposers`` schedule, and after ``delay_s`` execute.
+
+    ``admin`` gets DAILY_ROLES, ``arbiter`` (or else ``admin``) decides disputes and takes stakes, ``guardian`` may pause.
+    ``voters``: have a vote each, and a Governor proposes what they accept, instead of ``proposers``.
+    ``signer`` pays, and keeps nothing. ``finality``: what the cluster's policy has all nodes wait for, None: what each says.
+    ``channel``: what makes the contract of a registry's state channel (:func:`veil.channel.contract.channel_creation`).
+    """
+    async with sending(rpc, signer) as sender:
+        code = await deploy_code(sender)
+        creation = timelock_creation(delay_s, (), signer.address) if voters else timelock_creation(delay_s, proposers)
+        timelock, _ = _created(await sender.send(None, creation))
+        registry, block = await _deploy_proxy(sender, code, signer.address)
+        binding = Contract(sender.endpoints, registry)
+        beside = await _deploy_beside(sender, binding, channel(registry)) if channel is not None else None
+        named = bytes.fromhex(beside[2:]) if beside is not None else b""
+        policy = LeastVersionPolicy(terms="hours", finality=finality or "", channel=named)
+        await sender.send(registry, binding.encode("setClusterPolicy", encode(policy)))
+        others = [("ARBITER", arbiter or admin), ("GUARDIAN", guardian), (ADMIN, timelock)]
+        grants = [*((role, admin) for role in DAILY_ROLES), *others]
+        for role, account in grants:
+            if account != signer.address:
+                await sender.send(registry, binding.encode("grantRole", role_id(role), account))
+        for role, account in grants:
+            if account != signer.address:
+                await sender.send(registry, binding.encode("renounceRole", role_id(role), signer.address))
+        governor = await _deploy_governor(sender, signer.address, timelock, voters) if voters else None
+        return Deployment(registry, block, code, timelock, governor, beside)
+
+
+async def _deploy_beside(sender: Sender, registry: Contract, creation: bytes) -> Address:
+    """A contract that takes stakes by itself."""
+    made, _ = _created(await sender.send(None, creation))
+    await sender.send(registry.address, registry.encode("grantRole", role_id("ARBITER"), made))
+    return made
+
+
+async def _deploy_governor(sender: Sender, payer: Address, timelock: Address, voters: Sequence[Address]) -> Address:
+    """It alone schedules and executes afterwards; ``payer`` administers the timelock no more."""
+    votes, _ = _created(await sender.send(None, votes_creation(timelock, voters)))
+    governor, _ = _created(await sender.send(None, governor_creation(votes, timelock)))
+    steps = [("grantRole", "PROPOSER_ROLE", governor), ("grantRole", "EXECUTOR_ROLE", governor), ("renounceRole", ADMIN, payer)]
+    for step, role, account in steps:
+        await sender.send(timelock, calldata(step, role_id(role), account, artifact="TimelockController"))
+    return governor
+
+
+@asynccontextmanager
+async def sending(rpc: Sequence[str], signer: Signer) -> AsyncIterator[Sender]:
+    """A sender for what is no registry yet."""
+    endpoints = Endpoints(rpc, registry=NOWHERE)
+    sender = Sender(endpoints, signer)
+    try:
+        yield sender
+    finally:
+        await sender.close()
+        await endpoints.close()
+
+
+async def check_chain(endpoints: Endpoints) -> None:
+    """Whether the chain can take and run the contracts. Raises ConfigInvalid with what it lacks."""
+
+    async def read(rpc: Rpc) -> tuple[int, bool]:
+        newest, any_code, needed = await rpc.batch(
+            [
+                ("eth_getBlockByNumber", ["latest", False]),
+                ("eth_call", [{"data": "0x00"}, "latest"]),
+                ("eth_call", [{"data": _NEEDED_OPERATIONS}, "latest"]),
+            ]
+        )
+        return int(newest.value(dict[str, Any])["gasLimit"], 16), _runs(needed) or not _runs(any_code)
+
+    block_gas, is_young_enough = await reach(endpoints, read)
+    if not is_young_enough:
+        raise ConfigInvalid(
+            "this chain's virtual machine is older than Ethereum's Istanbul fork (2019), which the contracts need",
+            hint="set istanbulBlock, or a later fork's, in the chain's genesis file",
+        )
+    if block_gas < BLOCK_GAS_MIN:
+        raise ConfigInvalid(
+            f"a block of this chain has room for {block_gas:,} gas, and the registry's code needs {BLOCK_GAS_MIN:,}",
+            hint="raise the chain's gas limit (gasLimit in the genesis file; miners' target gas limit later)",
+        )
+
+
+def _runs(answer: RpcAnswer) -> bool:
+    try:
+        answer.optional(str)
+    except RpcRefused:
+        return False
+    return True
+
+
+async def deploy_code(sender: Sender) -> Address:
+    """This release's implementation, with its administration; no proxy uses it yet."""
+    await check_chain(sender.endpoints)
+    administration, _ = _created(await sender.send(None, artifacts.load("VeilRegistryExtension").bytecode))
+    code = artifacts.load("VeilRegistry").bytecode + abi_encode(["address"], [administration])
+    return _created(await sender.send(None, code))[0]
+
+
+async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[Address, int]:
+    return _created(await sender.send(None, proxy_creation(code, admin)))
+
+
+def proxy_creation(code: Address, admin: Address) -> bytes:
+    """What makes a registry of the implementation at ``code``."""
+    initialize = keccak(b"initialize(address)")[:4] + abi_encode(["address"], [admin])
+    return artifacts.load("ERC1967Proxy").bytecode + abi_encode(["address", "bytes"], [code, initialize])
+
+
+def timelock_creation(delay_s: int, proposers: Sequence[Address], admin: Address = NOWHERE) -> bytes:
+    """What makes a timelock that is its own administrator, beside ``admin`` until that renounces it."""
+    arguments = abi_encode(["uint256", "address[]", "address[]", "address"], [delay_s, proposers, proposers, admin])
+    return artifacts.load("TimelockController").bytecode + arguments
+
+
+def votes_creation(timelock: Address, voters: Sequence[Address]) -> bytes:
+    """What gives each of ``voters`` a vote."""
+    return artifacts.load("VeilVotes").bytecode + abi_encode(["address", "address[]"], [timelock, voters])
+
+
+def governor_creation(votes: Address, timelock: Address) -> bytes:
+    """What makes a Governor of who has one of ``votes``."""
+    return artifacts.load("VeilGovernor").bytecode + abi_encode(["address", "address"], [votes, timelock])
+
+
+def _created(receipt: SentReceipt) -> tuple[Address, int]:
+    if receipt.contract is None:
+        raise ChainUnavailable("the receipt of a deployment names no contract", hint="ask another RPC endpoint")
+    return receipt.contract, receipt.block

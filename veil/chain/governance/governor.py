@@ -1,0 +1,179 @@
+"""A Governor that decides by vote what a registry's timelock does: OpenZeppelin's, with one vote for each organisation."""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+
+from eth_abi.abi import decode as abi_decode
+from eth_abi.abi import encode as abi_encode
+from eth_abi.exceptions import DecodingError
+from eth_hash.auto import keccak
+from eth_utils.address import to_checksum_address
+
+from veil.chain.contract import Contract, calldata
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.governance.timelock import NONE, ContractCall, Operation, Timelock
+from veil.chain.governance.timelock import id_of as operation_id
+from veil.chain.governance.timelock_events import events_between, told_by_all
+from veil.errors import Refused, Untrusted
+from veil.types import Address
+
+STATES = ("Pending", "Active", "Cancelled", "Defeated", "Succeeded", "Scheduled", "Expired", "Done")
+"""Of a proposal, in the order of the contract's enumeration."""
+
+CHOICES = ("against", "for", "abstain")
+"""Of who votes, likewise."""
+
+_PROPOSED = keccak(b"ProposalCreated(uint256,address,address[],uint256[],string[],bytes[],uint256,uint256,string)")
+_VOTES_CHANGED = keccak(b"DelegateVotesChanged(address,uint256,uint256)")
+
+
+@dataclass(frozen=True, slots=True)
+class Proposal:
+    """What one organisation wants the timelock to do, and why. Votes are taken until ``ends_at_s``."""
+
+    proposer: Address
+    calls: tuple[ContractCall, ...]
+    reason: str
+    ends_at_s: int
+
+    @property
+    def id(self) -> bytes:
+        return id_of(self.calls, keccak(self.reason.encode()))
+
+
+def id_of(calls: Sequence[ContractCall], reason: bytes) -> bytes:
+    """The name under which a Governor knows a proposal. ``reason``: its hash."""
+    return bytes(keccak(abi_encode(["address[]", "uint256[]", "bytes[]", "bytes32"], [*_lists(calls), reason])))
+
+
+def _lists(calls: Sequence[ContractCall]) -> tuple[list[Address], list[int], list[bytes]]:
+    return [call.to for call in calls], [call.value_wei for call in calls], [call.data for call in calls]
+
+
+class Governor:
+    """One deployed VeilGovernor."""
+
+    def __init__(self, endpoints: Endpoints, address: Address) -> None:
+        self.address = address
+        self._endpoints = endpoints
+        self._binding = Contract(endpoints, address, "VeilGovernor")
+
+    async def votes(self) -> Contract:
+        """The VeilVotes that say who has one."""
+        return Contract(self._endpoints, Address(await self._binding.read("token")), "VeilVotes")
+
+    async def voters(self, near_block: int) -> list[Address]:
+        """Who has a vote. ``near_block``: no later than the Governor's own."""
+        votes, newest = (await self.votes()).address, await _newest_block(self._endpoints)
+        found: dict[Address, bool] = {}
+        for event in await events_between(self._endpoints, votes, min(near_block, newest), newest):
+            if event.topics[0] == _VOTES_CHANGED:
+                found[Address(to_checksum_address(event.topics[1][12:]))] = int.from_bytes(event.data[32:], "big") > 0
+        return sorted(account for account, has_one in found.items() if has_one)
+
+    async def proposals(self, near_block: int) -> list[Proposal]:
+        """All that any endpoint shows, the oldest first. Raises ChainUnavailable, Untrusted."""
+        answers = await told_by_all(self._endpoints, lambda url: self._told_by(url, near_block))
+        return sorted({one.id: one for answer in answers for one in answer}.values(), key=lambda one: one.ends_at_s)
+
+    async def _told_by(self, url: str, near_block: int) -> list[Proposal]:
+        alone = Endpoints([url], registry=self.address)
+        try:
+            newest = await _newest_block(alone)
+            events = await events_between(alone, self.address, min(near_block, newest), newest)
+        finally:
+            await alone.close()
+        return [_proposal(event.data) for event in events if event.topics[0] == _PROPOSED]
+
+    async def exists(self, proposal: bytes) -> bool:
+        return bool(await self._binding.read("proposalSnapshot", _number(proposal)))
+
+    async def state(self, proposal: bytes) -> str:
+        """One of STATES."""
+        return STATES[await self._binding.read("state", _number(proposal))]
+
+    async def ends_at_s(self, proposal: bytes) -> int:
+        return int(await self._binding.read("proposalDeadline", _number(proposal)))
+
+    async def tally(self, proposal: bytes) -> dict[str, int]:
+        """How many voted for each of CHOICES."""
+        return dict(zip(CHOICES, await self._binding.read("proposalVotes", _number(proposal)), strict=True))
+
+    async def has_voted(self, proposal: bytes, account: Address) -> bool:
+        return bool(await self._binding.read("hasVoted", _number(proposal), account))
+
+    async def could_vote(self, proposal: bytes, account: Address) -> bool:
+        """Whether ``account`` had a vote when that was proposed."""
+        since = await self._binding.read("proposalSnapshot", _number(proposal))
+        return bool(await self._binding.read("getVotes", account, since))
+
+    def propose(self, calls: Sequence[ContractCall], reason: str) -> bytes:
+        """The calldata that proposes them."""
+        return self._binding.encode("propose", *_lists(calls), reason)
+
+    def vote(self, proposal: bytes, choice: str) -> bytes:
+        """The calldata of one vote."""
+        return self._binding.encode("castVote", _number(proposal), CHOICES.index(choice))
+
+    def schedule(self, proposal: Proposal) -> bytes:
+        """The calldata that gives what was accepted to the timelock."""
+        return self._binding.encode("queue", *_lists(proposal.calls), keccak(proposal.reason.encode()))
+
+    def execute(self, operation: Operation) -> bytes:
+        """The calldata that does it after the timelock's delay."""
+        return self._binding.encode("execute", *_lists(operation.calls), self._mixed(operation.salt))
+
+    def operation(self, proposal: Proposal, timelock: Address) -> Operation:
+        """What the timelock knows the proposal as; not when it is ready."""
+        salt = self._mixed(keccak(proposal.reason.encode()))
+        return Operation(operation_id(proposal.calls, NONE, salt, is_batch=True), timelock, 0, proposal.calls, NONE, salt)
+
+    async def decided(self, operation: Operation) -> bool:
+        """Whether the timelock has ``operation`` from this Governor."""
+        return await self.exists(id_of(operation.calls, self._mixed(operation.salt)))
+
+    def _mixed(self, word: bytes) -> bytes:
+        """A reason's hash as the timelock's salt, and back."""
+        own = bytes.fromhex(self.address[2:]).ljust(32, b"\0")
+        return bytes(one ^ other for one, other in zip(word, own, strict=True))
+
+
+async def governor_among(endpoints: Endpoints, timelock: Address, proposers: Iterable[Address]) -> Governor | None:
+    """The first of ``proposers`` that is a Governor of ``timelock``."""
+    for account in sorted(proposers):
+        asked = {"to": account, "data": "0x" + calldata("timelock", artifact="VeilGovernor").hex()}
+        try:
+            answer = await reach(endpoints, lambda rpc, asked=asked: rpc.call(str, "eth_call", asked, "latest"))  # type: ignore[misc]
+        except Refused:  # another contract, that has no such function
+            continue
+        if answer[-40:].lower() == timelock[2:].lower() and await Timelock(endpoints, timelock).may("PROPOSER_ROLE", account):
+            return Governor(endpoints, account)
+    return None
+
+
+def _proposal(data: bytes) -> Proposal:
+    types = ["uint256", "address", "address[]", "uint256[]", "string[]", "bytes[]", "uint256", "uint256", "string"]
+    try:
+        name, proposer, targets, values, _, calls, _, ends_at_s, reason = abi_decode(types, data)
+        made = (
+            ContractCall(Address(to_checksum_address(to)), call, value)
+            for to, value, call in zip(targets, values, calls, strict=True)
+        )
+        found = Proposal(Address(to_checksum_address(proposer)), tuple(made), reason, ends_at_s)
+    except (DecodingError, ValueError, OverflowError) as error:
+        raise Untrusted(f"an endpoint gave an event of the Governor that is none: {error}", hint="ask another one") from error
+    if _number(found.id) != name:
+        raise Untrusted(
+            f"an endpoint says of the proposal {name:064x} what it does not do",
+            hint="ask another one, and do not believe this one",
+        )
+    return found
+
+
+def _number(proposal: bytes) -> int:
+    return int.from_bytes(proposal, "big")
+
+
+async def _newest_block(endpoints: Endpoints) -> int:
+    return int(await reach(endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)

@@ -1,0 +1,95 @@
+"""Whether what is on a chain is the code of this release, byte for byte: nobody has to trust who put it there.
+
+The chain runs a constructor without keeping what it makes, and the result is compared with what is there.
+"""
+
+from eth_abi.abi import encode as abi_encode
+from eth_hash.auto import keccak
+
+from veil.chain import artifacts
+from veil.chain.contract import Contract
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.governance.deploy import governor_creation, proxy_creation, timelock_creation, votes_creation
+from veil.errors import NotFound, Untrusted, VeilError
+from veil.types import Address
+
+ANYBODY = Address("0x" + "11" * 20)
+"""For constructors that take an account and keep it elsewhere than in the code."""
+
+
+async def check_code(endpoints: Endpoints, code: Address) -> None:
+    """Whether the implementation at ``code`` and its extension are this release's. Raises Untrusted, NotFound."""
+    if not await _code_at(endpoints, code):
+        raise NotFound(f"there is no code at {code}", hint="`veil cluster upgrade --only-code` puts it on the chain")
+    try:
+        extension = Address(await Contract(endpoints, code).read("extension"))
+    except VeilError as error:
+        raise Untrusted(f"the code at {code} is no registry's", hint="sign nothing that names it") from error
+    if not await _is_released(endpoints, code, extension):
+        raise Untrusted(
+            f"the code at {code} is not that of this release", hint="compare versions with who put it there, and sign nothing"
+        )
+
+
+async def released_parts(
+    endpoints: Endpoints,
+    *,
+    registry: Address,
+    implementation: Address,
+    extension: Address,
+    timelock: Address | None,
+    governor: Address | None,
+) -> list[str]:
+    """Which parts are this release's: ``registry`` (the proxy), ``implementation`` (with its extension), ``timelock``,
+    ``governor`` (with its votes)."""
+    found = {
+        "registry": await is_made_by(endpoints, registry, proxy_creation(implementation, ANYBODY)),
+        "implementation": await _is_released(endpoints, implementation, extension),
+        "timelock": timelock is not None and await is_made_by(endpoints, timelock, timelock_creation(0, [])),
+        "governor": timelock is not None and governor is not None and await _is_governor(endpoints, governor, timelock),
+    }
+    return [name for name, is_ours in found.items() if is_ours]
+
+
+async def _is_released(endpoints: Endpoints, code: Address, extension: Address) -> bool:
+    creation = artifacts.load("VeilRegistry").bytecode + abi_encode(["address"], [extension])
+    return await is_made_by(endpoints, extension, artifacts.load("VeilRegistryExtension").bytecode) and await is_made_by(
+        endpoints, code, creation
+    )
+
+
+async def _is_governor(endpoints: Endpoints, governor: Address, timelock: Address) -> bool:
+    votes = Address(await Contract(endpoints, governor, "VeilGovernor").read("token"))
+    return await is_made_by(endpoints, votes, votes_creation(timelock, []), "VeilVotes") and await is_made_by(
+        endpoints, governor, governor_creation(votes, timelock), "VeilGovernor"
+    )
+
+
+async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, domain: str = "") -> bool:
+    """Whether the code at ``address`` is what ``creation`` makes.
+
+    ``domain``: under which the contract takes signatures (EIP-712), if its code says so."""
+    asked = {"data": "0x" + creation.hex()}
+    made = bytes.fromhex((await reach(endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest")))[2:])
+    found, own = await _code_at(endpoints, address), bytes.fromhex(address[2:])
+    # Code may have its own address in it, which was another one where it was made for comparison.
+    place = found.find(own)
+    if place < 0:
+        return found == made
+    other = made[place : place + len(own)]
+    if domain:
+        chain_id = int(await reach(endpoints, lambda rpc: rpc.call(str, "eth_chainId")), 16)
+        made = made.replace(_separator(domain, chain_id, other), _separator(domain, chain_id, own))
+    return found == made.replace(other, own)
+
+
+def _separator(domain: str, chain_id: int, contract: bytes) -> bytes:
+    """Of signatures for ``contract``, as its constructor computes it."""
+    kind = b"EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)"
+    hashes = [bytes(keccak(text)) for text in (kind, domain.encode(), b"1")]
+    return bytes(keccak(abi_encode(["bytes32", "bytes32", "bytes32", "uint256", "address"], [*hashes, chain_id, contract])))
+
+
+async def _code_at(endpoints: Endpoints, address: Address) -> bytes:
+    return bytes.fromhex((await reach(endpoints, lambda rpc: rpc.call(str, "eth_getCode", address, "latest")))[2:])

@@ -1,0 +1,115 @@
+"""What a timelock is to do: named by its calls and a salt, scheduled, and done after its delay or cancelled before.
+
+A timelock does nothing twice under one name, so that whatever is to be done again (a role that was given, taken and is given
+again) takes the next salt.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from eth_abi.abi import encode as abi_encode
+from eth_hash.auto import keccak
+
+from veil.chain.contract import Contract
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.governance.deploy import ADMIN, NOWHERE
+from veil.chain.records import role_id
+from veil.types import Address
+
+NONE = bytes(32)
+"""No predecessor; the first salt."""
+
+ROLES = (ADMIN, "PROPOSER_ROLE", "EXECUTOR_ROLE", "CANCELLER_ROLE")
+
+DONE = 1
+"""What a timelock has for the time of an operation that was executed."""
+
+
+@dataclass(frozen=True, slots=True)
+class ContractCall:
+    """One call of another contract."""
+
+    to: Address
+    data: bytes
+    value_wei: int = 0
+
+
+@dataclass(frozen=True, slots=True)
+class Operation:
+    """Something scheduled: ``ready_at_s`` is Unix time, 0 when it is not scheduled, DONE when it was executed."""
+
+    id: bytes
+    timelock: Address
+    ready_at_s: int
+    calls: tuple[ContractCall, ...] = ()
+    predecessor: bytes = NONE
+    salt: bytes = NONE
+
+    @property
+    def is_waiting(self) -> bool:
+        """Whether it is scheduled and was not executed."""
+        return self.ready_at_s > DONE
+
+
+def id_of(calls: Sequence[ContractCall], predecessor: bytes, salt: bytes, *, is_batch: bool = False) -> bytes:
+    """The name under which a timelock knows these calls. A batch of one has another than the call alone."""
+    targets, values, data = [one.to for one in calls], [one.value_wei for one in calls], [one.data for one in calls]
+    if is_batch:
+        words = abi_encode(
+            ["address[]", "uint256[]", "bytes[]", "bytes32", "bytes32"], [targets, values, data, predecessor, salt]
+        )
+    else:
+        words = abi_encode(
+            ["address", "uint256", "bytes", "bytes32", "bytes32"], [targets[0], values[0], data[0], predecessor, salt]
+        )
+    return bytes(keccak(words))
+
+
+class Timelock:
+    """One deployed TimelockController."""
+
+    def __init__(self, endpoints: Endpoints, address: Address) -> None:
+        self.address = address
+        self._binding = Contract(endpoints, address, "TimelockController")
+
+    async def delay_s(self) -> int:
+        return int(await self._binding.read("getMinDelay"))
+
+    async def may(self, role: str, account: Address) -> bool:
+        """Whether ``account`` holds a role of the timelock, or everybody does."""
+        return any([await self._binding.read("hasRole", role_id(role), one) for one in (account, NOWHERE)])
+
+    async def ready_at_s(self, operation: bytes) -> int:
+        """As in :class:`Operation`."""
+        return int(await self._binding.read("getTimestamp", operation))
+
+    async def newest(self, call: ContractCall) -> tuple[Operation, bool]:
+        """``call`` under the first salt with which it was not executed, and whether it was executed with another."""
+        count = 0
+        while True:
+            salt = count.to_bytes(32, "big")
+            name = id_of([call], NONE, salt)
+            ready_at_s = await self.ready_at_s(name)
+            if ready_at_s != DONE:
+                return Operation(name, self.address, ready_at_s, (call,), NONE, salt), count > 0
+            count += 1
+
+    def schedule(self, operation: Operation, delay_s: int) -> bytes:
+        """The calldata that schedules an operation of one call."""
+        (call,) = operation.calls
+        return self._binding.encode(
+            "schedule", call.to, call.value_wei, call.data, operation.predecessor, operation.salt, delay_s
+        )
+
+    def execute(self, operation: Operation) -> bytes:
+        """The calldata that does what was scheduled."""
+        rest = (operation.predecessor, operation.salt)
+        if operation.id == id_of(operation.calls, *rest):
+            (call,) = operation.calls
+            return self._binding.encode("execute", call.to, call.value_wei, call.data, *rest)
+        targets, values = [call.to for call in operation.calls], [call.value_wei for call in operation.calls]
+        return self._binding.encode("executeBatch", targets, values, [call.data for call in operation.calls], *rest)
+
+    def cancel(self, operation: Operation) -> bytes:
+        """The calldata that takes it back."""
+        return self._binding.encode("cancel", operation.id)

@@ -1,0 +1,28 @@
+"""What a timelock is to do, as people see it."""
+
+from collections.abc import Sequence
+from typing import Any
+
+from veil.chain.governance.call_text import described, effect
+from veil.chain.governance.timelock import ContractCall, Operation
+from veil.types import rfc3339
+
+
+def effects(calls: Sequence[ContractCall], registry: str, timelock: str = "") -> list[str]:
+    """What each call changes."""
+    does = []
+    for call in calls:
+        ours = call.to in (registry, timelock)
+        text = effect(call.data) if ours else f"{call.to} is called: {described(call.data)}"
+        text += " (of the timelock itself)" if call.to == timelock else ""
+        does.append(f"{text}, with {call.value_wei} wei" if call.value_wei else text)
+    return does
+
+
+def shown(operation: Operation, registry: str) -> dict[str, Any]:
+    return {
+        "operation": operation.id.hex(),
+        "timelock": operation.timelock,
+        "does": effects(operation.calls, registry, operation.timelock),
+        "readyAt": rfc3339(operation.ready_at_s),
+    }

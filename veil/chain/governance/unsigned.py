@@ -1,0 +1,152 @@
+"""Writes that somebody else signs: a registry whose first write is given back as a call, for a multisig to make.
+
+The file is that of Safe's Transaction Builder, in which its owners load, read and sign it: to, value, data, the chain's id, and
+in words what it does.
+"""
+
+import json
+import time
+from collections.abc import Callable, Sequence
+from typing import Any
+
+from eth_hash.auto import keccak
+
+from veil.chain.client import RegistryChain
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.governance.call_text import described
+from veil.chain.transactions.sender import Sender
+from veil.chain.transactions.signer import Signer
+from veil.errors import ConfigInvalid
+from veil.types import Address
+
+NOBODY = Address("0x" + "0" * 40)
+
+
+class CallToMake(Exception):
+    """What would have been sent. Not an error: it ends a command that has nothing else to do."""
+
+    def __init__(self, to: Address | None, data: bytes, value_wei: int) -> None:
+        super().__init__(described(data) if to is not None else "new code")
+        self.to = to
+        self.data = data
+        self.value_wei = value_wei
+
+
+class AccountUnknown(ConfigInvalid):
+    """It matters who sends the call, and nobody said it."""
+
+
+class _Nobody:
+    """An account without a key."""
+
+    def __init__(self, address: Address) -> None:
+        self.address = address
+
+    async def check(self) -> None:
+        """Nothing is ever signed."""
+
+    async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
+        raise ConfigInvalid("this needs a signature, not a transaction's call", hint="leave out --print-call")
+
+    async def sign_typed(self, message: dict[str, Any]) -> bytes:
+        raise ConfigInvalid("this needs a signature, not a transaction's call", hint="leave out --print-call")
+
+
+class _Unsent(Sender):
+    """Gives back what it is to send. Where the account is known, the chain is asked first whether it may do that."""
+
+    def __init__(self, endpoints: Endpoints, signer: Signer, *, account: Address | None) -> None:
+        super().__init__(endpoints, signer)
+        self._account = account
+
+    async def send(
+        self,
+        to: Address | None,
+        data: bytes,
+        *,
+        value_wei: int = 0,
+        gas: int | None = None,
+        left: Callable[[], None] = lambda: None,
+    ) -> Any:
+        if to is not None and self._account is not None:
+            asked = {"from": self._account, "to": to, "data": "0x" + data.hex(), "value": hex(value_wei)}
+            await reach(self.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=data)
+        raise CallToMake(to, data, value_wei)
+
+
+class UnsignedRegistry(RegistryChain):
+    """Reads as every client does. The first write raises :class:`CallToMake`.
+
+    ``account`` is who will send it, if that is known.
+    """
+
+    def __init__(self, rpc: Sequence[str], registry: Address, account: Address | None, *, deploy_block: int = 0) -> None:
+        self.account = account
+        super().__init__(rpc, registry, _Nobody(account or NOBODY), deploy_block=deploy_block)
+        self._sender = _Unsent(self.endpoints, _Nobody(account or NOBODY), account=account)
+
+    @property
+    def operator(self) -> Address:
+        """Raises AccountUnknown."""
+        if self.account is None:
+            raise AccountUnknown("which account will make the call?", hint="name the multisig with --from 0x…")
+        return self.account
+
+    @operator.setter
+    def operator(self, account: Address) -> None:
+        """It is :attr:`account`."""
+
+
+def sender_of(chain: RegistryChain) -> Address | None:
+    """Whose transactions ``chain`` sends; None while nobody knows."""
+    return chain.account if isinstance(chain, UnsignedRegistry) else chain.operator
+
+
+def safe_batch(calls: Sequence[CallToMake], chain_id: int, account: Address | None) -> dict[str, Any]:
+    """A file for Safe's Transaction Builder."""
+    text = "; then ".join(map(str, calls))
+    batch: dict[str, Any] = {
+        "version": "1.0",
+        "chainId": str(chain_id),
+        "createdAt": int(time.time() * 1000),
+        "meta": {
+            "name": text.partition("(")[0],
+            "description": text,
+            "txBuilderVersion": "1.18.2",
+            "createdFromSafeAddress": account or "",
+            "createdFromOwnerAddress": "",
+        },
+        "transactions": [
+            {
+                "to": call.to,
+                "value": str(call.value_wei),
+                "data": "0x" + call.data.hex(),
+                "contractMethod": None,
+                "contractInputsValues": None,
+            }
+            for call in calls
+        ],
+    }
+    batch["meta"]["checksum"] = checksum(batch)
+    return batch
+
+
+def checksum(batch: dict[str, Any]) -> str:
+    """By which the Transaction Builder sees whether a file was changed; the batch's name does not count."""
+    meta = {name: value for name, value in batch["meta"].items() if name != "checksum"} | {"name": None}
+    return "0x" + keccak(_serialized(batch | {"meta": meta}).encode()).hex()
+
+
+def _serialized(value: Any) -> str:
+    """Its own form: an object's sorted names as a list, then their values."""
+    if isinstance(value, list):
+        return f"[{','.join(map(_serialized, value))}]"
+    if isinstance(value, dict):
+        names = sorted(value)
+        return "{" + _plain(names) + "".join(_serialized(value[name]) + "," for name in names) + "}"
+    return _plain(value)
+
+
+def _plain(value: Any) -> str:
+    return json.dumps(value, ensure_ascii=False, separators=(",", ":"))

@@ -1,0 +1,304 @@
+"""Who governs a registry, and how its code is replaced: through the timelock that holds its highest role.
+
+An upgrade is two transactions, ``delay`` apart: whoever does not agree with the new code has that time to leave.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from typing import Any
+
+from eth_utils.address import to_checksum_address
+
+from veil.chain.client import RegistryChain
+from veil.chain.events.history import read_registry
+from veil.chain.governance.deploy import ADMIN, NOWHERE, deploy_code
+from veil.chain.governance.governor import governor_among
+from veil.chain.governance.released_code import check_code, released_parts
+from veil.chain.governance.timelock import ContractCall, Operation, Timelock
+from veil.chain.governance.timelock_events import read_timelock
+from veil.chain.governance.unsigned import sender_of
+from veil.chain.records import role_id
+from veil.chain.reverts import ROLES
+from veil.errors import Conflict, Forbidden, NotFound, Refused
+from veil.types import Address, rfc3339
+
+IMPLEMENTATION_SLOT = "0x360894a13ba1a3210667c828492db98dca3e2076cc3735a920a3ca505d382bbc"
+"""Where a proxy keeps the address of its code (ERC-1967)."""
+
+
+@dataclass(frozen=True, slots=True)
+class Status:
+    """A registry as its chain shows it now."""
+
+    implementation: Address
+    administration: Address
+    paused: bool
+    rv: int
+    members: int
+    down_signers: int
+    roles: dict[str, list[Address]]
+    timelock: Address | None
+    delay_s: int
+    unbond_period_s: int
+    timelock_roles: dict[str, list[Address]]
+    released: list[str]
+    """Its parts whose code is that of this release."""
+    governor: Address | None = None
+    voters: tuple[Address, ...] = ()
+    """Who decides by vote what the timelock does, if that is so."""
+
+
+def too_short(delay_s: int, unbond_period_s: int) -> str:
+    """What is wrong with a timelock's delay, for people; empty if all is well."""
+    if delay_s > unbond_period_s:
+        return ""
+    return (
+        f"an upgrade works {delay_s:,} s after it is scheduled, and a stake is free {unbond_period_s:,} s after its node left: "
+        "who disagrees with an upgrade cannot leave before it"
+    )
+
+
+async def warning_of(chain: RegistryChain) -> str:
+    """:func:`too_short` of the registry as it is."""
+    timelock, delay_s = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
+    return too_short(delay_s, (await chain.stake_terms()).unbond_period_s) if timelock is not None else ""
+
+
+async def status(chain: RegistryChain, near_block: int = 0) -> Status:
+    """``near_block``: about when it was deployed. Raises ChainUnavailable, Untrusted."""
+    roles = await role_holders(chain)
+    timelock, delay_s = await timelock_among(chain, roles.get(ADMIN, []))
+    members, _ = await chain.read("memberCount", NOWHERE)
+    code, extension = await implementation(chain), Address(await chain.read("extension"))
+    where = timelock.address if timelock is not None else None
+    told = (await read_timelock(chain.endpoints, where, near_block)).holders if where is not None else {}
+    governor = await governor_among(chain.endpoints, where, told.get("PROPOSER_ROLE", ())) if where is not None else None
+    return Status(
+        implementation=code,
+        administration=extension,
+        paused=bool(await chain.read("paused")),
+        rv=(await chain.head()).rv,
+        members=int(members),
+        down_signers=await chain.down_signers(),
+        roles=roles,
+        timelock=where,
+        delay_s=delay_s,
+        unbond_period_s=(await chain.stake_terms()).unbond_period_s,
+        timelock_roles={name: sorted(held) for name, held in sorted(told.items())},
+        released=await released_parts(
+            chain.endpoints,
+            registry=chain.registry,
+            implementation=code,
+            extension=extension,
+            timelock=where,
+            governor=governor.address if governor is not None else None,
+        ),
+        governor=governor.address if governor is not None else None,
+        voters=tuple(await governor.voters(near_block)) if governor is not None else (),
+    )
+
+
+async def implementation(chain: RegistryChain) -> Address:
+    """The address of the code behind the proxy."""
+    word = await chain.endpoints.current().call(str, "eth_getStorageAt", chain.registry, IMPLEMENTATION_SLOT, "latest")
+    return Address(to_checksum_address("0x" + word[-40:]))
+
+
+async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
+    """Who holds which role, from the events, which are checked against ``head()``: the contract keeps no list."""
+    projection = await read_registry(chain)
+    try:
+        names = {role_id(name): name for name in ROLES}
+        held = {names.get(role, "0x" + role.hex()): accounts for role, accounts in projection.roles().items()}
+    finally:
+        projection.close()
+    return dict(sorted(held.items()))
+
+
+async def schedule_upgrade(
+    chain: RegistryChain, code: Address | None = None, migration: bytes = b""
+) -> tuple[Address, Operation | None]:
+    """Put this release's code on the chain, unless ``code`` is it, and schedule it. The new code, and the operation: None when
+    there is no timelock and it works at once. Raises Forbidden for an account that may do neither, Untrusted for other code.
+
+    ``migration``: a call of the new code, made in the same transaction as the upgrade."""
+    through = await _way(chain, ADMIN, "upgrade")
+    if code is None:
+        code = await deploy_code(chain.sender)
+    else:
+        await check_code(chain.endpoints, code)
+    return code, await _do(chain, through, chain.encode("upgradeToAndCall", code, migration))
+
+
+async def execute_upgrade(chain: RegistryChain, code: Address, migration: bytes = b"") -> Operation:
+    """Execute what :func:`schedule_upgrade` scheduled. Raises NotFound, Conflict (too early, done already), Forbidden."""
+    return await _execute(chain, ADMIN, chain.encode("upgradeToAndCall", code, migration), f"upgrade to {code}")
+
+
+async def change_role(chain: RegistryChain, role: str, account: Address, *, held: bool, execute: bool) -> Operation | None:
+    """Give ``role`` to ``account``, or take it, by an account that administers the role. None when it works at once; else the
+    timelock's operation, scheduled or (``execute``) executed. Raises as :func:`execute_upgrade` does."""
+    keeper = await role_admin(chain, role)
+    call = chain.encode("grantRole" if held else "revokeRole", role_id(role), account)
+    what = f"{'grant' if held else 'revocation'} of {role} for {account}"
+    if execute:
+        return await _execute(chain, keeper, call, what)
+    return await _do(chain, await _way(chain, keeper, f"change {role}"), call)
+
+
+async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *, execute: bool) -> Operation | None:
+    """Let the holders of ``admin_role`` grant and revoke ``role``. As :func:`change_role`."""
+    call = chain.encode("setRoleAdmin", role_id(role), role_id(admin_role))
+    if execute:
+        return await _execute(chain, ADMIN, call, f"change of who administers {role}")
+    return await _do(chain, await _way(chain, ADMIN, f"change who administers {role}"), call)
+
+
+async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execute: bool) -> Operation | None:
+    """Credit ``to`` with a part of what was forfeited. As :func:`change_role`."""
+    call = chain.encode("payPool", to, amount_wei)
+    if execute:
+        return await _execute(chain, ADMIN, call, f"payment of {amount_wei} wei to {to}")
+    return await _do(chain, await _way(chain, ADMIN, "pay out of the pool"), call)
+
+
+async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
+    """End a pause. As :func:`change_role`."""
+    if not await chain.read("paused"):
+        raise Conflict("the registry is not paused", hint="there is nothing to end")
+    call = chain.encode("unpause")
+    if execute:
+        return await _execute(chain, ADMIN, call, "end of the pause")
+    return await _do(chain, await _way(chain, ADMIN, "end the pause"), call)
+
+
+async def scheduled(chain: RegistryChain, near_block: int) -> list[Operation]:
+    """What waits in the registry's timelock. Raises NotFound where there is none."""
+    return (await read_timelock(chain.endpoints, (await the_timelock(chain)).address, near_block)).waiting
+
+
+async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
+    """Do what :func:`scheduled` shows under that name. Raises NotFound, Conflict, Forbidden."""
+    timelock = await the_timelock(chain)
+    told = await read_timelock(chain.endpoints, timelock.address, near_block)
+    operation = _named(told.waiting, name)
+    governor = await governor_among(chain.endpoints, timelock.address, told.holders.get("PROPOSER_ROLE", ()))
+    if governor is None or not await governor.decided(operation):
+        await _execute_now(chain, timelock, operation, f"operation {name.hex()}")
+        return operation
+    await _check_ready(chain, operation, f"operation {name.hex()}")
+    await chain.sender.send(governor.address, governor.execute(operation))
+    return operation
+
+
+async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
+    """Take back what :func:`scheduled` shows under that name. Raises NotFound, Forbidden."""
+    operation, timelock = _named(await scheduled(chain, near_block), name), await the_timelock(chain)
+    await _may(chain, timelock, "CANCELLER_ROLE")
+    await chain.sender.send(timelock.address, timelock.cancel(operation))
+    return operation
+
+
+def _named(waiting: Sequence[Operation], name: bytes) -> Operation:
+    found = next((one for one in waiting if one.id == name), None)
+    if found is None:
+        raise NotFound(f"nothing waits under the name {name.hex()}", hint="see `veil cluster scheduled`")
+    return found
+
+
+async def the_timelock(chain: RegistryChain) -> Timelock:
+    """Raises NotFound where there is none."""
+    timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
+    if timelock is None:
+        raise NotFound("the registry has no timelock", hint="what its administrators do works at once")
+    return timelock
+
+
+async def role_admin(chain: RegistryChain, role: str) -> str:
+    """The role whose holders grant and revoke ``role``, by its name where that is known."""
+    found = bytes(await chain.read("getRoleAdmin", role_id(role)))
+    return next((name for name in ROLES if role_id(name) == found), "0x" + found.hex())
+
+
+async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
+    """The timelock through which this account acts with ``role``; None if it holds the role itself. Raises Forbidden.
+
+    Where nobody knows the account, it is taken for one that may: a timelock's proposer if one holds the role, else a holder.
+    """
+    account = sender_of(chain)
+    if account is not None and await chain.read("hasRole", role_id(role), account):
+        return None
+    holders = (await role_holders(chain)).get(role, [])
+    timelock, _ = await timelock_among(chain, holders)
+    if timelock is None:
+        if account is None:
+            return None
+        named = f"sign as {', '.join(holders)}" if holders else "nobody holds it"
+        raise Forbidden(f"{account} may not {what}: it does not hold {role}", hint=named)
+    await _may(chain, timelock, "PROPOSER_ROLE")
+    return timelock
+
+
+async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Operation | None:
+    """``call``, at once or scheduled in a timelock. Raises Conflict when it is scheduled already."""
+    if through is None:
+        await chain.sender.send(chain.registry, call)
+        return None
+    operation, _ = await through.newest(ContractCall(chain.registry, call))
+    if operation.is_waiting:
+        raise Conflict(
+            f"the same is scheduled, and may be done from {rfc3339(operation.ready_at_s)} on", hint="then the same with --execute"
+        )
+    await chain.sender.send(through.address, through.schedule(operation, await through.delay_s()))
+    return replace(operation, ready_at_s=await through.ready_at_s(operation.id))
+
+
+async def _execute(chain: RegistryChain, role: str, call: bytes, what: str) -> Operation:
+    timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(role, []))
+    if timelock is None:
+        raise NotFound(f"no timelock holds {role}", hint="the same without --execute works at once")
+    operation, was_executed = await timelock.newest(ContractCall(chain.registry, call))
+    if not operation.is_waiting and was_executed:
+        raise Conflict(f"the {what} was executed", hint="see `veil cluster status`")
+    if not operation.is_waiting:
+        raise NotFound(f"no {what} is scheduled", hint="the same without --execute schedules it")
+    await _execute_now(chain, timelock, operation, what)
+    return operation
+
+
+async def _check_ready(chain: RegistryChain, operation: Operation, what: str) -> None:
+    now_s = await now_s_of(chain)
+    if now_s < operation.ready_at_s:
+        raise Conflict(f"the {what} may be executed in {operation.ready_at_s - now_s} s", hint="wait until then")
+
+
+async def _execute_now(chain: RegistryChain, timelock: Timelock, operation: Operation, what: str) -> None:
+    await _check_ready(chain, operation, what)
+    await _may(chain, timelock, "EXECUTOR_ROLE")
+    await chain.sender.send(timelock.address, timelock.execute(operation))
+
+
+async def _may(chain: RegistryChain, timelock: Timelock, role: str) -> None:
+    account = sender_of(chain)
+    if account is not None and not await timelock.may(role, account):
+        raise Forbidden(f"{account} does not hold {role} of the timelock {timelock.address}", hint="sign as one who does")
+
+
+async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[Timelock | None, int]:
+    """The first of a role's holders that is a timelock, and its delay; None and 0 where none is."""
+    for holder in holders:
+        code = await chain.endpoints.current().call(str, "eth_getCode", holder, "latest")
+        if code == "0x":
+            continue
+        timelock = Timelock(chain.endpoints, holder)
+        try:
+            return timelock, await timelock.delay_s()
+        except Refused:  # another contract, that has no such function
+            continue
+    return None, 0
+
+
+async def now_s_of(chain: RegistryChain) -> int:
+    """What time it is on the chain."""
+    newest = await chain.endpoints.current().call(dict[str, Any], "eth_getBlockByNumber", "latest", False)
+    return int(newest["timestamp"], 16)

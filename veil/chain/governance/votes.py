@@ -1,0 +1,131 @@
+"""Organisations with a vote each: one proposes what the timelock is to do, all vote, and what is accepted is scheduled."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+
+import msgspec
+from eth_utils.address import is_address, to_checksum_address
+
+from veil.chain.client import RegistryChain
+from veil.chain.contract import calldata
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.governance.deploy import NOWHERE
+from veil.chain.governance.governor import Governor, Proposal, governor_among
+from veil.chain.governance.timelock import ContractCall, Operation, Timelock
+from veil.chain.governance.timelock_events import read_timelock
+from veil.chain.governance.unsigned import sender_of
+from veil.chain.governance.upgrades import now_s_of, the_timelock
+from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, Refused
+from veil.types import Address, rfc3339
+
+
+class _Transaction(msgspec.Struct):
+    to: str
+    value: str = "0"
+    data: str | None = None
+
+
+class _Batch(msgspec.Struct):
+    transactions: list[_Transaction]
+
+
+def calls_of(printed: bytes) -> list[ContractCall]:
+    """What ``--print-call`` printed. Raises InvalidInput."""
+    hint = "a proposal is what a command prints with --print-call"
+    try:
+        batch = msgspec.json.decode(printed, type=_Batch)
+        made = [(one.to, bytes.fromhex((one.data or "").removeprefix("0x")), int(one.value)) for one in batch.transactions]
+    except (msgspec.DecodeError, ValueError) as error:
+        raise InvalidInput(f"the file has no call: {error}", hint=hint) from error
+    if not made or not all(is_address(to) and data and value >= 0 for to, data, value in made):
+        raise InvalidInput("a call in the file has no data, or nobody whom it calls", hint=hint)
+    return [ContractCall(Address(to_checksum_address(to)), data, value) for to, data, value in made]
+
+
+async def propose(
+    chain: RegistryChain,
+    near_block: int,
+    calls: Sequence[ContractCall],
+    reason: str,
+    *,
+    admitted: Sequence[Address],
+    expelled: Sequence[Address],
+) -> Proposal:
+    """Have the organisations vote on ``calls``, and on who is to have a vote. Raises Forbidden, Conflict, Refused."""
+    governor, timelock = await _governor(chain, near_block)
+    votes, account = await governor.votes(), sender_of(chain)
+    if account is not None and not await votes.read("getPastVotes", account, await now_s_of(chain) - 1):
+        raise Forbidden(
+            f"{account} has no vote, or only since the newest block", hint="see `veil cluster status` for who has one"
+        )
+    for who, held in [*((one, True) for one in admitted), *((one, False) for one in expelled)]:
+        if bool(await votes.read("getVotes", who)) is held:
+            raise Conflict(f"{who} has {'a' if held else 'no'} vote already", hint="there is nothing to propose")
+        calls = [*calls, ContractCall(votes.address, calldata("setVote", who, held, artifact="VeilVotes"))]
+    for call in calls:
+        await _try(chain, timelock, call)
+    wanted = Proposal(account or NOWHERE, tuple(calls), reason, 0)
+    if await governor.exists(wanted.id):
+        raise Conflict("the same was proposed for the same reason", hint="say with --reason why it is proposed again")
+    await chain.sender.send(governor.address, governor.propose(calls, reason))
+    return replace(wanted, ends_at_s=await governor.ends_at_s(wanted.id))
+
+
+async def _try(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> None:
+    """Whether the timelock could do that now: nobody should vote for weeks on what fails in the end."""
+    asked = {"from": timelock.address, "to": call.to, "data": "0x" + call.data.hex(), "value": hex(call.value_wei)}
+    try:
+        await reach(chain.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=call.data)
+    except (Refused, Forbidden) as error:
+        raise Refused(
+            f"the timelock could not do that: {error.message}", hint=f"print the call with --print-call --from {timelock.address}"
+        ) from error
+
+
+async def proposals(chain: RegistryChain, near_block: int) -> list[tuple[Proposal, str, dict[str, int]]]:
+    """Each with its state and its votes, the oldest first."""
+    governor, _ = await _governor(chain, near_block)
+    return [(one, await governor.state(one.id), await governor.tally(one.id)) for one in await governor.proposals(near_block)]
+
+
+async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) -> dict[str, int]:
+    """How many voted for what, with this one. Raises NotFound, Conflict, Forbidden."""
+    governor, _ = await _governor(chain, near_block)
+    proposal, account = await _proposed(governor, near_block, name), sender_of(chain)
+    if (state := await governor.state(name)) == "Pending":
+        raise Conflict("nobody can vote on that yet", hint="votes are taken from the chain's next block on")
+    if state != "Active":
+        raise Conflict(f"nobody votes on that: it is {state}", hint=f"votes were taken until {rfc3339(proposal.ends_at_s)}")
+    if account is not None and not await governor.could_vote(name, account):
+        raise Forbidden(f"{account} had no vote when that was proposed", hint="see `veil cluster status` for who has one")
+    if account is not None and await governor.has_voted(name, account):
+        raise Conflict(f"{account} has voted", hint="a vote is not changed")
+    await chain.sender.send(governor.address, governor.vote(name, choice))
+    return await governor.tally(name)
+
+
+async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operation:
+    """Give the timelock what was accepted; anybody may. Raises NotFound, Conflict."""
+    governor, timelock = await _governor(chain, near_block)
+    proposal = await _proposed(governor, near_block, name)
+    if (state := await governor.state(name)) != "Succeeded":
+        raise Conflict(f"that cannot be scheduled: it is {state}", hint=f"votes are taken until {rfc3339(proposal.ends_at_s)}")
+    await chain.sender.send(governor.address, governor.schedule(proposal))
+    operation = governor.operation(proposal, timelock.address)
+    return replace(operation, ready_at_s=await timelock.ready_at_s(operation.id))
+
+
+async def _governor(chain: RegistryChain, near_block: int) -> tuple[Governor, Timelock]:
+    timelock = await the_timelock(chain)
+    told = await read_timelock(chain.endpoints, timelock.address, near_block)
+    governor = await governor_among(chain.endpoints, timelock.address, told.holders.get("PROPOSER_ROLE", ()))
+    if governor is None:
+        raise NotFound("nobody votes on what this registry's timelock does", hint="`veil cluster deploy --governor` sets that up")
+    return governor, timelock
+
+
+async def _proposed(governor: Governor, near_block: int, name: bytes) -> Proposal:
+    found = next((one for one in await governor.proposals(near_block) if one.id == name), None)
+    if found is None:
+        raise NotFound(f"nothing was proposed under the name {name.hex()}", hint="see `veil cluster proposals`")
+    return found

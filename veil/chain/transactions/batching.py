@@ -1,0 +1,79 @@
+"""What many ask at the same moment, asked once for all of them."""
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Generic, TypeVar
+
+from veil.errors import ChainUnavailable
+
+Question = TypeVar("Question")
+Reply = TypeVar("Reply")
+
+
+class Batcher(Generic[Question, Reply]):
+    """Questions are collected while earlier ones are under way, and go out as one.
+
+    ``ask`` gets at most ``most`` questions and gives a reply or an error for each, in their order; what it raises is
+    everybody's. Whoever stops waiting takes nobody else along.
+    """
+
+    def __init__(
+        self, ask: Callable[[Sequence[Question]], Awaitable[Sequence[Reply | Exception]]], *, most: int, name: str
+    ) -> None:
+        self._ask = ask
+        self._most = most
+        self._name = name
+        self._waiting: list[tuple[Question, asyncio.Future[Reply]]] = []
+        self._asking: asyncio.Task[None] | None = None
+        self._closed = False
+
+    async def close(self) -> None:
+        """End what is under way: who waits, or asks from now on, gets ChainUnavailable."""
+        self._closed = True
+        if self._asking is not None:
+            self._asking.cancel()
+            await asyncio.gather(self._asking, return_exceptions=True)
+
+    async def __call__(self, question: Question) -> Reply:
+        if self._closed:
+            raise closed()
+        answered: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
+        self._waiting.append((question, answered))
+        if self._asking is None or self._asking.done():
+            self._asking = asyncio.create_task(self._work(), name=self._name)
+        return await answered
+
+    async def _work(self) -> None:
+        try:
+            while self._waiting:
+                taken, self._waiting = self._waiting[: self._most], self._waiting[self._most :]
+                await self._ask_for([one for one in taken if not one[1].done()])
+        except asyncio.CancelledError:
+            _give(self._waiting, [closed()] * len(self._waiting))
+            raise
+
+    async def _ask_for(self, wanted: "list[tuple[Question, asyncio.Future[Reply]]]") -> None:
+        replies: Sequence[Reply | Exception] = [closed()] * len(wanted)
+        try:
+            replies = await self._ask([question for question, _ in wanted]) if wanted else []
+        except Exception as error:  # noqa: BLE001 - it is raised where it is waited for
+            replies = [error] * len(wanted)
+        finally:
+            _give(wanted, replies)
+
+
+def _give(wanted: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: Sequence[Reply | Exception]) -> None:
+    for (_, answered), reply in zip(wanted, replies, strict=True):
+        if answered.done():
+            continue
+        if isinstance(reply, Exception):
+            answered.set_exception(reply)
+        else:
+            answered.set_result(reply)
+
+
+def closed() -> ChainUnavailable:
+    """What whoever waits is told when a client of the chain is closed."""
+    return ChainUnavailable(
+        "this client of the chain was closed", hint="what was sent may still be mined: look before you repeat it"
+    )

@@ -1,0 +1,288 @@
+"""Transactions of one account on their way: everything that is sent in one moment leaves together.
+
+Two requests, however many transactions: one asks what each of them needs of gas, which nonce is free and what a block costs,
+the other hands over all that were signed. What the contract refuses shows at the estimate, before a nonce is taken. The nonce
+is read anew each time: a cached one goes wrong when a reorg takes transactions back or another process uses the key. Servers
+behind one name do not know each other's transactions at once, so that nonces that were just used are left out all the same.
+"""
+
+import logging
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+
+import msgspec
+from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_exponential
+
+from veil.chain.endpoints.endpoint import is_behind, reach, translated
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Call, Rpc, RpcAnswer, RpcRefused
+from veil.chain.transactions.batching import Batcher
+from veil.chain.transactions.flight import Fees, Flight
+from veil.chain.transactions.judgement import Account, EndpointBehind, NonceTaken, TooCheap, judged, poor
+from veil.chain.transactions.signer import Signer
+from veil.errors import ChainUnavailable, LimitExceeded, VeilError
+from veil.types import Clock
+
+logger = logging.getLogger(__name__)
+
+NONCE_ATTEMPTS = 16
+"""How often a transaction is signed anew because another took its nonce, or because it offered too little."""
+
+ATTEMPT_PAUSE_MAX_S = 2.0
+"""The first pauses between attempts are of milliseconds; all of them together are longer than a slot of 12 s."""
+
+GAS_MARGIN = 1.3
+"""Over the estimate: the state may have changed for the dearer (a slot that was set is empty again)."""
+
+TOGETHER_MAX = 64
+"""Transactions in one request: under a hundred kilobytes, and as many as pools keep in waiting for one account."""
+
+NONCE_LAG_S = 3.0
+"""For how long a server may not know a transaction that another one of the same name took."""
+
+FLOOR_TIP_WEI = 10**6
+"""The least that is offered once an endpoint wants a higher tip; it is doubled until the endpoint is content."""
+
+FLOOR_KEPT_S = 600.0
+"""For how long a tip that an endpoint insisted on is offered without being asked for."""
+
+
+@dataclass(frozen=True, slots=True)
+class TransactionRequest:
+    """What somebody wants to send; ``gas`` is its limit, None for what the estimate says."""
+
+    sender: str
+    to: str | None
+    data: bytes
+    value_wei: int = 0
+    gas: int | None = None
+
+    @property
+    def call(self) -> dict[str, str]:
+        """As the endpoint takes it."""
+        found = {"from": self.sender, "data": "0x" + self.data.hex(), "value": hex(self.value_wei)}
+        return found if self.to is None else found | {"to": self.to}
+
+
+@dataclass(frozen=True, slots=True)
+class Market:
+    """What the chain says before a transaction is signed: the next free nonce, what a block costs, and how much gas it takes."""
+
+    nonce: int
+    fees: Fees
+    block_gas: int
+
+
+class Departures:
+    """One account's. Raises what :func:`veil.chain.endpoints.endpoint.reach` raises."""
+
+    def __init__(self, endpoints: Endpoints, signer: Signer, clock: Clock) -> None:
+        self._endpoints = endpoints
+        self._signer = signer
+        self._clock = clock
+        self._chain_id = 0
+        self._floor_wei = 0
+        self._floor_until_s = 0.0
+        self._used: dict[int, float] = {}
+        """Nonces that are used, whatever an endpoint says, and until when that is believed."""
+        self._leave_together = Batcher(self._depart, most=TOGETHER_MAX, name="send transactions")
+
+    async def close(self) -> None:
+        """Nothing is sent any more."""
+        await self._leave_together.close()
+
+    async def leave(self, ask: TransactionRequest) -> Flight:
+        """Signed and handed over, or perhaps handed over: the endpoint may have left before it answered."""
+        try:
+            async for attempt in AsyncRetrying(
+                retry=retry_if_exception_type((NonceTaken, TooCheap, EndpointBehind)),
+                stop=stop_after_attempt(NONCE_ATTEMPTS),
+                wait=wait_exponential(multiplier=0.005, max=ATTEMPT_PAUSE_MAX_S),
+                reraise=True,
+            ):
+                with attempt:
+                    return await self._leave_together(ask)
+        except NonceTaken as error:
+            raise ChainUnavailable(
+                f"{self._signer.address}: another transaction had the nonce in each of {NONCE_ATTEMPTS} attempts",
+                hint="is another program using this key?",
+            ) from error
+        except EndpointBehind as error:
+            raise ChainUnavailable(f"the RPC endpoint does not keep up: {error}", hint="ask another endpoint") from error
+        except TooCheap as error:
+            raise ChainUnavailable(
+                f"{self._signer.address}: the RPC endpoint wants higher fees than {error.offered}: {error.said}",
+                hint="ask another endpoint, or wait until blocks cost less",
+            ) from error
+        raise AssertionError("unreachable: AsyncRetrying returns or raises")
+
+    def landed(self, nonce: int) -> None:
+        """Its transaction is mined: from now on the chain says that it is used, and after a reorg that it is not."""
+        self._used.pop(nonce, None)
+
+    async def _depart(self, asks: Sequence[TransactionRequest]) -> list[Flight | Exception]:
+        limits, market = await self._prepare(asks)
+        free = self._free(market.nonce, len(asks))
+        found: dict[int, Flight | Exception] = {}
+        signed: dict[int, Flight] = {}
+        for index, (ask, limit) in enumerate(zip(asks, limits, strict=True)):
+            if isinstance(limit, Exception):
+                found[index] = limit
+                continue
+            try:
+                signed[index] = await self.sign(replace(ask, gas=limit), free[len(signed)], market.fees)
+            except VeilError as error:
+                found[index] = error
+        refusals = await self._hand_over(list(signed.values()))
+        for (index, flight), refusal in zip(signed.items(), refusals, strict=True):
+            found[index] = refusal or flight
+        return [found[index] for index in range(len(asks))]
+
+    def _free(self, first: int, count: int) -> list[int]:
+        """``count`` nonces from ``first`` on, without those that were just used."""
+        now = self._clock.monotonic_s()
+        self._used = {nonce: until for nonce, until in self._used.items() if until > now}
+        candidates = range(first, first + count + len(self._used))
+        return [nonce for nonce in candidates if nonce not in self._used][:count]
+
+    async def _prepare(self, asks: Sequence[TransactionRequest]) -> tuple[list[int | VeilError], Market]:
+        """Each one's gas limit, or why it is refused; and the market."""
+        unknown = [ask for ask in asks if ask.gas is None]
+
+        async def read(rpc: Rpc) -> tuple[list[int | VeilError], Market]:
+            calls = [*(("eth_estimateGas", [ask.call]) for ask in unknown), *self._market_calls()]
+            answers = await rpc.batch(calls)
+            market = self._market_in(answers[len(unknown) :])
+            estimates = iter([await self._limit(rpc, *one, market) for one in zip(unknown, answers, strict=False)])
+            return [min(ask.gas, market.block_gas) if ask.gas else next(estimates) for ask in asks], market
+
+        return await reach(self._endpoints, read)
+
+    async def _limit(self, rpc: Rpc, ask: TransactionRequest, answer: RpcAnswer, market: Market) -> int | VeilError:
+        """Of gas. Raises what is worth asking again."""
+        try:
+            needed = _number(answer)
+        except RpcRefused as error:
+            if is_behind(error):
+                raise
+            meant = translated(error, ask.data)
+            if meant is not error:
+                return meant
+            balance = int(await rpc.call(str, "eth_getBalance", ask.sender, "latest"), 16)
+            cannot_pay = balance < ask.value_wei or (not balance and market.fees.most)
+            return poor(ask.sender, balance, ask.value_wei) if cannot_pay else error
+        if needed > market.block_gas:
+            return LimitExceeded(
+                f"this needs {needed:,} gas, and a block of this chain has room for {market.block_gas:,}",
+                hint="raise the chain's gas limit, or use another chain",
+            )
+        return min(int(needed * GAS_MARGIN), market.block_gas)
+
+    async def market(self) -> Market:
+        """Now."""
+
+        async def read(rpc: Rpc) -> Market:
+            return self._market_in(await rpc.batch(self._market_calls()))
+
+        return await reach(self._endpoints, read)
+
+    def _market_calls(self) -> list[Call]:
+        asked: list[Call] = [
+            ("eth_getTransactionCount", [self._signer.address, "pending"]),
+            ("eth_getBlockByNumber", ["latest", False]),
+            ("eth_maxPriorityFeePerGas", []),
+            ("eth_gasPrice", []),
+        ]
+        return asked if self._chain_id else [*asked, ("eth_chainId", [])]
+
+    def _market_in(self, answers: Sequence[RpcAnswer]) -> Market:
+        nonce, newest, tip, price, *chain_id = answers
+        if chain_id:
+            self._chain_id = _number(chain_id[0])
+        block = newest.value(_Block)
+        return Market(_number(nonce), self._fees(block.base_fee_per_gas, tip, price), int(block.gas_limit, 16))
+
+    def _fees(self, base_fee: str | None, tip: RpcAnswer, price: RpcAnswer) -> Fees:
+        floor = self._floor_wei if self._clock.monotonic_s() < self._floor_until_s else 0
+        if base_fee is None:
+            return Fees(max(_number(price), floor), None)
+        base = int(base_fee, 16)
+        try:
+            return Fees.of_market(base, max(_number(tip), floor))
+        except RpcRefused:  # some endpoints only know the sum
+            return Fees.of_market(base, max(_number(price) - base, floor))
+
+    async def sign(self, ask: TransactionRequest, nonce: int, fees: Fees) -> Flight:
+        """``ask`` as a transaction with that nonce; it is not sent yet."""
+        transaction = {
+            **fees.fields,
+            "chainId": self._chain_id,
+            "nonce": nonce,
+            "from": ask.sender,
+            "data": ask.data,
+            "value": ask.value_wei,
+            "gas": ask.gas,
+            **({} if ask.to is None else {"to": ask.to}),
+        }
+        return Flight(transaction, await self._signer.sign_transaction(transaction), self._clock.monotonic_s())
+
+    async def hand_over(self, flight: Flight) -> None:
+        """Give a signed transaction to the endpoint; the same one twice is no error. Raises NonceTaken, TooCheap, Behind."""
+        (refusal,) = await self._hand_over([flight])
+        if refusal is not None:
+            raise refusal
+
+    async def _hand_over(self, flights: Sequence[Flight]) -> list[Exception | None]:
+        """Why each was not taken; None for those that were, or that may have been by an endpoint that left."""
+        tries = 0
+
+        async def send(rpc: Rpc) -> list[Exception | None]:
+            nonlocal tries
+            tries += 1
+            answers = await rpc.batch([("eth_sendRawTransaction", ["0x" + flight.raw.hex()]) for flight in flights])
+            errors = [_refusal(answer) for answer in answers]
+            if not any(errors):
+                return [None] * len(flights)
+            refused = [flight for flight, error in zip(flights, errors, strict=True) if error]
+            account = await Account.read(rpc, self._signer.address, refused)
+            return [
+                judged(flight, error, account, again=tries > 1) if error else None
+                for flight, error in zip(flights, errors, strict=True)
+            ]
+
+        try:
+            found = await reach(self._endpoints, send) if flights else []
+        except ChainUnavailable as error:
+            logger.warning("whether %d transactions were taken is not known: %s", len(flights), error.message)
+            found = [None] * len(flights)
+        self._learn(flights, found)
+        return found
+
+    def _learn(self, flights: Sequence[Flight], refusals: Sequence[Exception | None]) -> None:
+        """Which nonces are used now, and what the endpoint wants for its gas."""
+        now = self._clock.monotonic_s()
+        for flight, refusal in zip(flights, refusals, strict=True):
+            if refusal is None or isinstance(refusal, NonceTaken):
+                self._used[flight.nonce] = now + NONCE_LAG_S
+            if isinstance(refusal, TooCheap) and refusal.floor:
+                offered = flight.fees.most if flight.fees.tip is None else flight.fees.tip
+                self._floor_wei, self._floor_until_s = max(2 * offered, FLOOR_TIP_WEI), now + FLOOR_KEPT_S
+
+
+class _Block(msgspec.Struct, frozen=True, rename="camel"):
+    """What a sender needs of the newest block. Chains without EIP-1559 have no base fee."""
+
+    gas_limit: str
+    base_fee_per_gas: str | None = None
+
+
+def _refusal(answer: RpcAnswer) -> RpcRefused | None:
+    try:
+        answer.value(str)
+    except RpcRefused as error:
+        return error
+    return None
+
+
+def _number(answer: RpcAnswer) -> int:
+    return int(answer.value(str), 16)

@@ -1,0 +1,44 @@
+"""What became of transactions: receipts, decoded as far as they are used."""
+
+from dataclasses import dataclass
+
+import msgspec
+from eth_utils.address import to_checksum_address
+
+from veil.chain.endpoints.rpc import LogEntry
+from veil.chain.events import logs
+from veil.chain.events.logs import RawLog
+from veil.types import Address
+
+
+class RpcReceipt(msgspec.Struct, frozen=True, rename="camel"):
+    """As ``eth_getTransactionReceipt`` gives it; numbers are hexadecimal text."""
+
+    transaction_hash: str
+    block_number: str
+    gas_used: str
+    status: str
+    logs: list[LogEntry]
+    contract_address: str | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class SentReceipt:
+    """A mined transaction that succeeded."""
+
+    tx_hash: bytes
+    block: int
+    gas_used: int
+    contract: Address | None
+    logs: tuple[RawLog, ...]
+
+    @classmethod
+    def of(cls, receipt: RpcReceipt) -> "SentReceipt":
+        made = receipt.contract_address
+        return cls(
+            bytes.fromhex(receipt.transaction_hash[2:]),
+            int(receipt.block_number, 16),
+            int(receipt.gas_used, 16),
+            Address(to_checksum_address(made)) if made else None,
+            tuple(map(logs.parse, receipt.logs)),
+        )

@@ -1,0 +1,178 @@
+"""A key that is elsewhere: a signing server that speaks JSON-RPC, as web3signer, clef and geth's own accounts do.
+
+They have two names for signing a transaction and three for signing typed data; geth's accounts sign no typed data at all, so
+that a node with one of them cannot accuse a dead node, which it says when it starts. What a server gives back is checked: one
+that signs with another key, or something else than it was asked to, is refused before anything is sent.
+"""
+
+import logging
+import re
+from typing import Any
+
+import msgspec
+import rlp  # type: ignore[import-untyped]
+from eth_account import Account
+from eth_account.messages import encode_typed_data
+from eth_account.typed_transactions.typed_transaction import TypedTransaction
+from eth_utils.address import is_address, to_checksum_address
+from hexbytes import HexBytes
+
+from veil.chain.endpoints.rpc import Rpc, RpcRefused
+from veil.chain.transactions.signer import LEGACY_V
+from veil.errors import ChainUnavailable, ConfigInvalid, SignatureInvalid
+from veil.types import Address
+
+logger = logging.getLogger(__name__)
+
+SIGN_DEADLINE_S = 10.0
+"""How long one signature may take: a person who has to agree to each is too slow."""
+
+_TRANSACTION = ("eth_signTransaction", "account_signTransaction")
+_TYPED = ("eth_signTypedData", "eth_signTypedData_v4", "account_signTypedData")
+"""Of web3signer; of nodes for development; of clef."""
+
+_SIGNED_FIELDS = ("chainId", "data", "gas", "gasPrice", "maxFeePerGas", "maxPriorityFeePerGas", "nonce", "to", "value")
+_LEGACY_FIELDS = ("nonce", "gasPrice", "gas", "to", "value", "data")
+
+METHOD_NOT_FOUND = -32601
+
+_TRIAL: dict[str, Any] = {
+    "types": {"EIP712Domain": [{"name": "name", "type": "string"}], "Trial": [{"name": "purpose", "type": "string"}]},
+    "primaryType": "Trial",
+    "domain": {"name": "Veil"},
+    "message": {"purpose": "a node looks whether this server signs typed data"},
+}
+"""Good for nothing else: no contract knows such a message."""
+
+
+class _Filled(msgspec.Struct):
+    """What some servers give instead of the raw bytes alone."""
+
+    raw: str
+
+
+class RemoteSigner:
+    """The account ``address`` of the server at ``url``."""
+
+    def __init__(self, url: str, address: Address) -> None:
+        self.address = address
+        self._rpc = Rpc(url, deadline_s=SIGN_DEADLINE_S)
+        self._method: dict[tuple[str, ...], tuple[str]] = {}
+        """Which of several names the server knows, once it has signed."""
+
+    async def check(self) -> None:
+        """See :class:`veil.chain.transactions.signer.Signer`. Raises ChainUnavailable, SignatureInvalid."""
+        try:
+            await self.sign_typed(_TRIAL)
+        except RpcRefused as error:
+            if not _is_unknown(error):
+                raise
+            logger.warning(
+                "%s signs no typed data (EIP-712): this node can write, but never accuse a dead one. web3signer and clef can",
+                self._rpc.name,
+            )
+
+    async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
+        """See :class:`veil.chain.transactions.signer.Signer`. Raises ChainUnavailable, SignatureInvalid."""
+        asked = {name: _quantity(value) for name, value in transaction.items() if name not in ("type", "from")}
+        answer = await self._ask_any(_TRANSACTION, {**asked, "from": self.address})
+        raw = bytes(HexBytes(answer))
+        self._check(raw, transaction)
+        return raw
+
+    async def sign_typed(self, message: dict[str, Any]) -> bytes:
+        """See :class:`veil.chain.transactions.signer.Signer`. Raises ChainUnavailable, SignatureInvalid."""
+        answer = await self._ask_any(_TYPED, self.address, _jsonable(message))
+        signature = bytes(HexBytes(answer))
+        try:
+            by = Account.recover_message(encode_typed_data(full_message=message), signature=signature)
+        except Exception as error:
+            raise SignatureInvalid(f"{self._rpc.name} gave no signature", hint="see the signing server's log") from error
+        if by.lower() != self.address.lower():
+            raise SignatureInvalid(f"{self._rpc.name} signed as {by}, not as {self.address}", hint="check the server's keys")
+        return signature
+
+    async def _ask_any(self, methods: tuple[str, ...], *params: Any) -> str:
+        """The answer of the first method that the server has. Raises as :meth:`_ask`: a reason before an unknown name."""
+        refusals = []
+        for method in self._method.get(methods, methods):
+            try:
+                answer = await self._ask(method, *params)
+            except RpcRefused as error:
+                refusals.append(error)
+                continue
+            self._method[methods] = (method,)
+            return answer
+        raise next((error for error in refusals if not _is_unknown(error)), refusals[0])
+
+    async def _ask(self, method: str, *params: Any) -> str:
+        try:
+            found = await self._rpc.call(str | _Filled, method, *params)  # type: ignore[arg-type]
+        except RpcRefused:
+            raise
+        except ChainUnavailable as error:
+            raise ChainUnavailable(
+                f"the signing server {self._rpc.name} does not sign: {error.message}",
+                hint="start it, or name another signer with --keystore",
+            ) from error
+        finally:
+            await self._rpc.close()
+        return found.raw if isinstance(found, _Filled) else str(found)
+
+    def _check(self, raw: bytes, transaction: dict[str, Any]) -> None:
+        try:
+            by = Account.recover_transaction(raw)
+            fields = _fields(raw)
+        except Exception as error:
+            raise SignatureInvalid(f"{self._rpc.name} gave no signed transaction", hint="see the server's log") from error
+        changed = [name for name in _SIGNED_FIELDS if _number(fields.get(name)) != _number(transaction.get(name))]
+        if by.lower() != self.address.lower() or changed:
+            raise SignatureInvalid(
+                f"{self._rpc.name} signed as {by}, with {', '.join(changed) or 'nothing'} changed", hint="check the server's keys"
+            )
+
+
+def _is_unknown(error: RpcRefused) -> bool:
+    """Whether the server has no such method."""
+    return error.code == METHOD_NOT_FOUND or re.search("method|not (implemented|supported)", error.said.lower()) is not None
+
+
+def _fields(raw: bytes) -> dict[str, Any]:
+    """Of a signed transaction, of either kind."""
+    if raw[0] < 0xC0:  # a list begins there, and a typed transaction with its type
+        return dict(TypedTransaction.from_bytes(HexBytes(raw)).as_dict())
+    *values, v, _, _ = rlp.decode(raw)
+    found = dict(zip(_LEGACY_FIELDS, values, strict=True))
+    numbers = {name: int.from_bytes(value, "big") for name, value in found.items() if name not in ("to", "data")}
+    return found | numbers | {"chainId": (int.from_bytes(v, "big") - LEGACY_V) // 2}
+
+
+def remote(where: str) -> RemoteSigner:
+    """The signer that ``URL#ADDRESS`` means. Raises ConfigInvalid."""
+    url, _, address = where.partition("#")
+    if not is_address(address):
+        raise ConfigInvalid(f"{url}: which account?", hint="append it: http://HOST:PORT#0x… (40 hexadecimal digits)")
+    return RemoteSigner(url, Address(to_checksum_address(address)))
+
+
+def _quantity(value: Any) -> Any:
+    if isinstance(value, bytes):
+        return "0x" + value.hex()
+    return hex(value) if isinstance(value, int) else value
+
+
+def _number(value: Any) -> Any:
+    """A field in a form in which both sides' are equal: bytes of what may be text, numbers as they are."""
+    if value is None:
+        return b""
+    if isinstance(value, str):
+        return bytes(HexBytes(value))
+    return bytes(value) if isinstance(value, bytes) else value
+
+
+def _jsonable(value: Any) -> Any:
+    if isinstance(value, dict):
+        return {name: _jsonable(part) for name, part in value.items()}
+    if isinstance(value, list):
+        return [_jsonable(part) for part in value]
+    return "0x" + value.hex() if isinstance(value, bytes) else value

@@ -1,0 +1,279 @@
+"""One account's transactions, from what is to be done to the receipt.
+
+They leave as :mod:`veil.chain.transactions.departures` says; whoever loses a race for a nonce takes the next one. While one waits
+it is looked what became of it: somebody used the nonce (then it is sent with a new one), the pool forgot it (the same again), it
+stays there (the same with higher fees, within bounds), or an earlier nonce is used by nobody (then nothing is sent to oneself
+there, so that it can be mined).
+"""
+
+import asyncio
+import bisect
+import contextlib
+import logging
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any
+
+from veil.chain import reverts
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import Rpc, RpcRefused
+from veil.chain.transactions.batching import Batcher
+from veil.chain.transactions.departures import NONCE_ATTEMPTS, Departures, TransactionRequest
+from veil.chain.transactions.flight import GAP_FILLS_MAX, Flight
+from veil.chain.transactions.judgement import EndpointBehind, NonceTaken, TooCheap
+from veil.chain.transactions.receipts import RpcReceipt, SentReceipt
+from veil.chain.transactions.signer import Signer
+from veil.errors import ChainUnavailable, DeadlineExceeded, Refused, VeilError
+from veil.types import Address, Clock, SystemClock
+
+logger = logging.getLogger(__name__)
+
+DEADLINE_S = 60.0
+"""How long a transaction may take to be mined, from when it left or the one before it was mined."""
+
+REPLACE_AFTER_S = 15.0
+"""How long one version of a transaction is waited for before it is replaced: a slot of 12 s, and time to hear of it."""
+
+OUT_OF_GAS_SHARE = 0.95
+"""A failed transaction that used this much of its limit ran out of gas: each call withholds 1/64 (EIP-150), the proxy is one."""
+
+POLL_FIRST_S = 0.01
+POLL_LAST_S = 0.5
+"""Between looks for a receipt: the first ones are quick for chains that mine at once."""
+
+POLL_GROWTH = 1.4
+
+RECEIPT_LOOKS = 4
+"""How often a receipt is looked for after its nonce was used, before another transaction is thought to have it."""
+
+CHECK_EVERY_S = 2.0
+"""How often a waiting transaction is looked for in the pool."""
+
+LOOKED_AFTER = 32
+"""How many of the waiting transactions are looked after, lowest nonces first: the others cannot be mined before those."""
+
+GAS_FOR_NOTHING = 21_000
+"""What a transaction costs that does nothing."""
+
+
+class Sender:
+    """One per key and process (several work too: they only race)."""
+
+    def __init__(
+        self,
+        endpoints: Endpoints,
+        signer: Signer,
+        *,
+        deadline_s: float = DEADLINE_S,
+        replace_after_s: float = REPLACE_AFTER_S,
+        check_every_s: float = CHECK_EVERY_S,
+        clock: Clock | None = None,
+    ) -> None:
+        self.endpoints = endpoints
+        self._signer = signer
+        self._deadline_s = deadline_s
+        self._replace_after_s = replace_after_s
+        self._check_every_s = check_every_s
+        self._clock = clock or SystemClock()
+        self._departures = Departures(endpoints, signer, self._clock)
+        self._receipts = Batcher(self._read_receipts, most=2 * LOOKED_AFTER, name="read receipts")
+        self._waiting: list[int] = []
+        """The nonces of what is on its way, in their order."""
+        self._landed_s = float("-inf")
+        """When one of them was last mined."""
+        self._closed = False
+
+    async def close(self) -> None:
+        """What was sent may still be mined; whoever waits for it gets ChainUnavailable."""
+        self._closed = True
+        await self._departures.close()
+        await self._receipts.close()
+
+    async def send(
+        self,
+        to: Address | None,
+        data: bytes,
+        *,
+        value_wei: int = 0,
+        gas: int | None = None,
+        left: Callable[[], None] = lambda: None,
+    ) -> SentReceipt:
+        """Mined and successful, or an error: the contract's (:mod:`veil.chain.reverts`), ChainUnavailable,
+        DeadlineExceeded (it may still be mined), Refused (no ether). ``left`` is called when the endpoint has it."""
+        ask, fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
+        for _ in range(NONCE_ATTEMPTS):
+            flight = await self._departures.leave(ask)
+            left()
+            receipt = await self._wait(flight)
+            if receipt is None:
+                continue
+            if int(receipt.status, 16) == 1:
+                return SentReceipt.of(receipt)
+            limit = int(flight.transaction["gas"])
+            if not fixed and int(receipt.gas_used, 16) >= limit * OUT_OF_GAS_SHARE:
+                ask, fixed = TransactionRequest(ask.sender, to, data, value_wei, 2 * limit), True
+                continue
+            raise await self._why(ask, receipt)
+        raise ChainUnavailable(
+            f"{self._signer.address}: {NONCE_ATTEMPTS} transactions in a row lost their nonce or their gas",
+            hint="is another program sending with the same key all the time?",
+        )
+
+    # waiting
+
+    async def _wait(self, flight: Flight) -> RpcReceipt | None:
+        """The receipt, or None when another transaction used the nonce."""
+        bisect.insort(self._waiting, flight.nonce)
+        try:
+            receipt = await self._watch(flight)
+        finally:
+            self._waiting.remove(flight.nonce)
+        if receipt is not None:
+            self._departures.landed(flight.nonce)
+            self._landed_s = self._clock.monotonic_s()
+        return receipt
+
+    async def _watch(self, flight: Flight) -> RpcReceipt | None:
+        pause, left_s = POLL_FIRST_S, self._clock.monotonic_s()
+        checked = left_s
+        while True:
+            await asyncio.sleep(pause)
+            pause = min(pause * POLL_GROWTH, POLL_LAST_S)
+            deadline = max(left_s, self._landed_s) + self._deadline_s
+            now, first = self._clock.monotonic_s(), self._is_among_the_first(flight)
+            with self._patience():
+                receipt = await self._mined(flight) if first else None
+                if receipt is not None:
+                    return receipt
+                if first and checked + self._check_every_s < now <= deadline:
+                    checked = now
+                    if not await self._can_be_mined(flight):
+                        receipt = await self._settled(flight)
+                        if receipt is not None or not await self._is_known(flight):
+                            return receipt
+                if first and flight.sent_s + self._replace_after_s < now <= deadline:
+                    await self._replace(flight)
+            if now > deadline:
+                raise DeadlineExceeded(
+                    f"transaction {flight.hash} is not mined after {self._deadline_s:.0f} s",
+                    hint="it may still be: look at the object again before you repeat it",
+                )
+
+    @contextlib.contextmanager
+    def _patience(self) -> Iterator[None]:
+        """An endpoint that fails says nothing about a transaction that was sent: it is looked for again."""
+        try:
+            yield
+        except ChainUnavailable as error:
+            if self._closed:
+                raise
+            logger.info("%s waits for a transaction, and the endpoint fails: %s", self._signer.address, error.message)
+
+    def _is_among_the_first(self, flight: Flight) -> bool:
+        return bisect.bisect_left(self._waiting, flight.nonce) < LOOKED_AFTER
+
+    async def _settled(self, flight: Flight) -> RpcReceipt | None:
+        """The receipt once its nonce is used. Nodes count a nonce before they know the receipt: it is looked for again."""
+        for look in range(RECEIPT_LOOKS):
+            receipt = await self._mined(flight)
+            if receipt is not None:
+                return receipt
+            await asyncio.sleep(POLL_LAST_S * look)
+        return None
+
+    async def _is_known(self, flight: Flight) -> bool:
+        """Whether the endpoint has any version of it. Raises ChainUnavailable."""
+
+        async def read(rpc: Rpc) -> bool:
+            asked = [("eth_getTransactionByHash", ["0x" + tx_hash.hex()]) for tx_hash in flight.hashes]
+            return any(answer.optional(dict[str, Any]) for answer in await rpc.batch(asked))
+
+        return await reach(self.endpoints, read)
+
+    async def _mined(self, flight: Flight) -> RpcReceipt | None:
+        receipts = await asyncio.gather(*(self._receipts(tx_hash) for tx_hash in flight.hashes))
+        return next((receipt for receipt in receipts if receipt is not None), None)
+
+    async def _read_receipts(self, hashes: Sequence[bytes]) -> list[RpcReceipt | Exception | None]:
+        async def read(rpc: Rpc) -> list[RpcReceipt | Exception | None]:
+            answers = await rpc.batch([("eth_getTransactionReceipt", ["0x" + tx_hash.hex()]) for tx_hash in hashes])
+            return [answer.optional(RpcReceipt) for answer in answers]
+
+        return await reach(self.endpoints, read)
+
+    async def _can_be_mined(self, flight: Flight) -> bool:
+        """Whether it still can; sends it again in case that it was forgotten, and fills a gap before it."""
+        used, free = await self._nonces()
+        if used > flight.nonce:
+            return False
+        try:
+            await self._departures.hand_over(flight)
+        except NonceTaken:
+            return True
+        except TooCheap:
+            await self._replace(flight)
+            return True
+        except (EndpointBehind, VeilError) as error:
+            logger.info("transaction %s is not taken once more, and may be mined all the same: %s", flight.hash, error)
+            return True
+        # Seen twice, because whoever has that nonce sends it again by itself.
+        if free < flight.nonce and free == flight.gap_seen and flight.gap_fills < GAP_FILLS_MAX:
+            await self._fill(free, flight)
+        flight.gap_seen = free if free < flight.nonce else None
+        return True
+
+    async def _nonces(self) -> tuple[int, int]:
+        """The first that no block has, and the first that the pool does not have either."""
+
+        async def read(rpc: Rpc) -> tuple[int, int]:
+            asked = [("eth_getTransactionCount", [self._signer.address, block]) for block in ("latest", "pending")]
+            used, free = await rpc.batch(asked)
+            return int(used.value(str), 16), int(free.value(str), 16)
+
+        return await reach(self.endpoints, read)
+
+    async def _fill(self, nonce: int, flight: Flight) -> None:
+        logger.warning("%s: nonce %d is used by no transaction: filling it", self._signer.address, nonce)
+        flight.gap_fills += 1
+        fees = (await self._departures.market()).fees
+        nothing = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
+        try:
+            await self._departures.hand_over(await self._departures.sign(nothing, nonce, fees))
+        except (NonceTaken, TooCheap, EndpointBehind):
+            logger.debug("nonce %d cannot be filled now", nonce)
+
+    async def _replace(self, flight: Flight) -> None:
+        """The same nonce with higher fees, unless that is once too often or too dear."""
+        fees = flight.next_fees((await self._departures.market()).fees)
+        flight.sent_s = self._clock.monotonic_s()
+        if fees is None:
+            return
+        transaction = flight.transaction | fees.fields
+        try:
+            newer = Flight(transaction, await self._signer.sign_transaction(transaction), flight.sent_s)
+            await self._departures.hand_over(newer)
+        except (NonceTaken, TooCheap, EndpointBehind):
+            return
+        except VeilError as error:
+            logger.warning("not replaced: %s", error.message)
+            return
+        logger.info("transaction with nonce %d replaced: up to %d wei per gas", flight.nonce, fees.most)
+        flight.replaced(newer)
+
+    async def _why(self, ask: TransactionRequest, receipt: RpcReceipt) -> VeilError:
+        """Why a mined transaction reverted, by asking for it again on top of its block, or of the newest where that is gone."""
+        for block in (receipt.block_number, "latest"):
+            try:
+                await self.endpoints.current().call(str, "eth_call", ask.call, block)
+            except RpcRefused as error:
+                known = reverts.from_refusal(error, ask.data)
+                if known is not None:
+                    return known
+                continue
+            except ChainUnavailable:
+                logger.debug("the endpoint left before it told why a transaction reverted")
+            break
+        return Refused(
+            f"transaction {receipt.transaction_hash} was reverted, and would not be now",
+            hint="somebody was faster: read again, then repeat",
+        )
