@@ -4,7 +4,7 @@ from pathlib import Path
 
 import msgspec
 
-from veil.cli.convert import converted, printed
+from veil.cli.objects.convert import converted, printed
 from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validate import read

@@ -14,7 +14,7 @@ import pytest
 from hatchling.builders.wheel import WheelBuilder
 
 from veil import __version__
-from veil.cli.evaluator import installing
+from veil.cli.nodes.evaluator import installing
 from veil.errors import ConfigInvalid
 from veil.fhe import installed
 
@@ -81,7 +81,7 @@ def test_it_is_installed_without_what_its_packages_ask_for(monkeypatch: pytest.M
         *("/env/bin/python", "-m", "pip", "install", "--no-deps", "--require-hashes", "-r"),
         str(installed.PACKAGES),
     ]
-    monkeypatch.setattr("veil.cli.evaluator.shutil.which", lambda name: f"/bin/{name}")
+    monkeypatch.setattr("veil.cli.nodes.evaluator.shutil.which", lambda name: f"/bin/{name}")
     assert installing("/env/bin/python", has_pip=False)[:5] == [
         "/bin/uv",
         "pip",
@@ -89,7 +89,7 @@ def test_it_is_installed_without_what_its_packages_ask_for(monkeypatch: pytest.M
         "--python",
         "/env/bin/python",
     ]
-    monkeypatch.setattr("veil.cli.evaluator.shutil.which", lambda name: None)
+    monkeypatch.setattr("veil.cli.nodes.evaluator.shutil.which", lambda name: None)
     with pytest.raises(ConfigInvalid, match="neither pip"):
         installing("/env/bin/python", has_pip=False)
     with pytest.raises(installed.EvaluatorMissing, match=r"not there for Python 3\.13"):

@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 F = TypeVar("F", bound=Callable[..., Any])
 
 
-class Connection:
+class NodeConnection:
     """What the global options say; opened by the verbs that need a node."""
 
     def __init__(self, kubeconfig: Path | None, context: str) -> None:

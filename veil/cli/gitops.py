@@ -5,8 +5,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import Connection, namespace_option, parse_duration
-from veil.cli.diff import DIFFERENT, Comparing, show
+from veil.cli.connection import NodeConnection, namespace_option, parse_duration
+from veil.cli.objects.diff import DIFFERENT, Comparing, show
 from veil.cli.output import columns, dump, progress, without_notes
 
 if TYPE_CHECKING:
@@ -28,7 +28,7 @@ def gitops() -> None:
 @click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="the whole objects instead")
 @namespace_option
 @click.pass_obj
-def get(connection: Connection, names: tuple[str, ...], output: str | None, namespace: str) -> None:
+def get(connection: NodeConnection, names: tuple[str, ...], output: str | None, namespace: str) -> None:
     """Show which commit each source has applied, when it was last in sync, and what keeps it back."""
     from veil.client.kinds import GITSOURCES
 
@@ -50,12 +50,12 @@ def get(connection: Connection, names: tuple[str, ...], output: str | None, name
 @click.option("-o", "--output", type=click.Choice(["json"]), help="the commit and each object before and after instead")
 @namespace_option
 @click.pass_obj
-def diff(connection: Connection, name: str, output: str | None, namespace: str) -> None:
+def diff(connection: NodeConnection, name: str, output: str | None, namespace: str) -> None:
     """Show what the newest commit would change, also while the source is suspended.
 
     Exit code 0: nothing, 1: something, 2 or more: an error.
     """
-    from veil.cli.differences import difference
+    from veil.cli.objects.differences import difference
     from veil.client import requests
     from veil.client.kinds import GITSOURCES
 
@@ -80,7 +80,7 @@ def diff(connection: Connection, name: str, output: str | None, namespace: str) 
 @click.option("--timeout", default="5m", show_default=True, help="how long to wait, e.g. 30s, 5m")
 @namespace_option
 @click.pass_obj
-def reconcile(connection: Connection, name: str, prune: bool, wait: bool, timeout: str, namespace: str) -> None:
+def reconcile(connection: NodeConnection, name: str, prune: bool, wait: bool, timeout: str, namespace: str) -> None:
     """Sync now instead of at the next interval. Exit code 1 when the newest commit could not be applied."""
     from veil.client.kinds import GITSOURCES
     from veil.errors import Conflict
@@ -109,7 +109,7 @@ def reconcile(connection: Connection, name: str, prune: bool, wait: bool, timeou
 @click.argument("name")
 @namespace_option
 @click.pass_obj
-def suspend(connection: Connection, name: str, namespace: str) -> None:
+def suspend(connection: NodeConnection, name: str, namespace: str) -> None:
     """Fetch, apply, correct and remove nothing until `resume`. What runs goes on."""
     _set_suspended(connection, name, namespace, suspended=True)
 
@@ -118,12 +118,12 @@ def suspend(connection: Connection, name: str, namespace: str) -> None:
 @click.argument("name")
 @namespace_option
 @click.pass_obj
-def resume(connection: Connection, name: str, namespace: str) -> None:
+def resume(connection: NodeConnection, name: str, namespace: str) -> None:
     """Follow the repository again, beginning with its newest commit."""
     _set_suspended(connection, name, namespace, suspended=False)
 
 
-def _set_suspended(connection: Connection, name: str, namespace: str, *, suspended: bool) -> None:
+def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, suspended: bool) -> None:
     from veil.client.kinds import GITSOURCES
 
     where = connection.namespace(namespace)

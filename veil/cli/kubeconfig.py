@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from veil.cli.connection import Connection
+from veil.cli.connection import NodeConnection
 
 
 @click.command()
@@ -12,7 +12,7 @@ from veil.cli.connection import Connection
     "--write", "target", type=click.Path(path_type=Path), help="write it to this file (mode 0600) instead of printing it"
 )
 @click.pass_obj
-def kubeconfig(connection: Connection, target: Path | None) -> None:
+def kubeconfig(connection: NodeConnection, target: Path | None) -> None:
     """Print the kubeconfig, e.g. `veil kubeconfig --write ~/.kube/veil && KUBECONFIG=~/.kube/veil kubectl get workloads`."""
     from veil.client.kubeconfig import dump, write
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.connection import Connection
+from veil.cli.connection import NodeConnection
 
 if TYPE_CHECKING:
     from veil.client.kubeconfig import KubeConfig
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 @click.option("--no-browser", is_flag=True, help="print the address and open nothing")
 @click.option("--port", type=click.IntRange(0, 65535), default=0, help="of this machine's loopback (default: one that is free)")
 @click.pass_obj
-def ui(connection: Connection, no_browser: bool, port: int) -> None:
+def ui(connection: NodeConnection, no_browser: bool, port: int) -> None:
     """Open the console in a browser: members, workloads, rounds, keys, events. Ctrl-C ends it.
 
     It is served to this machine alone and speaks with the kubeconfig's node. The printed address opens one session, within five
@@ -45,6 +45,6 @@ async def _serve(config: "KubeConfig", port: int, *, opens: bool) -> None:
 
 def words() -> dict[str, Any]:
     """What `veil why` says of each reason."""
-    from veil.cli.explanations import EXPLANATIONS
+    from veil.cli.diagnosis.explanations import EXPLANATIONS
 
     return {reason: {**known._asdict(), "cause": str(known.cause)} for reason, known in EXPLANATIONS.items()}

@@ -16,8 +16,8 @@ import pytest
 
 from veil.agent.capacity import SYSTEM_RESERVE
 from veil.agent.own_use import OwnUse
-from veil.cli import container_checks
-from veil.cli.node_checks import Level
+from veil.cli.diagnosis import container_checks
+from veil.cli.diagnosis.node_checks import Level
 from veil.config import NodeSettings, write_settings
 from veil.errors import ContainerFailed
 from veil.node.runtimes import daemon_socket, leave_room

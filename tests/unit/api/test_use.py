@@ -11,8 +11,8 @@ import pytest
 from prometheus_client.parser import text_string_to_metric_families
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.cli.connection import Connection
-from veil.cli.top import top
+from veil.cli.connection import NodeConnection
+from veil.cli.instances.top import top
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
@@ -76,7 +76,7 @@ async def test_kubernetes_tools_find_it_and_read_it(door: Path) -> None:
 
 async def run_top(path: Path, socket: Path, *words: str) -> None:
     write(path, {"test": unix_config(socket)}, "test")
-    await asyncio.to_thread(top.main, list(words), obj=Connection(path, ""), standalone_mode=False)
+    await asyncio.to_thread(top.main, list(words), obj=NodeConnection(path, ""), standalone_mode=False)
 
 
 async def test_the_largest_comes_first(door: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:

@@ -9,7 +9,9 @@ import pytest
 HEAVY = ("aiohttp", "web3", "concrete", "libp2p", "numpy", "jsonschema", "kopf", "grpc", "trio", "rich", "veil.dev", "veil.node")
 
 
-@pytest.mark.parametrize("modules", ["veil.cli.main", "veil.cli.get,veil.cli.logs,veil.cli.wait,veil.client.blocking"])
+@pytest.mark.parametrize(
+    "modules", ["veil.cli.main", "veil.cli.objects.get,veil.cli.instances.logs,veil.cli.objects.wait,veil.client.blocking"]
+)
 def test_nothing_heavy_is_imported_for_the_common_verbs(modules: str) -> None:
     code = f"import sys\nfor m in {modules!r}.split(','): __import__(m)\nprint([m for m in {HEAVY!r} if m in sys.modules])"
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
@@ -19,16 +21,18 @@ def test_nothing_heavy_is_imported_for_the_common_verbs(modules: str) -> None:
 def test_every_verb_and_group_is_there_and_has_help() -> None:
     from click.testing import CliRunner
 
-    from veil.cli.main import GROUPS, VERBS, veil
+    from veil.cli.main import SECTIONS, veil
 
     listed = CliRunner().invoke(veil, ["--help"])
     assert listed.exit_code == 0
-    for name in VERBS:
+    names = [name for section in SECTIONS for name in section.commands]
+    for name in names:
         assert name in listed.output
         shown = CliRunner().invoke(veil, [name, "--help"])
         assert (shown.exit_code, "Usage:" in shown.output) == (0, True)
     groups = {"dev", "node", "key", "evaluator", "image", "policy", "cluster", "dispute", "gitops", "rights", "role", "rollout"}
-    assert groups == GROUPS.keys()
+    assert groups <= set(names)
+    assert all(f"{section.title}:" in listed.output.splitlines() for section in SECTIONS)
 
 
 def test_a_valid_manifest_needs_no_heavy_library() -> None:

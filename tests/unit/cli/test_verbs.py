@@ -11,7 +11,7 @@ import yaml
 
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.cli import cordon
+from veil.cli.nodes import cordon
 from veil.errors import ChainUnavailable, Conflict, DeadlineExceeded, InvalidInput, NotFound
 from veil.rollout.status import withheld_status
 

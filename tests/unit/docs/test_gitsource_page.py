@@ -6,7 +6,7 @@ from typing import Any
 
 import yaml
 
-from veil.cli.explanations import EXPLANATIONS, Cause
+from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause
 from veil.cli.gitops import gitops
 from veil.manifest.schemas import schema
 from veil.manifest.validate import read

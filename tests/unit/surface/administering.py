@@ -226,7 +226,7 @@ def _governance(place: _Place) -> None:
     place.told("cluster", "proposals")
     place.told("cluster", "vote", PROPOSED.id.hex(), "for")
     place.told("cluster", "schedule", PROPOSED.id.hex())
-    with patch("veil.cli.channel._deploy", AsyncMock(return_value=SOMEBODY)):
+    with patch("veil.cli.registry.channel._deploy", AsyncMock(return_value=SOMEBODY)):
         place.told("cluster", "channel")
     deployed = Deployment(Address(SOMEBODY), 1, Address(SOMEBODY), Address(SOMEBODY))
     with (
@@ -243,7 +243,7 @@ def _epochs(place: _Place) -> None:
     place.told("key", "list")
     place.told("key", "show", str(EPOCH.epoch))
     dealt = Dealt(EPOCH, digest(EPOCH), (place.identity.peer_id,), 1)
-    with patch("veil.cli.key._ceremony", AsyncMock(return_value=(dealt, place.home))):
+    with patch("veil.cli.registry.key._ceremony", AsyncMock(return_value=(dealt, place.home))):
         place.told("key", "ceremony", "--threshold", "2", "--committee", str(place.home / "node.env"))
 
 

@@ -6,8 +6,8 @@ import click
 
 from tests.unit.surface.entries import Entries, Facts, Name, facts
 from veil.api.status import code_and_reason
-from veil.cli.audit import EXIT_CODES
 from veil.cli.main import INTERRUPTED, veil
+from veil.cli.registry.audit import EXIT_CODES
 from veil.errors import VeilError
 
 

@@ -9,7 +9,7 @@ from pathlib import Path
 from unittest.mock import Mock
 
 from tests.unit.surface.entries import Entries, Name, facts
-from veil.cli.explanations import EXPLANATIONS
+from veil.cli.diagnosis.explanations import EXPLANATIONS
 from veil.node.own_conditions import NodeConditions
 
 ROOT = Path(__file__).parents[3]

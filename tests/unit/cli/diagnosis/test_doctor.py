@@ -16,11 +16,11 @@ import pytest
 from tests.doubles.api import FakeNode
 from veil.chain.endpoints.rpc import RpcAnswer, _Response
 from veil.chain.transactions.signer import LocalSigner
-from veil.cli import local_checks
-from veil.cli.doctor import exit_code
+from veil.cli.diagnosis import local_checks
+from veil.cli.diagnosis.doctor import exit_code
+from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, CheckResult, Level, findings, key_holders, own_node
 from veil.cli.main import run
-from veil.cli.node_checks import ADVICE, ADVICE_BY_REASON, Finding, Level, findings, key_holders, own_node
-from veil.cli.registered import holds_a_share
+from veil.cli.registry.registration import holds_a_share
 from veil.client import kinds
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
@@ -55,7 +55,7 @@ HERE = condition("Reachable", reason="SwimAlive")
 AWAY = condition("Reachable", "False", "SwimDown")
 
 
-def told(*nodes: dict[str, Any]) -> dict[str, Finding]:
+def told(*nodes: dict[str, Any]) -> dict[str, CheckResult]:
     return {finding.check: finding for finding in findings(nodes)}
 
 
@@ -127,7 +127,7 @@ def test_members_that_depend_on_one_are_named_at_each_of_them() -> None:
 
 
 def test_a_key_holder_that_has_left_is_named() -> None:
-    def of(*members: str) -> list[Finding]:
+    def of(*members: str) -> list[CheckResult]:
         epoch = {"spec": {"committee": ["a", "b", "c"]}, "status": {"phase": "Active"}}
         gone = a_node("n9", phase="Leaving", peerID="c")
         nodes = [gone, *(a_node(f"n{index}", peerID=peer) for index, peer in enumerate(members))]
@@ -223,11 +223,11 @@ def directory(tmp_path: Path) -> Path:
     return home
 
 
-def local(directory: Path) -> dict[str, Finding]:
+def local(directory: Path) -> dict[str, CheckResult]:
     return {finding.check: finding for finding in local_checks.findings(directory, NOW_S)}
 
 
-async def chain(directory: Path, rpc: FakeRpc) -> dict[str, Finding]:
+async def chain(directory: Path, rpc: FakeRpc) -> dict[str, CheckResult]:
     found = await local_checks._chain(load_settings(directory, {}), NOW_S, lambda url: rpc)  # type: ignore[arg-type,return-value]
     assert rpc.closed
     return {finding.check: finding for finding in found}

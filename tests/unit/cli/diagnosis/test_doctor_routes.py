@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from veil.agent.networks import bridge_name
-from veil.cli.node_checks import Finding, Level
-from veil.cli.route_checks import SUBNETS, findings, free_subnet
+from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.cli.diagnosis.route_checks import SUBNETS, findings, free_subnet
 from veil.config import load_settings
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
@@ -18,7 +18,7 @@ PODMAN = ROUTE.format("podman0", "0000580A", "0000FFFF")
 """10.88.0.0/16, as a machine with the lowest byte first has it."""
 
 
-def found(directory: Path, *routes: str, **values: str) -> list[Finding]:
+def found(directory: Path, *routes: str, **values: str) -> list[CheckResult]:
     table = directory / "route"
     table.write_text("\n".join((HEADER, *routes, "")))
     return list(findings(load_settings(directory, NEEDED | values), table))

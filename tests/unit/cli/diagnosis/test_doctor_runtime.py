@@ -5,16 +5,16 @@ from pathlib import Path
 
 import pytest
 
-from veil.cli import container_checks
-from veil.cli.local_checks import _runtime
-from veil.cli.node_checks import Finding, Level
+from veil.cli.diagnosis import container_checks
+from veil.cli.diagnosis.local_checks import _runtime
+from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings, write_settings
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:0", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 SOCKETS = [("containerd", "VEIL_CONTAINERD_SOCKET"), ("docker", "VEIL_DOCKER_SOCKET")]
 
 
-def found(directory: Path, **values: str) -> Finding:
+def found(directory: Path, **values: str) -> CheckResult:
     (finding,) = _runtime(load_settings(directory, NEEDED | values))
     return finding
 
@@ -28,7 +28,7 @@ def test_the_socket_of_the_runtime_in_use_is_tried(tmp_path: Path, runtime: str,
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(path))
         server.listen()
-        assert found(tmp_path, **values) == Finding("runtime", Level.OK, f"{path} takes connections")
+        assert found(tmp_path, **values) == CheckResult("runtime", Level.OK, f"{path} takes connections")
 
 
 def test_only_plain_processes_are_called_not_isolated(tmp_path: Path) -> None:
@@ -46,6 +46,6 @@ def test_what_runs_each_runtime_class_is_asked_for_its_version(tmp_path: Path) -
     classes = f"gvisor={program},gone={tmp_path}/gone,silent={silent},kata=io.containerd.nowhere.v2"
     write_settings(tmp_path, NEEDED | {"VEIL_RUNTIMES": classes, "VEIL_CONTAINERD_SOCKET": str(tmp_path / "none.sock")})
     gvisor, gone, silent_one, kata = container_checks.findings(tmp_path)
-    assert gvisor == Finding("runtime class gvisor", Level.OK, "runsc version 1")
+    assert gvisor == CheckResult("runtime class gvisor", Level.OK, "runsc version 1")
     assert [one.level for one in (gone, silent_one, kata)] == [Level.FAIL] * 3
     assert "containerd-shim-nowhere-v2 is not there" in kata.said

@@ -10,8 +10,8 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.cli.invocation import Veil
-from veil.cli.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
-from veil.cli.why import (
+from veil.cli.diagnosis.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
+from veil.cli.diagnosis.why import (
     data_notes,
     label_notes,
     leave_notes,

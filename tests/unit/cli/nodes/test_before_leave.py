@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.api import FakeNode, a_node
-from veil.cli import leaving
+from veil.cli.nodes import before_leave
 from veil.errors import Conflict, DeadlineExceeded
 from veil.store.journal import Binding, Journal
 from veil.types import Generation, ObjectId
@@ -16,7 +16,7 @@ LEFT = {"namespace": "default", "name": "hello-1-0", "state": "Moving", "reason"
 
 @pytest.fixture(autouse=True)
 def _quick(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(leaving, "POLL_S", 0.001)
+    monkeypatch.setattr(before_leave, "POLL_S", 0.001)
 
 
 def with_replica(directory: Path, bound: bytes) -> None:
@@ -29,8 +29,8 @@ def with_replica(directory: Path, bound: bytes) -> None:
 async def test_it_waits_until_nothing_is_left(served: FakeNode, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
     served.store.put(a_node())
     served.drainer.left = [[LEFT], [LEFT], []]
-    assert await asyncio.to_thread(leaving.is_running, tmp_path)
-    await asyncio.to_thread(leaving.wait_until_empty, tmp_path, "node-1", 60.0)
+    assert await asyncio.to_thread(before_leave.is_running, tmp_path)
+    await asyncio.to_thread(before_leave.wait_until_empty, tmp_path, "node-1", 60.0)
     assert served.drainer.asked == ["node-1"] * 3
     told = capsys.readouterr()
     assert (told.out, told.err.count("waits for another node to take it (NoNodeFits)")) == ("", 1)
@@ -40,17 +40,17 @@ async def test_it_gives_up_and_says_how_to_go_on(served: FakeNode, tmp_path: Pat
     served.store.put(a_node())
     served.drainer.left = [[LEFT]] * 9
     with pytest.raises(DeadlineExceeded, match="1 replicas are still on node-1") as raised:
-        await asyncio.to_thread(leaving.wait_until_empty, tmp_path, "node-1", 0.0)
+        await asyncio.to_thread(before_leave.wait_until_empty, tmp_path, "node-1", 0.0)
     assert "--now" in raised.value.hint
 
 
 def test_a_node_that_is_stopped_must_not_leave_what_runs_without_it(tmp_path: Path) -> None:
-    assert not leaving.is_running(tmp_path)
-    leaving.refuse_with_remains(tmp_path)
+    assert not before_leave.is_running(tmp_path)
+    before_leave.refuse_with_remains(tmp_path)
     assert not (tmp_path / "journal.db").exists()
     with_replica(tmp_path, b"")
-    leaving.refuse_with_remains(tmp_path)
+    before_leave.refuse_with_remains(tmp_path)
     with_replica(tmp_path, b"a leaf")
     with pytest.raises(Conflict, match="1 replicas may still run") as raised:
-        leaving.refuse_with_remains(tmp_path)
+        before_leave.refuse_with_remains(tmp_path)
     assert "veil node run" in raised.value.hint

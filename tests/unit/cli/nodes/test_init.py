@@ -6,9 +6,9 @@ from pathlib import Path
 import pytest
 
 from veil.chain.transactions.signer import LocalSigner
-from veil.cli import init
+from veil.cli.diagnosis.route_checks import SUBNETS
 from veil.cli.main import run
-from veil.cli.route_checks import SUBNETS
+from veil.cli.nodes import init
 from veil.config import load_settings, settings_by_variable
 from veil.errors import ConfigInvalid
 

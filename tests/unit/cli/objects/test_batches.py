@@ -13,8 +13,8 @@ import yaml
 
 from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.cli import several
-from veil.cli.several import AT_ONCE, IN_VAIN_MAX
+from veil.cli.objects import batches
+from veil.cli.objects.batches import AT_ONCE, IN_VAIN_MAX
 from veil.client.blocking import BlockingClient
 from veil.errors import ChainUnavailable, Conflict, DeadlineExceeded, Forbidden, MeshUnavailable, NotSeenYet, VeilError
 from veil.objects.canonical import Admitted
@@ -223,8 +223,8 @@ async def test_people_see_how_many_are_done(
             await asyncio.sleep(0.01)
         return await apply(wanted, live)
 
-    monkeypatch.setattr(several, "progress", progress)
-    monkeypatch.setattr(several, "LOOK_S", 0.05)
+    monkeypatch.setattr(batches, "progress", progress)
+    monkeypatch.setattr(batches, "LOOK_S", 0.05)
     monkeypatch.setattr(served.writer, "apply", first_waits)
     assert (await veil("apply", "-f", manifest(tmp_path, [a_workload(name) for name in NAMES[:3]]))).code == 0
     assert "applying Workload w00 (2 of 3 applied)" in shown

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.cli.jsonpath import rendered, values
+from veil.cli.objects.jsonpath import rendered, values
 from veil.errors import InvalidInput
 
 LIST: dict[str, Any] = {

@@ -14,7 +14,7 @@ import yaml
 
 from tests.doubles.api import FakeNode, a_workload
 from tests.unit.cli.invocation import Veil
-from veil.cli.addresses import Redirects
+from veil.cli.objects.manifest_urls import Redirects
 from veil.client.kinds import WORKLOADS
 from veil.manifest.parse import MANIFEST_MAX_BYTES
 

@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
-from veil.cli.key import _plan
 from veil.cli.main import run
+from veil.cli.registry.key import _plan
 from veil.errors import ConfigInvalid
 from veil.identity import Identity, parse_peer_id
 
@@ -25,7 +25,7 @@ def test_a_generated_key_is_the_one_whose_peer_is_printed(tmp_path: Path, capsys
 
 
 def test_every_verb_has_help() -> None:
-    from veil.cli.key import key
+    from veil.cli.registry.key import key
 
     assert set(key.commands) == {"activate", "ceremony", "classes", "generate", "list", "public", "publish", "retire", "show"}
     for name in key.commands:

@@ -7,8 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from veil.cli import key
 from veil.cli.main import run
+from veil.cli.registry import key
 from veil.mesh.blobs import BlobStore
 from veil.store.projection import Projection
 from veil.store.rows import EpochRow

@@ -4,7 +4,7 @@ import click
 import pytest
 
 from veil import __version__
-from veil.cli.least_version import LeastVersion, older_members
+from veil.cli.registry.least_version import LeastVersion, older_members
 from veil.types import Obj
 from veil.wire.policy import release_of
 

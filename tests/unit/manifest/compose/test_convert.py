@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 import yaml
 
-from veil.cli.convert import printed
+from veil.cli.objects.convert import printed
 from veil.errors import ManifestInvalid
 from veil.manifest.compose import Converted, convert
 from veil.manifest.compose_draft import Found, Program

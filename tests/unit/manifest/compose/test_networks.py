@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.cli.convert import printed
+from veil.cli.objects.convert import printed
 from veil.manifest.compose import convert
 from veil.manifest.network_policies import read_policies
 from veil.manifest.validate import read

@@ -1,0 +1,48 @@
+"""What the shells' completion offers (:mod:`veil.cli.completion`): kinds, and the names that the node has."""
+
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.connection import NodeConnection
+from veil.errors import VeilError
+
+if TYPE_CHECKING:
+    from veil.client.kinds import Resource
+
+
+def objects(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
+    """Of ``KIND NAME…`` and ``KIND/NAME…``."""
+    from veil.client.kinds import RESOURCES, find
+
+    typed = context.params.get(parameter.name or "") or ()
+    kind, slash, start = incomplete.rpartition("/")
+    try:
+        if slash:
+            return [f"{kind}/{name}" for name in _names(context, find(kind)) if name.startswith(start)]
+        if typed and "/" not in typed[0]:
+            return [name for name in _names(context, find(typed[0])) if name.startswith(incomplete) and name not in typed]
+    except VeilError:
+        return []
+    return sorted({resource.plural for resource in RESOURCES if resource.plural.startswith(incomplete)})
+
+
+def instances(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
+    """Of ``INSTANCE`` and ``workload/NAME``."""
+    from veil.client.kinds import INSTANCES
+
+    if "/" in incomplete:
+        return objects(context, parameter, incomplete)
+    try:
+        return [name for name in _names(context, INSTANCES) if name.startswith(incomplete)]
+    except VeilError:
+        return []
+
+
+def _names(context: click.Context, resource: "Resource") -> list[str]:
+    """Raises VeilError."""
+    given = context.find_root().params
+    connection = NodeConnection(given.get("kubeconfig"), given.get("context") or "")
+    where = connection.namespace(context.params.get("namespace") or "") if resource.namespaced else ""
+    with connection.client() as client:
+        return [item["metadata"]["name"] for item in client.list(resource, where)["items"]]

@@ -1,0 +1,210 @@
+"""What can be found out about a node from its directory, also while it does not run: settings, keys, journal, chain, runtime.
+
+The chain is asked directly, not through the node, so that a node that cannot read it and a chain that is away look different.
+Nothing is written.
+"""
+
+import asyncio
+import os
+import shutil
+import socket
+import sqlite3
+import stat
+from collections.abc import Callable, Iterator
+from pathlib import Path
+
+import psutil
+
+from veil.chain.endpoints import finality
+from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
+from veil.cli.diagnosis import route_checks
+from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.config import NodeSettings, load_settings
+from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
+from veil.fhe import installed
+from veil.identity import Identity, peer_id_text
+from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
+from veil.node.disk import FREE_MIN_BYTES
+from veil.node.following import CLOCK_OFF_MAX_S, SILENCE_MAX_S
+from veil.runtime.sockets import away
+
+CONNECT_TIMEOUT_S = 2.0
+
+NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "cifs", "smb3", "smbfs", "ceph", "fuse.glusterfs", "fuse.sshfs"}
+"""SQLite's write-ahead log needs memory that all who have the file open share, and locks that hold."""
+
+
+def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
+    """Never raises a VeilError: what is wrong is a finding. ``now_s``: this machine's clock, Unix seconds."""
+    try:
+        settings = load_settings(directory)
+    except ConfigInvalid as error:
+        yield CheckResult("settings", Level.FAIL, error.message.replace("\n", "; "), error.hint)
+        return
+    yield CheckResult("settings", Level.OK, f"{directory}: node {settings.name}")
+    yield from _keys(settings)
+    yield from _journal(settings)
+    yield from asyncio.run(_chain(settings, now_s))
+    yield from _runtime(settings)
+    yield from route_checks.findings(settings)
+    yield _evaluator()
+
+
+def _keys(settings: NodeSettings) -> Iterator[CheckResult]:
+    for path in _secret_files(settings):
+        if not path.exists():
+            yield CheckResult("keys", Level.FAIL, f"{path} is missing", "restore it: a node with another key is another node")
+            return
+        if (mode := stat.S_IMODE(path.stat().st_mode)) & 0o077:
+            yield CheckResult("keys", Level.WARN, f"{path} can be read by others (mode {mode:o})", f"chmod 600 {path}")
+            return
+    try:
+        me = Identity.load(settings.directory / "peer.key").peer_id
+    except VeilError as error:
+        yield CheckResult("keys", Level.FAIL, error.message, error.hint)
+        return
+    try:
+        check_peer_id(settings.peer_id, me)
+    except ConfigInvalid as error:
+        yield CheckResult("keys", Level.FAIL, error.message, error.hint, untrusted=True)
+        return
+    yield CheckResult("keys", Level.OK, f"peer {peer_id_text(me)}")
+    try:
+        parse_listen(settings.listen)
+        parse_announce(settings.announce, me)
+        parse_bootstrap(settings.bootstrap)
+    except ConfigInvalid as error:
+        yield CheckResult("addresses", Level.FAIL, error.message, error.hint)
+
+
+def _secret_files(settings: NodeSettings) -> Iterator[Path]:
+    """A signing server keeps the operator's key itself."""
+    yield settings.directory / "peer.key"
+    if not settings.operator_keystore.startswith(("http://", "https://")):
+        yield Path(settings.operator_keystore or settings.directory / "operator.key")
+
+
+def _journal(settings: NodeSettings) -> Iterator[CheckResult]:
+    path = settings.directory / "journal.db"
+    if not path.exists():
+        yield CheckResult("journal", Level.WARN, f"{path} is not there yet", "it is made when the node first starts")
+        return
+    if not os.access(path, os.W_OK) or not os.access(settings.directory, os.W_OK):
+        yield CheckResult("journal", Level.FAIL, f"{path} cannot be written", "check owner and mount of the node's directory")
+        return
+    if shutil.disk_usage(settings.directory).free < FREE_MIN_BYTES:
+        yield CheckResult(
+            "journal", Level.FAIL, f"less than FREE_MIN_BYTES={FREE_MIN_BYTES} are left on its disk", "free the disk"
+        )
+        return
+    try:
+        database = sqlite3.connect(f"{path.absolute().as_uri()}?mode=ro", uri=True, timeout=CONNECT_TIMEOUT_S)
+        try:
+            found = database.execute("PRAGMA quick_check(1)").fetchone()[0]
+        finally:
+            database.close()
+    except sqlite3.Error as error:
+        found = str(error)
+    if found == "ok" and (system := _file_system(path)) in NETWORK_FILE_SYSTEMS:
+        text = f"{path} is on a network file system ({system}), where a crash can damage it"
+        yield CheckResult("journal", Level.WARN, text, "put the node's directory (VEIL_DIR) on a disk of this machine")
+    elif found == "ok":
+        yield CheckResult("journal", Level.OK, "writable, and in order")
+    else:
+        hint = "move it away, and start the node: never restore an older one (docs/how-to/back-up-a-node.md)"
+        yield CheckResult("journal", Level.FAIL, f"{path}: {found}", hint, untrusted=True)
+
+
+def _file_system(path: Path) -> str:
+    """The kind that ``path`` is on; empty for not known."""
+    mounts = {Path(part.mountpoint): part.fstype for part in psutil.disk_partitions(all=True)}
+    return next((mounts[place] for place in path.resolve().parents if place in mounts), "")
+
+
+async def _chain(
+    settings: NodeSettings, now_s: float, connect: Callable[[str], Rpc] = lambda url: Rpc(url, deadline_s=CONNECT_TIMEOUT_S)
+) -> list[CheckResult]:
+    """Whether each endpoint answers, the contract is there, blocks become final, and this machine's clock agrees with them."""
+    found = await asyncio.gather(*(_endpoint(connect(url), settings, now_s) for url in settings.rpc_urls))
+    return [finding for findings in found for finding in findings]
+
+
+async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[CheckResult]:
+    calls: list[Call] = [
+        ("eth_chainId", []),
+        ("eth_getCode", [settings.contract, "latest"]),
+        finality.ask("latest"),
+        finality.ask(settings.finality),
+        ("eth_getCode", [settings.contract, hex(max(settings.contract_block - 1, 0))]),
+    ]
+    try:
+        chain_id, code, newest, final, before = await rpc.batch(calls)
+        number, deployed, block = int(chain_id.value(str), 16), code.value(str) != "0x", newest.value(Header)
+    except ChainUnavailable as error:
+        return [CheckResult("chain", Level.FAIL, error.message, error.hint)]
+    finally:
+        await rpc.close()
+    found = [CheckResult("chain", Level.OK, f"{rpc.name} answers, chain {number}, block {int(block.number, 16)}")]
+    if deployed and (wrong := _wrong_block(settings.contract_block, int(block.number, 16), before)):
+        found.append(CheckResult("contract", Level.FAIL, wrong, "set it to the block in which the registry was deployed"))
+    elif deployed:
+        found.append(CheckResult("contract", Level.OK, settings.contract))
+    else:
+        text = f"there is no contract at {settings.contract} on chain {number}"
+        found.append(CheckResult("contract", Level.FAIL, text, "check VEIL_CONTRACT_ADDRESS and VEIL_CHAIN_RPC", untrusted=True))
+    return [*found, _finality(settings.finality, final, int(block.number, 16)), _age(now_s - int(block.timestamp, 16))]
+
+
+def _wrong_block(block: int, newest: int, before: RpcAnswer) -> str:
+    """What is wrong with VEIL_CONTRACT_BLOCK. ``before``: the registry's code a block earlier, which few endpoints still know."""
+    if block > newest:
+        return f"VEIL_CONTRACT_BLOCK={block} is after the chain's newest block, {newest}"
+    try:
+        is_late = block > 0 and before.value(str) != "0x"
+    except ChainUnavailable:
+        return ""
+    return f"VEIL_CONTRACT_BLOCK={block} is after the registry's first block" if is_late else ""
+
+
+def _finality(level: str, answer: RpcAnswer, newest: int) -> CheckResult:
+    if (number := finality.block_of(answer, newest)) is None:
+        text = f"the chain has no {level} block, and placements wait for one before they start"
+        return CheckResult("finality", Level.FAIL, text, finality.HINT)
+    return CheckResult("finality", Level.OK, f"placements start once their block is {level}: now {number}")
+
+
+def _age(age_s: float) -> CheckResult:
+    if age_s < -CLOCK_OFF_MAX_S:
+        text = f"the newest block is over {CLOCK_OFF_MAX_S} s in this machine's future: its clock is behind"
+        return CheckResult("clock", Level.FAIL, text, "set the machine's clock (NTP)")
+    if age_s > SILENCE_MAX_S:
+        text = f"the newest block is {age_s:.0f} s old: the chain is quiet, the endpoint lags, or this clock is ahead"
+        return CheckResult("clock", Level.WARN, text, "compare another RPC endpoint; set the machine's clock (NTP)")
+    return CheckResult("clock", Level.OK, "the newest block is fresh by this machine's clock")
+
+
+def _runtime(settings: NodeSettings) -> Iterator[CheckResult]:
+    if settings.runtime == "process":
+        yield CheckResult("runtime", Level.WARN, "the driver process isolates nothing", "use containerd in production")
+        return
+    path, whose, setting = {
+        "containerd": (settings.containerd_socket, "containerd", "VEIL_CONTAINERD_SOCKET"),
+        "docker": (settings.docker_socket, "the Docker API", "VEIL_DOCKER_SOCKET"),
+    }[settings.runtime]
+    with socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as probe:
+        probe.settimeout(CONNECT_TIMEOUT_S)
+        try:
+            probe.connect(str(path))
+        except OSError as error:
+            found = away(path, whose, setting, error.strerror or str(error))
+            yield CheckResult("runtime", Level.FAIL, found.message, found.hint)
+            return
+    yield CheckResult("runtime", Level.OK, f"{path} takes connections")
+
+
+def _evaluator() -> CheckResult:
+    """Whoever is not in a key committee works without: then it is no fault, and a member's condition FheReady says so itself."""
+    missing = installed.missing()
+    if not missing:
+        return CheckResult("evaluator", Level.OK, "installed")
+    return CheckResult("evaluator", Level.OK, f"not installed: only members of a key committee need it, by `{installed.INSTALL}`")

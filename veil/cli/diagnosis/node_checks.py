@@ -1,0 +1,231 @@
+"""What a node's API says of its health, as findings with something to do. Pure: objects in, findings out.
+
+The node judges itself (:mod:`veil.node.health`) and its conditions are the truth; here they get words for an operator. Only the
+node that is asked has its own conditions, so the Node object that has them is the one that answered.
+"""
+
+from collections.abc import Iterator, Sequence
+from enum import StrEnum
+from typing import NamedTuple
+
+from veil.chain.endpoints import finality
+from veil.errors import Untrusted
+from veil.mesh.addresses import HOW_TO_BE_DIALLED
+from veil.types import Obj
+
+
+class Level(StrEnum):
+    """``warn``: it works, and should not be left so. ``fail``: something does not work."""
+
+    OK = "ok"
+    WARN = "warn"
+    FAIL = "fail"
+
+
+class CheckResult(NamedTuple):
+    """One check. ``untrusted``: not down, but something is not what it claims to be."""
+
+    check: str
+    level: Level
+    said: str
+    todo: str = ""
+    untrusted: bool = False
+
+
+HOLDER_LEFT = (
+    "make new keys with another committee (docs/how-to/rotate-keys.md): with fewer holders a lie of one goes unnoticed, "
+    "and later nothing is placed"
+)
+
+ADVICE = {
+    "Registered": "have the node registered and approved",
+    "ChainSynced": "see that the RPC endpoints (VEIL_CHAIN_RPC) answer and their blocks advance; HeadMismatch: use others",
+    "ChainEndpointsAgree": "take the named RPC endpoint out of VEIL_CHAIN_RPC, or name a third one to tell which of two lies",
+    "BlocksFinal": finality.HINT,
+    "Funded": "send ether to the account that the message names",
+    "MeshJoined": "check this node's network and firewall, VEIL_LIBP2P_LISTEN and VEIL_LIBP2P_BOOTSTRAP",
+    "Dialled": "open the port in the firewalls of this machine and its network; where others know the machine by another address "
+    "(NAT, most clouds), forward the port and name that address in VEIL_LIBP2P_ANNOUNCE. Meanwhile other members help",
+    "KeysReady": "start members that have the epoch's blobs; no epoch at all: hold a key ceremony",
+    "NextKeysReady": "do not activate the next epoch yet; see that some node has its blobs, and the advice for FheReady",
+    "FheReady": "see the node's log for what the evaluator printed",
+    "BudgetLeft": "rotate the keys soon (docs/how-to/rotate-keys.md): nothing is placed once they are spent",
+    "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
+    "ClockRight": "set the machine's clock (NTP); if it is right, use another RPC endpoint",
+    "DiskFree": "free disk where containerd keeps images and containers; what nobody uses is removed from 85 % on",
+    "MemoryFree": "give containers memory figures, or this machine more memory",
+    "PidsFree": "see which container has so many threads (`ps -eLf`), or raise kernel.pid_max",
+    "GpusReady": "install the libraries of NVIDIA's driver (libnvidia-ml.so.1), as new as its kernel module; see nvidia-smi",
+    "NetworkGiven": "they go on until they are started anew; give it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), or have "
+    "their owners select nodes that do",
+    "ServicesReady": "see services.log in the node's directory; another program may have port 7953 at all addresses",
+    "SitesReady": "see sites.log in the node's directory",
+    "ImagesGiven": "they go on until they are started anew; name the registries in VEIL_REGISTRY_HOSTS to give every namespace "
+    "images of them",
+    "Isolated": "see that nft works on this machine (`nft list ruleset`); until then others' instances get no network here",
+    "RestartsPossible": "they go on until they are started anew; list their paths in VEIL_HOST_PATHS and what runs them in "
+    "VEIL_RUNTIMES, give what they see of the machine (VEIL_HOST_PID, VEIL_HOST_IPC), or have their owners move them",
+    "OnDuty": "wait until its hours (VEIL_HOURS) begin, or change them; meanwhile others run its replicas",
+    "RuntimeReady": "start containerd; check VEIL_CONTAINERD_SOCKET and that the node may open it",
+    "Working": "see the node's log for the whole error, and report it; the node goes on, and tries again",
+    "ControllersRunning": "see controllers.log in the node's directory",
+    "Reachable": "is the node running, and does its machine reach this one?",
+}
+"""What to do about a condition that is False."""
+
+ADVICE_BY_REASON = {
+    "OtherOperator": "start the node with the operator's key, in its operator.key or named by VEIL_OPERATOR_KEYSTORE",
+    "ClassUnreachable": "let other members evaluate, or hold a ceremony with another committee",
+    "EvaluatorMissing": "run `veil evaluator install` on the node's machine; it then begins to evaluate within five minutes",
+    "EvaluatorAway": "wait; if it stays so, see the node's log for what the evaluator printed: it needs memory",
+    "EpochMissing": "see KeysReady",
+    "NotPublished": HOW_TO_BE_DIALLED,
+    "MarkedDown": "is the node running? It comes back by itself once it sees most members; nothing is placed on it until then",
+    "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
+    "HaproxyMissing": "install haproxy; until then no Ingress of this operator's namespaces is served here",
+    "SitePortTaken": "end the program that has the port, or name others (VEIL_SITE_PORTS) and have the router lead there",
+    "NodesClosed": "instances here do not reach those of these nodes by name: have their operators let this machine connect to "
+    "that TCP port (VEIL_SERVICES_LISTEN), in the firewall and at the router",
+    "OldLinks": "they reach each other, and what this machine reaches, until they are made anew: `veil rollout restart`, or "
+    "drain the node",
+    "LoginNotShared": "nothing, if these images are public; else set VEIL_REGISTRY_CREDENTIALS_SHARED=yes, or have their owners "
+    "bring a login (docs/how-to/pull-from-a-private-registry.md)",
+    "JournalLost": "rotate the keys: only the journal that took the share may use it",
+}
+"""Where a condition has several reasons to be False."""
+
+_KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
+_UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
+_DIALLED = "Dialled"
+_DISPENSABLE = (_DIALLED,)
+"""Conditions without which a node does its part all the same."""
+
+_IN_PART = ("BySome", "LoginNotShared")
+"""Reasons of what is True, and should not be left so."""
+
+_OTHERS = "Reachable"
+_MARKS = "Eligible"
+"""Of every node, as the registry has it; what it means for this one is in Registered."""
+
+_OWN = "Registered"
+"""A condition that a node writes on its own object only."""
+
+
+def own_node(nodes: Sequence[Obj]) -> Obj | None:
+    """The Node object of the node that answered; None while the registry does not have it under its name."""
+    return next((node for node in nodes if _OWN in _conditions(node)), None)
+
+
+def findings(nodes: Sequence[Obj]) -> Iterator[CheckResult]:
+    """Everything that the node's own list of Nodes tells."""
+    own = own_node(nodes)
+    if own is None:
+        yield CheckResult(_OWN, Level.FAIL, "the registry does not have the node that answered under its name", ADVICE[_OWN])
+    else:
+        yield from _of_conditions(own)
+        yield from _of_epoch(own)
+    yield from _of_others(nodes, own)
+
+
+def _of_conditions(own: Obj) -> Iterator[CheckResult]:
+    for kind, entry in _conditions(own).items():
+        if kind in (_OTHERS, _MARKS):
+            continue
+        message = str(entry.get("message") or "")
+        said = f"{entry.get('reason', '')}: {message}" if message else str(entry.get("reason", ""))
+        if entry["status"] == "True" and entry.get("reason") not in _IN_PART:
+            yield CheckResult(kind, Level.OK, said)
+        else:
+            level = Level.WARN if kind in _DISPENSABLE else Level.FAIL
+            untrusted = message.startswith(_UNTRUSTED)
+            yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason"))), untrusted)
+
+
+def _advice(kind: str, reason: str) -> str:
+    return ADVICE_BY_REASON.get(reason) or ADVICE.get(kind, "see the node's log")
+
+
+def _of_epoch(own: Obj) -> Iterator[CheckResult]:
+    """What is public of the key epoch that the node works with."""
+    epoch: Obj = (own.get("status") or {}).get("keyEpoch") or {}
+    if not epoch:
+        return
+    who = (
+        "one node holds the whole key"
+        if epoch["mode"] == "designated"
+        else f"{epoch['threshold']} of {epoch['committee']} decrypt"
+    )
+    said = f"epoch {epoch['epoch']}, parameter set {epoch['parameters']}, {who}"
+    if epoch["mode"] == "designated":
+        yield CheckResult("KeyEpoch", Level.WARN, said, "nobody checks a designated node: hold a ceremony with a committee")
+    elif epoch["parameters"] == "plain":
+        yield CheckResult(
+            "KeyEpoch", Level.WARN, said, "plain has too little flooding for production: hold a ceremony with flooded"
+        )
+    elif epoch["committee"] < epoch["threshold"] + 1:
+        yield CheckResult(
+            "KeyEpoch", Level.WARN, said, "no member to spare: a wrong partial cannot be noticed; use a larger committee"
+        )
+    else:
+        yield CheckResult("KeyEpoch", Level.OK, said)
+
+
+def key_holders(nodes: Sequence[Obj], epochs: Sequence[Obj]) -> Iterator[CheckResult]:
+    """Whether those who hold shares of the key that rounds use are members still."""
+    active = next((one for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]), None)
+    if active is None:
+        return
+    statuses = [node.get("status") or {} for node in nodes]
+    there = {status.get("peerID") for status in statuses if status.get("phase") in ("Active", "Cordoned")}
+    holders = active["spec"]["committee"]
+    if left := [peer for peer in holders if peer not in there]:
+        said = f"{len(left)} of {len(holders)} members that hold a share of the key have left: {', '.join(left)}"
+        yield CheckResult("KeyHolders", Level.WARN, said, HOLDER_LEFT)
+
+
+def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
+    """Members of the mesh as SWIM sees them from the node that answered."""
+    name = own["metadata"]["name"] if own else ""
+    others = [node for node in nodes if node["metadata"]["name"] != name]
+    others = [node for node in others if (node.get("status") or {}).get("phase") in ("Active", "Cordoned")]
+    away = {node["metadata"]["name"]: _conditions(node).get(_OTHERS, {}) for node in others}
+    away = {other: entry for other, entry in away.items() if entry.get("status") != "True"}
+    for other, entry in sorted(away.items()):
+        yield CheckResult("Reachable", Level.WARN, f"{other} is not reached ({entry.get('reason', 'unknown')})", ADVICE[_OTHERS])
+    marks = {node["metadata"]["name"]: _conditions(node).get(_MARKS, {}).get("reason") for node in others}
+    for marked in sorted(other for other, reason in marks.items() if reason == "MarkedDown"):
+        yield CheckResult(_MARKS, Level.WARN, f"{marked} is marked down on chain", ADVICE_BY_REASON["MarkedDown"])
+    yield from _of_dialling(others, own)
+    yield from _of_versions([*others, own] if own else others)
+    if not away:
+        yield CheckResult(
+            "Reachable", Level.OK, f"all {len(others)} other members are alive" if others else "there are no other members"
+        )
+
+
+def _of_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
+    """Who needs others to be reached, and whether all of them depend on one."""
+    members = [*others, own] if own else others
+    dialled = {str(node["metadata"]["name"]): _conditions(node).get(_DIALLED, {}).get("status") for node in members}
+    in_reach = [name for name, status in dialled.items() if status == "True"]
+    helped = sorted(name for name, status in dialled.items() if status == "False")
+    named = [name for name in helped if own is None or name != own["metadata"]["name"]]
+    if named:
+        alone = f"; without {in_reach[0]} they lose each other" if len(helped) > 1 and len(in_reach) == 1 else ""
+        said = f"no member can dial {', '.join(named)}: others pass on what is for them{alone}"
+        yield CheckResult(_DIALLED, Level.WARN, said, "see what `veil doctor` says there")
+
+
+def _of_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
+    """Nothing while all that were heard run one version."""
+    by_version: dict[str, list[str]] = {}
+    for node in members:
+        if version := (node.get("status") or {}).get("version"):
+            by_version.setdefault(version, []).append(node["metadata"]["name"])
+    if len(by_version) > 1:
+        said = "; ".join(f"{version} on {', '.join(sorted(names))}" for version, names in sorted(by_version.items()))
+        yield CheckResult("Versions", Level.WARN, said, "they work together; update the older ones, one after the other")
+
+
+def _conditions(node: Obj) -> dict[str, Obj]:
+    return {entry["type"]: entry for entry in (node.get("status") or {}).get("conditions") or []}

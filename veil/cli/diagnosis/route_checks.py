@@ -1,0 +1,43 @@
+"""Whether the addresses of a node's containers are also somewhere else on its machine, and which a new node takes.
+
+The setting's default lies within podman's first network. The narrower route wins: what the other leads to is not reached then.
+"""
+
+from collections.abc import Iterator
+from ipaddress import IPv4Network
+from pathlib import Path
+
+from veil.agent.networks import bridge_name, interfaces
+from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.config import NodeSettings
+from veil.runtime.routes import ROUTES, routes
+
+SUBNETS = tuple(map(IPv4Network, ("10.162.0.0/24", "10.163.0.0/24", "172.30.162.0/24", "192.168.162.0/24")))
+"""For new nodes: what Docker, podman, Kubernetes, libvirt and home routers take by default is elsewhere."""
+
+
+def free_subnet(table: Path = ROUTES) -> IPv4Network:
+    """The first that no route of this machine leads to."""
+    taken = [route.to for route in routes(table.read_text())] if table.exists() else []
+    return next((subnet for subnet in SUBNETS if not any(map(subnet.overlaps, taken))), SUBNETS[0])
+
+
+def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResult]:
+    """Nothing for a runtime that makes its networks itself."""
+    if settings.runtime != "containerd" or not table.exists():
+        return
+    root, subnet, there = settings.directory / "networks", settings.network_subnet, [*routes(table.read_text())]
+    own, bridge = interfaces(root), bridge_name(root)
+    found = [route for route in there if route.interface not in own and route.to.overlaps(subnet)]
+    others = [f"{route.to} ({route.interface})" for route in found]
+    if not others:
+        yield CheckResult("routes", Level.OK, f"{subnet} is nobody else's on this machine")
+        return
+    yield CheckResult(
+        "routes",
+        Level.WARN,
+        f"{subnet} overlaps with {', '.join(others)}: instances with a network take those addresses from there",
+        "drain the node, set VEIL_NETWORK_SUBNET to addresses that nothing else has, "
+        + (f"`ip link delete {bridge}`, " if any(route.interface == bridge for route in there) else "")
+        + "start it again",
+    )

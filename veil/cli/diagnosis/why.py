@@ -1,0 +1,362 @@
+"""`veil why`: why a replica does not run, or a workload is not complete: the class of reason, what it means, what to do.
+
+It reads what the node's API shows anyway (conditions and reasons) and adds words. Nobody's capacity or demand comes into it:
+there is none in a status, and nothing else is asked. Instances that wait for the same reason are told together.
+"""
+
+from collections.abc import Iterator
+from typing import TYPE_CHECKING, NamedTuple
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
+from veil.cli.output import dump
+from veil.types import Obj
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+
+NAMED_MAX = 5
+"""Instances named in one finding's text; `-o json` names all."""
+
+
+class Diagnosis(NamedTuple):
+    """Why ``subjects`` (names of one kind) are as they are. ``notes`` are public facts about the surroundings."""
+
+    kind: str
+    subjects: tuple[str, ...]
+    condition: str
+    reason: str
+    message: str
+    since: str
+    notes: tuple[str, ...] = ()
+
+    @property
+    def cause(self) -> Cause:
+        return explanation(self.reason).cause
+
+
+@click.command()
+@click.argument("target", metavar="INSTANCE | workload/NAME | service/NAME | gitsource/NAME", required=False)
+@click.option("--reason", help="explain this reason instead, for example one from a log")
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="the form of the output")
+@namespace_option
+@click.pass_obj
+def why(connection: NodeConnection, target: str | None, reason: str | None, output: str, namespace: str) -> None:
+    """Explain why an instance, a workload or a GitSource waits, or a Service leads nowhere, and what to do.
+
+    Exit code 0 whenever it could be explained.
+    """
+    from veil.errors import ConfigInvalid
+
+    if (target is None) == (reason is None):
+        raise ConfigInvalid("either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
+    if target is None:
+        findings = [_of_reason(str(reason))]
+        where = ""
+    else:
+        where = connection.namespace(namespace)
+        with connection.client() as client:
+            findings = [_with_notes(client, where, finding) for finding in _findings(client, target, where)]
+    if output == "json":
+        click.echo(dump([_as_json(finding, where) for finding in findings], "json"))
+    else:
+        click.echo("\n\n".join("\n".join(_text(finding, where)) for finding in findings))
+
+
+def _of_reason(reason: str) -> Diagnosis:
+    from veil.errors import ConfigInvalid
+
+    known = {name.lower(): name for name in EXPLANATIONS}
+    if reason.lower() not in known:
+        raise ConfigInvalid(f"there is no reason {reason!r}", hint=f"one of: {', '.join(sorted(EXPLANATIONS))}")
+    return Diagnosis("", (), "", known[reason.lower()], "", "")
+
+
+# what is found
+
+
+def _findings(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
+    """Raises NotFound."""
+    from veil.client.kinds import GITSOURCES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
+    from veil.errors import ConfigInvalid, NotFound
+
+    kind, slash, name = target.rpartition("/")
+    resource = find(kind) if slash else INSTANCES
+    if resource == GITSOURCES and name:
+        return [of_source(client.get(GITSOURCES, name, where))]
+    if resource == SERVICES and name:
+        return of_service(client.get(SERVICES, name, where))
+    if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
+        raise ConfigInvalid(f"{target!r} is no instance and no workload", hint="`veil why INSTANCE` or `veil why workload/NAME`")
+    if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
+        return of_instance(instance)
+    workload = client.find(WORKLOADS, name, where) if resource == WORKLOADS or not slash else None
+    if workload is None:
+        raise NotFound(
+            f"there is no {'workload' if resource == WORKLOADS else 'instance'} {name} in namespace {where}",
+            hint="`veil get wl,inst` lists them; the instances of other namespaces need `-n`",
+        )
+    listed = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
+    return of_workload(workload, listed) + misread_by(workload, client.list(NODES)["items"])
+
+
+def of_instance(instance: Obj) -> list[Diagnosis]:
+    """The condition that keeps it back (or says that it runs), then what else is not as it should be."""
+    status = instance.get("status") or {}
+    conditions = {entry["type"]: entry for entry in status.get("conditions") or []}
+    placed, ready = conditions.pop("Placed", {}), conditions.pop("Ready", {})
+    main = ("Placed", placed) if placed.get("status") != "True" else ("Ready", ready)
+    reason = str(main[1].get("reason") or status.get("reason") or "")
+    found = [_finding("Instance", instance, main[0], main[1] | {"reason": reason})]
+    found += [_finding("Instance", instance, kind, entry) for kind, entry in conditions.items() if entry["status"] == "False"]
+    return found
+
+
+def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
+    """What keeps its instances back, those of one reason together; its own conditions where no instance says more."""
+    grouped: dict[tuple[str, str], Diagnosis] = {}
+    for instance in instances:
+        for finding in of_instance(instance):
+            if finding.cause is Cause.WELL:
+                continue
+            before = grouped.setdefault((finding.condition, finding.reason), finding)
+            if before is not finding:
+                grouped[finding.condition, finding.reason] = before._replace(subjects=before.subjects + finding.subjects)
+    conditions = (workload.get("status") or {}).get("conditions") or []
+    over = [entry for entry in conditions if entry["type"] == "Failed" and entry["status"] == "True"]
+    against = over or [entry for entry in conditions if entry["type"] != "Failed" and entry["status"] == "False"]
+    told = {finding.reason for finding in grouped.values()}
+    own = [entry for entry in against if entry.get("reason") not in told]
+    if grouped or len(own) > 1:  # why nobody is ready says more than that nobody is
+        own = [entry for entry in own if entry["type"] != "Reachable"]
+    if not grouped and not own:
+        main = {entry.get("reason"): entry for entry in reversed(conditions) if entry["type"] in ("Placed", "Available")}
+        own = list(reversed(main.values())) or [{"type": "Placed"}]
+    return [_finding("Workload", workload, entry["type"], entry) for entry in own] + list(grouped.values())
+
+
+def of_service(service: Obj) -> list[Diagnosis]:
+    """What keeps clients from it, inside and outside; else that it is reached."""
+    conditions = (service.get("status") or {}).get("conditions") or []
+    against = [entry for entry in conditions if entry["status"] != "True"]
+    return [_finding("Service", service, entry["type"], entry) for entry in against or conditions or [{"type": "Reachable"}]]
+
+
+def misread_by(workload: Obj, nodes: list[Obj]) -> list[Diagnosis]:
+    """What may go wrong because members run an earlier release."""
+    from veil.manifest.earlier_releases import warning
+
+    text = warning(workload.get("spec") or {}, nodes)
+    return [_finding("Workload", workload, "Placed", {"reason": "EarlierRelease", "message": text})] if text else []
+
+
+def of_source(source: Obj) -> Diagnosis:
+    """Its condition Ready, unless it is suspended."""
+    conditions = (source.get("status") or {}).get("conditions") or []
+    ready: Obj = next((entry for entry in conditions if entry["type"] == "Ready"), {})
+    if (source.get("spec") or {}).get("suspend") and not source["metadata"].get("deletionTimestamp"):
+        ready = {"reason": "Suspended"}
+    return _finding("GitSource", source, "Ready", ready)
+
+
+def _finding(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
+    message, status = entry.get("message") or "", obj.get("status") or {}
+    if kind == "Instance" and not message:
+        message = status.get("message") or ""
+    since = entry.get("lastTransitionTime") or ""
+    return Diagnosis(kind, (obj["metadata"]["name"],), condition, str(entry.get("reason") or ""), message, since)
+
+
+# what the surroundings add
+
+
+def _with_notes(client: "BlockingClient", where: str, finding: Diagnosis) -> Diagnosis:
+    """Public facts that narrow the cause down: labels that no node has, members that this node does not reach."""
+    from veil.client.kinds import INSTANCES, NODES
+
+    if finding.kind == "Instance" and finding.reason == "DataStays":
+        one = client.find(INSTANCES, finding.subjects[0], where) or {"spec": {}}
+        workload = _workload_of(client, where, finding)
+        return finding._replace(notes=tuple(data_notes(workload, one["spec"].get("replica", 0), client.list(NODES)["items"])))
+    if finding.kind == "Instance" and finding.reason == "ObjectMissing":
+        return finding._replace(notes=tuple(missing_notes(client, where, _workload_of(client, where, finding))))
+    if finding.cause is Cause.NO_CANDIDATE:
+        placement, nodes = _placement_of(client, where, finding), client.list(NODES)["items"]
+        notes = [
+            *label_notes(placement.get("nodeSelector") or {}, nodes),
+            *taint_notes(placement.get("tolerations") or {}, nodes),
+            *(vouch_notes(nodes) if placement.get("vouchedLabels") else ()),
+            *mark_notes(nodes),
+        ]
+        return finding._replace(notes=tuple(notes))
+    if finding.cause is Cause.LEAVE_NEEDED:
+        placement, owner = _placement_of(client, where, finding), _owner_of(client, where)
+        return finding._replace(notes=tuple(leave_notes(placement, owner, client.list(NODES)["items"])))
+    if finding.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED):
+        return finding._replace(notes=tuple(node_notes(client.list(NODES)["items"])))
+    return finding
+
+
+def _workload_of(client: "BlockingClient", where: str, finding: Diagnosis) -> Obj:
+    from veil.client.kinds import INSTANCES, WORKLOADS
+
+    name = finding.subjects[0]
+    if finding.kind == "Instance":
+        found = client.find(INSTANCES, name, where) or {"spec": {}}
+        name = found["spec"].get("workload", "")
+    return client.find(WORKLOADS, name, where) or {}
+
+
+def _placement_of(client: "BlockingClient", where: str, finding: Diagnosis) -> Obj:
+    """What the finding's workload asks of nodes."""
+    from veil.manifest.runtime_class import selecting
+
+    workload = _workload_of(client, where, finding)
+    spec: Obj = workload.get("spec") or {}
+    placement: Obj = spec.get("placement") or {}
+    return {**placement, "nodeSelector": {**(placement.get("nodeSelector") or {}), **selecting(spec.get("template") or {})}}
+
+
+def _owner_of(client: "BlockingClient", where: str) -> str:
+    from veil.client.kinds import NAMESPACES
+
+    return str(((client.find(NAMESPACES, where) or {}).get("status") or {}).get("owner", "ACCOUNT"))
+
+
+def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterator[str]:
+    """What its template names and is not there, as far as this node can read it."""
+    from veil.client.kinds import find
+    from veil.manifest.references import references
+
+    for one in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
+        if not one.optional and client.find(find(one.kind), one.name, where) is None:
+            yield f"there is no {one} in namespace {where}"
+
+
+def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
+    """Where its data is, if it has any: no other node can run it."""
+    from veil.identity import parse_peer_id
+    from veil.manifest.marks import APART, place_of, places_of
+
+    place = (places_of(workload)[replica : replica + 1] or ("",))[0]
+    if place == APART:
+        yield "it names PersistentVolumeClaims that are on different nodes (`veil get pvc`): no node can run it"
+        return
+    for node in nodes if place else ():
+        status = node.get("status") or {}
+        if place_of(parse_peer_id(status["peerID"])) == place:
+            reached: Obj = next((one for one in status.get("conditions") or [] if one["type"] == "Reachable"), {})
+            away = "" if reached.get("status") == "True" else f", which is not reached from here ({reached.get('reason', '')})"
+            yield f"its data is on {node['metadata']['name']}{away}: no other node can run it"
+            return
+    if place:
+        yield f"its data is on a node that has left (its peer ID ends with {place} in hexadecimal): no other node can run it"
+
+
+def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
+    """Whom to ask, and for what."""
+    from veil.types import GIVEN
+    from veil.wire.nodes import LEAVE_LABEL
+
+    selector, shown = placement.get("nodeSelector") or {}, 0
+    for node in nodes:
+        status, labels = node.get("status") or {}, node["metadata"].get("labels") or {}
+        matches = status.get("phase") == "Active" and selector.items() <= labels.items()
+        if matches and status.get("operator") != owner and shown < NAMED_MAX:
+            shown += 1
+            yield f"{node['metadata']['name']} is operated by {status.get('operator')}"
+    yield f"an operator gives leave with VEIL_NODE_LABELS={LEAVE_LABEL}.{owner}={GIVEN}, to everybody with {LEAVE_LABEL}={GIVEN}"
+    yield f"an administrator of the registry gives it for all nodes: veil role grant ASK_FREELY {owner}"
+
+
+def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
+    """Which of the wanted labels no Active node has, and who matches."""
+    from veil.manifest.runtime_class import LABEL
+
+    active = [node for node in nodes if (node.get("status") or {}).get("phase") == "Active"]
+    labels = {node["metadata"]["name"]: node["metadata"].get("labels") or {} for node in active}
+    if not active:
+        yield "no node is Active"
+    for key, value in sorted(selector.items()):
+        if active and not any(known.get(key) == value for known in labels.values()):
+            offers = f"offers the runtime class {key.removeprefix(LABEL)}: operators name those that they do in VEIL_RUNTIMES"
+            yield f"no Active node {offers if key.startswith(LABEL) else f'has the label {key}={value}'}"
+    matching = sorted(name for name, known in labels.items() if selector.items() <= known.items())
+    if matching:
+        yield f"Active and matching now: {', '.join(matching[:NAMED_MAX])}{' …' * (len(matching) > NAMED_MAX)}"
+
+
+def taint_notes(tolerations: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
+    """Which Active nodes have a taint that is not tolerated."""
+    for node in nodes:
+        taints = (node.get("spec") or {}).get("taints") or {}
+        kept_off = sorted(taints.items() - tolerations.items())
+        if kept_off and (node.get("status") or {}).get("phase") == "Active":
+            yield f"{node['metadata']['name']} has taints that are not tolerated: {', '.join('='.join(one) for one in kept_off)}"
+
+
+def vouch_notes(nodes: list[Obj]) -> Iterator[str]:
+    """For which Active nodes' labels no administrator vouches."""
+    for node in nodes:
+        status = node.get("status") or {}
+        if status.get("phase") == "Active" and status.get("labelsVouchedBy", "") in ("", status.get("operator")):
+            yield f"no administrator vouches for the labels of {node['metadata']['name']}"
+
+
+def mark_notes(nodes: list[Obj]) -> Iterator[str]:
+    """Which nodes members have marked down on chain."""
+    for node in nodes:
+        conditions = (node.get("status") or {}).get("conditions") or []
+        if any(entry["type"] == "Eligible" and entry.get("reason") == "MarkedDown" for entry in conditions):
+            yield f"{node['metadata']['name']} is marked down"
+
+
+def node_notes(nodes: list[Obj]) -> Iterator[str]:
+    """Nodes that are not reached from here, and parts of this node that do not work."""
+    for node in nodes:
+        name, status = node["metadata"]["name"], node.get("status") or {}
+        for entry in status.get("conditions") or []:
+            if entry["type"] == "Reachable" and entry["status"] != "True" and status.get("phase") in ("Active", "Cordoned"):
+                yield f"{name} is not reached from here ({entry.get('reason', '')})"
+            elif entry["type"] in ("KeysReady", "FheReady") and entry["status"] == "False":
+                yield f"{name}: {entry['type']} is False ({entry.get('reason', '')}): {entry.get('message', '')}"
+
+
+# what is printed
+
+
+def _text(finding: Diagnosis, where: str) -> Iterator[str]:
+    words = explanation(finding.reason)
+    if finding.subjects:
+        shown = ", ".join(finding.subjects[:NAMED_MAX])
+        more = f" and {len(finding.subjects) - NAMED_MAX} more" if len(finding.subjects) > NAMED_MAX else ""
+        yield click.style(f"{finding.kind} {shown}{more}", bold=True) + f" (namespace {where}), {finding.condition}:"
+    code = f" ({finding.reason})" if finding.reason else ""
+    yield f"  why     {words.cause}{code}"
+    yield f"          {words.meaning}"
+    yield f"  do      {words.todo}"
+    if finding.message:
+        yield f"  said    {finding.message}"
+    for note in finding.notes:
+        yield f"  seen    {note}"
+    if finding.since:
+        yield f"  since   {finding.since}"
+
+
+def _as_json(finding: Diagnosis, where: str) -> Obj:
+    words = explanation(finding.reason)
+    return {
+        "kind": finding.kind,
+        "namespace": where,
+        "names": list(finding.subjects),
+        "condition": finding.condition,
+        "class": str(words.cause),
+        "reason": finding.reason,
+        "meaning": words.meaning,
+        "todo": words.todo,
+        "message": finding.message,
+        "notes": list(finding.notes),
+        "since": finding.since,
+    }

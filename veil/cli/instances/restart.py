@@ -1,0 +1,25 @@
+"""`veil restart`: one replica begins anew, where it is."""
+
+import click
+
+from veil.cli import completion_words
+from veil.cli.connection import NodeConnection, namespace_option
+
+
+@click.command()
+@click.argument("instances", nargs=-1, required=True, metavar="INSTANCE...", shell_complete=completion_words.instances)
+@namespace_option
+@click.pass_obj
+def restart(connection: NodeConnection, instances: tuple[str, ...], namespace: str) -> None:
+    """End instances within their grace period, and begin them anew on their nodes. Data of claims stays, other volumes are empty.
+
+    `veil rollout restart` replaces all instances of a workload, without a gap.
+    """
+    from veil.client.kinds import INSTANCES
+    from veil.client.requests import subresource
+
+    where = connection.namespace(namespace)
+    with connection.client() as client:
+        for name in instances:
+            client.send(subresource(INSTANCES, name, "restart", where))
+            click.echo(f"{INSTANCES.singular}/{name} begins anew")

@@ -1,0 +1,208 @@
+"""`veil rollout`: replace all instances of a workload, see how far that has come, go back to what it ran before."""
+
+from datetime import UTC, datetime
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.completion_words import objects
+from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.client.kinds import Obj
+
+RESTARTED_AT = "veil.dev/restartedAt"
+"""The annotation of the template that makes it another one."""
+
+
+@click.group()
+def rollout() -> None:
+    """Replace the instances of workloads, see how far that is, and take it back."""
+
+
+@rollout.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@namespace_option
+@click.pass_obj
+def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
+    """Replace every instance by a new one, placed anew, as the workload's strategy says.
+
+    The template gets another annotation, which makes it a new generation: the same happens as after any change of it. Its figures
+    are sealed anew, so the asked node has to be a home node of the namespace.
+    """
+    from veil.client.kinds import WORKLOADS
+
+    where = connection.namespace(namespace)
+    change = {"spec": {"template": {"metadata": {"annotations": {RESTARTED_AT: _now()}}}}}
+    with connection.client() as client:
+        for name in _workloads(words):
+            client.patch(WORKLOADS, name, change, where)
+            click.echo(f"{WORKLOADS.singular}/{name} restarted")
+
+
+@rollout.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@click.option("-w", "--watch/--no-watch", default=True, show_default=True, help="wait until it is rolled out")
+@click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 30s, 5m")
+@namespace_option
+@click.pass_obj
+def status(connection: NodeConnection, words: tuple[str, ...], watch: bool, timeout: str, namespace: str) -> None:
+    """Say how far the newest template is rolled out; by default wait until it is."""
+    where, timeout_s = connection.namespace(namespace), parse_duration(timeout)
+    with connection.client() as client:
+        for name in _workloads(words):
+            _follow(client, name, where, timeout_s if watch else 0.0)
+
+
+@rollout.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@namespace_option
+@click.pass_obj
+def pause(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
+    """Keep instances of an older template until `resume`: no new one takes their place, whatever is applied."""
+    _set_paused(connection, words, namespace, True)
+
+
+@rollout.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@namespace_option
+@click.pass_obj
+def resume(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
+    """Go on after `pause`, with the newest template."""
+    _set_paused(connection, words, namespace, False)
+
+
+@rollout.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME", shell_complete=objects)
+@namespace_option
+@click.pass_obj
+def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
+    """List the templates that a workload had, the newest last. A home node of its namespace keeps ten."""
+    with connection.client() as client:
+        for name in _workloads(words):
+            click.echo(f"{'REVISION':<10}IMAGES")
+            for revision, was in _revisions(client, name, connection.namespace(namespace)).items():
+                images = [container["image"] for container in was["spec"]["template"]["containers"]]
+                click.echo(f"{revision:<10}{', '.join(images)}")
+
+
+@rollout.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME", shell_complete=objects)
+@click.option("--to-revision", type=int, default=0, help="which one; without it, the one before the present one")
+@namespace_option
+@click.pass_obj
+def undo(connection: NodeConnection, words: tuple[str, ...], to_revision: int, namespace: str) -> None:
+    """Go back to a template that a workload had, and to where it was placed. The number of replicas stays."""
+    from veil.client.kinds import WORKLOADS
+    from veil.errors import NotFound
+
+    where = connection.namespace(namespace)
+    with connection.client() as client:
+        for name in _workloads(words):
+            known = _revisions(client, name, where)
+            wanted = to_revision or max([*known][:-1], default=0)
+            if wanted not in known:
+                has = ", ".join(map(str, known))
+                what = f"revision {to_revision}" if to_revision else "revision before the present one"
+                raise NotFound(f"{name} has no {what}", hint=f"it has {has}")
+            live = client.get(WORKLOADS, name, where)
+            spec = {**live["spec"], **known[wanted]["spec"]}
+            client.update(WORKLOADS, {**live, "spec": spec})
+            click.echo(f"{WORKLOADS.singular}/{name} rolled back to revision {wanted}")
+
+
+def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: str, paused: bool) -> None:
+    from veil.client.kinds import WORKLOADS
+
+    where = connection.namespace(namespace)
+    with connection.client() as client:
+        for name in _workloads(words):
+            was = bool(client.get(WORKLOADS, name, where)["spec"].get("paused"))
+            if was != paused:
+                client.patch(WORKLOADS, name, {"spec": {"paused": paused or None}}, where)
+            click.echo(f"{WORKLOADS.singular}/{name} {'is ' * (was == paused)}{'paused' if paused else 'resumed'}")
+
+
+def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int, Obj]":
+    """The templates that a workload had, as Workloads with nothing but them, the oldest first. Raises NotFound."""
+    from veil.client.kinds import CONTROLLERREVISIONS, REPLICASETS, WORKLOADS
+    from veil.errors import NotFound
+    from veil.manifest import controller_revisions
+    from veil.manifest.deployments import workload_of
+
+    live = client.get(WORKLOADS, name, namespace)
+    uid = live["metadata"]["uid"]
+    found: dict[int, Obj] = {}
+    if controller_revisions.holds(live):
+        listed = client.list(CONTROLLERREVISIONS, namespace)["items"]
+        mine = [item for item in listed if item["metadata"]["ownerReferences"][0]["uid"] == uid]
+        found = {item["revision"]: controller_revisions.workload_of(item) for item in mine}
+    for item in client.list(REPLICASETS, namespace)["items"]:
+        if item["metadata"]["ownerReferences"][0]["uid"] == uid:
+            written = {"metadata": item["metadata"], "spec": {"template": item["spec"]["template"]}}
+            found[item["status"]["veilRevision"]] = workload_of(written)
+    if not found:
+        raise NotFound(f"the asked node knows no template of {name}", hint="ask a home node of its namespace")
+    return dict(sorted(found.items()))
+
+
+def _now() -> str:
+    return datetime.now(UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
+
+
+def _workloads(words: tuple[str, ...]) -> list[str]:
+    from veil.errors import ConfigInvalid
+
+    found = names_of(words)
+    if any(resource.kind != "Workload" or not name for resource, name in found):
+        raise ConfigInvalid(f"{' '.join(words)} names no workload", hint="for example `veil rollout status workload/hello`")
+    return [name for _, name in found]
+
+
+def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -> None:
+    """Print each new sentence until it is complete. Raises Conflict when it cannot be, DeadlineExceeded."""
+    from veil.client.kinds import WORKLOADS
+    from veil.errors import DeadlineExceeded
+
+    live = client.get(WORKLOADS, name, where)
+    said = ""
+    try:
+        said, over = _say(live, said)
+        if over or not timeout_s:
+            return
+        since = live["metadata"]["resourceVersion"]
+        for change in client.watch(WORKLOADS, where, since=since, fields=f"metadata.name={name}", timeout_s=timeout_s):
+            said, over = _say(change.object, said) if change.type != "DELETED" else _gone(name)
+            if over:
+                return
+    except DeadlineExceeded as error:
+        raise DeadlineExceeded(
+            f"{name} is not rolled out after {timeout_s:g} s: {said}", hint=f"`veil why workload/{name}` says what it waits for"
+        ) from error
+
+
+def _gone(name: str) -> tuple[str, bool]:
+    from veil.errors import NotFound
+
+    raise NotFound(f"workload {name} was deleted meanwhile", hint="apply it again")
+
+
+def _say(workload: dict[str, Any], said: str) -> tuple[str, bool]:
+    """What stands now, and whether it is complete. Raises Conflict for one that has failed."""
+    from veil.errors import Conflict
+
+    name, generation = workload["metadata"]["name"], workload["metadata"].get("generation", 0)
+    told = (workload.get("status") or {}).get("conditions") or []
+    progress: dict[str, Any] = next((entry for entry in told if entry.get("type") == "Progressing"), {})
+    if progress.get("observedGeneration", 0) < generation:
+        progress = {"message": f"generation {generation} has not been looked at yet"}
+    if progress.get("status") == "False":
+        raise Conflict(
+            f"{name} cannot be rolled out: {progress.get('message', '')}", hint=f"`veil why workload/{name}` says what to do"
+        )
+    done = progress.get("reason") == "Complete"
+    text = f"{name}: {progress.get('message', '')}"
+    if text != said:
+        click.echo(text)
+    return text, done

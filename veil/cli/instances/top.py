@@ -1,0 +1,94 @@
+"""`veil top`: what one's own instances use, the largest first. Nobody sees what others' use, or what a node has left."""
+
+import sys
+import time
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option, selector_option
+from veil.cli.output import columns, dump
+from veil.screen import unguarded
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+
+REFRESH_S = 3.0
+CLEARED = "\x1b[H\x1b[J"
+"""The cursor to the first line, and nothing below it."""
+
+
+@click.command()
+@namespace_option
+@selector_option
+@click.option("-A", "--all-namespaces", is_flag=True, help="of every namespace")
+@click.option("--sort-by", type=click.Choice(["cpu", "memory", "disk"]), default="cpu", help="which column is the order")
+@click.option("--once", is_flag=True, help="print it once, as when it is not a terminal")
+@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the form of the output")
+@click.pass_obj
+def top(
+    connection: NodeConnection, namespace: str, selector: str, all_namespaces: bool, sort_by: str, once: bool, output: str
+) -> None:
+    """Show what instances use of processors, memory and disk, and go on on a terminal until Ctrl-C."""
+    where = "" if all_namespaces else connection.namespace(namespace)
+    with connection.client() as client:
+        while True:
+            found = sorted(_used(client, where, selector), key=lambda one: (-(one[_FIGURES[sort_by]] or 0), one["name"]))
+            if output == "json":
+                click.echo(dump(found, "json"))
+                return
+            text = "\n".join(_table(found, all_namespaces))
+            if once or not sys.stdout.isatty():
+                click.echo(text)
+                return
+            unguarded(sys.stdout).write(CLEARED)
+            unguarded(sys.stdout).flush()
+            click.echo(text)
+            time.sleep(REFRESH_S)
+
+
+_FIGURES = {"cpu": "cpuMilli", "memory": "memoryBytes", "disk": "diskBytes"}
+
+
+def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str, Any]]:
+    """Raises NotFound for a node that does not serve it."""
+    from veil.client.kinds import PODS, Resource
+    from veil.errors import NotFound
+    from veil.manifest.quantity import parse_bytes, parse_cpu
+
+    metrics = Resource(kind="PodMetrics", plural=PODS.plural, group="metrics.k8s.io", version="v1beta1")
+    try:
+        listed = client.list(metrics, where, labels=selector)["items"]
+    except NotFound as error:
+        raise NotFound("this node does not say what instances use", hint="it is of an earlier release: update it") from error
+    return [
+        {
+            "namespace": one["metadata"]["namespace"],
+            "name": one["metadata"]["name"],
+            "cpuMilli": sum(parse_cpu(container["usage"]["cpu"]) for container in one["containers"]),
+            "memoryBytes": sum(parse_bytes(container["usage"]["memory"]) for container in one["containers"]),
+            "diskBytes": parse_bytes(one["usage"]["storage"]) if "usage" in one else None,
+        }
+        for one in listed
+    ]
+
+
+def _table(found: list[dict[str, Any]], namespaces: bool) -> list[str]:
+    if not found:
+        return ["nothing runs here, or its nodes do not answer"]
+    header = ["NAMESPACE"] * namespaces + ["NAME", "CPU", "MEMORY", "DISK"]
+    rows = [
+        [one["namespace"]] * namespaces
+        + [
+            one["name"],
+            f"{one['cpuMilli']}m",
+            _mi(one["memoryBytes"]),
+            _mi(one["diskBytes"]) if one["diskBytes"] is not None else "?",
+        ]
+        for one in found
+    ]
+    return columns(header, rows)
+
+
+def _mi(size_bytes: int) -> str:
+    return f"{size_bytes / (1 << 20):.0f}Mi"

@@ -1,0 +1,1 @@
+"""Commands for a node's operator: node, image, evaluator."""

@@ -1,0 +1,63 @@
+"""Emptying a node before it leaves, so that nothing it runs goes on beside the copy that another node starts."""
+
+import time
+from pathlib import Path
+
+from veil.cli.nodes.cordon import ask, say, waits_in_vain
+from veil.client.blocking import BlockingClient, unix_config
+from veil.errors import Conflict, NodeUnavailable, NotFound
+
+POLL_S = 1.0
+CORDON_READ_S = 60.0
+"""How long the node may take to read on the chain that it is cordoned."""
+
+
+def is_running(directory: Path) -> bool:
+    """Whether the node in ``directory`` answers on its socket."""
+    try:
+        with BlockingClient(unix_config(directory / "api.sock")) as client:
+            client.version()
+    except NodeUnavailable:
+        return False
+    return True
+
+
+def refuse_with_remains(directory: Path) -> None:
+    """Of a node that is not running: containers go on without it. Raises Conflict while its journal has replicas."""
+    from veil.store.journal import Journal
+
+    path = directory / "journal.db"
+    if not path.exists():
+        return
+    journal = Journal(path)
+    try:
+        held = [binding for binding in journal.bindings.all() if binding.bound]
+    finally:
+        journal.close()
+    if held:
+        raise Conflict(
+            f"the node is not running, and {len(held)} replicas may still run on its machine",
+            hint=f"start it (`veil node run --dir {directory}`) and leave again; with --now if that machine is off for good",
+        )
+
+
+def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
+    """Ask the running node to move away what it has, and return once nothing is left there. Raises DeadlineExceeded."""
+    began_s, said = time.monotonic(), dict[str, str]()
+    with BlockingClient(unix_config(directory / "api.sock")) as client:
+        while True:
+            waited_s = time.monotonic() - began_s
+            try:
+                left = ask(client, name)
+            except NotFound:
+                return  # it has read that it is gone, and serves itself no more
+            except Conflict:
+                if waited_s > CORDON_READ_S:
+                    raise
+            else:
+                if not left:
+                    return
+                said = say(left, said)
+                if waited_s >= limit_s:
+                    raise waits_in_vain(name, left, limit_s, "leave again to go on, or with --now to end them here")
+            time.sleep(POLL_S)

@@ -1,0 +1,164 @@
+"""`veil node cordon`, `uncordon` and `drain`: keeping new replicas off a node, and moving away what it runs."""
+
+import asyncio
+import time
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.connection import NodeConnection, parse_duration
+from veil.cli.registry.administration import KEYSTORE, PATH, F, print_call_option, prints_call, registry_read
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.errors import DeadlineExceeded
+
+POLL_S = 1.0
+"""Between two questions; each keeps the drain going on the node for a while."""
+
+directory_option = click.option(
+    "--dir", "directory", type=PATH, envvar="VEIL_DIR", help="ask the node of this directory, not that of the kubeconfig"
+)
+
+
+def keystore_option(function: F) -> F:
+    text = "who signs instead of the asked node's operator (with --dir)"
+    return click.option("--keystore", type=KEYSTORE, help=text)(print_call_option(function))
+
+
+@click.command()
+@click.argument("node")
+@keystore_option
+@directory_option
+@click.pass_obj
+def cordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
+    """Keep new replicas off NODE. What it runs stays there.
+
+    The registry takes it from the node's operator and from administrators.
+    """
+    _set(connection, node, keystore, directory, cordoned=True)
+
+
+@click.command()
+@click.argument("node")
+@keystore_option
+@directory_option
+@click.pass_obj
+def uncordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
+    """Let new replicas come to NODE again."""
+    _set(connection, node, keystore, directory, cordoned=False)
+
+
+@click.command()
+@click.argument("node")
+@click.option("--timeout", default="10m", show_default=True, help="give up after so long, e.g. 90s, 1h")
+@directory_option
+@click.pass_obj
+def drain(connection: NodeConnection, node: str, timeout: str, directory: Path | None) -> None:
+    """Cordon NODE, and move what it runs to other nodes: one replica after the other, each with its grace period.
+
+    A replica is stopped once another node has taken it and could start it, and starts there when it has stopped here. One that
+    fits nowhere stays, and the others go on. NODE itself has to be asked: with its kubeconfig, or --dir. Interrupted, it
+    leaves the node cordoned, and what has not moved where it is. What has ended for good is left alone.
+    """
+    limit_s = parse_duration(timeout)
+    deadline_s = time.monotonic() + limit_s
+    with client_of(connection, directory) as client:
+        _cordon(client, node, cordoned=True)
+        said: dict[str, str] = {}
+        while left := ask(client, node):
+            said = say(left, said)
+            if time.monotonic() >= deadline_s:
+                raise waits_in_vain(node, left, limit_s, "drain again to go on, or `veil node uncordon` to let it work again")
+            time.sleep(POLL_S)
+    click.echo(f"node/{node} drained")
+
+
+def ask(client: "BlockingClient", node: str) -> list[dict[str, Any]]:
+    """Have the node go on with its drain; gives back what is left there."""
+    from veil.client.kinds import NODES
+    from veil.client.requests import subresource
+
+    left: list[dict[str, Any]] = client.send(subresource(NODES, node, "drain"))["left"]
+    return left
+
+
+def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
+    """Print what is waited for where it is something else than before; gives back what stands now."""
+    described = _described(left)
+    for name in [name for name in said if name not in described]:
+        click.echo(f"{name} has left", err=True)
+    for name, text in described.items():
+        if said.get(name) != text:
+            click.echo(f"waiting for {text}", err=True)
+    return described
+
+
+def waits_in_vain(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> "DeadlineExceeded":
+    """What is said when the time is over. ``hint``: what can be done beside looking at the reasons."""
+    from veil.errors import DeadlineExceeded
+
+    return DeadlineExceeded(
+        f"after {limit_s:g} s {len(left)} replicas are still on {node}: {', '.join(_described(left).values())}",
+        hint=f"`veil why` explains a reason; {hint}",
+    )
+
+
+_STATES = {
+    "Waiting": "waits for its turn",
+    "Moving": "waits for another node to take it",
+    "Stopping": "is stopping",
+    "Arriving": "was promised before the cordon",
+}
+
+
+def _described(left: list[dict[str, Any]]) -> dict[str, str]:
+    texts = {}
+    for one in left:
+        name, reason = f"{one['namespace']}/{one['name']}", f" ({one['reason']})" if one.get("reason") else ""
+        texts[name] = f"{name}: it {_STATES[one['state']]}{reason}"
+    return texts
+
+
+def _set(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None, *, cordoned: bool) -> None:
+    from veil.errors import ConfigInvalid
+
+    if keystore is None and not prints_call():
+        with client_of(connection, directory) as client:
+            _cordon(client, node, cordoned=cordoned)
+        return
+    if directory is None:
+        raise ConfigInvalid("which registry?", hint="give the directory of one of its nodes with --dir")
+    asyncio.run(_sign(directory, keystore, node, cordoned=cordoned))
+    _report(node, cordoned=cordoned, changed=True)
+
+
+def client_of(connection: NodeConnection, directory: Path | None) -> "BlockingClient":
+    from veil.client.blocking import BlockingClient, unix_config
+
+    return connection.client() if directory is None else BlockingClient(unix_config(directory / "api.sock"))
+
+
+def _cordon(client: "BlockingClient", node: str, *, cordoned: bool) -> None:
+    from veil.client.kinds import NODES
+
+    changed = bool(client.get(NODES, node)["spec"].get("unschedulable")) != cordoned
+    if changed:
+        client.patch(NODES, node, {"spec": {"unschedulable": cordoned}})
+    _report(node, cordoned=cordoned, changed=changed)
+
+
+def _report(node: str, *, cordoned: bool, changed: bool) -> None:
+    click.echo(f"node/{node} {'' if changed else 'already '}{'cordoned' if cordoned else 'uncordoned'}")
+
+
+async def _sign(directory: Path, keystore: "Path | str | None", node: str, *, cordoned: bool) -> None:
+    from veil.chain.ports import NodeStatus
+    from veil.errors import NotFound
+
+    async with registry_read(directory, keystore) as (chain, projection):
+        row = next((row for row in projection.nodes() if row.name == node), None)
+        if row is None:
+            raise NotFound(f"no node is named {node}", hint="`veil get nodes` lists them")
+        await chain.set_node_status(row.peer, NodeStatus.CORDONED if cordoned else NodeStatus.ACTIVE)

@@ -1,0 +1,182 @@
+"""`veil node init`: a node's directory with everything that can be made without a chain, and what is left to do."""
+
+import json
+import os
+import re
+import socket
+from dataclasses import MISSING
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Any
+
+import click
+
+from veil.cli.registry.administration import KEYSTORE, PATH, output_option, print_fields, signer_of
+
+PORT = 4001
+"""Other machines have to reach a node; the default of VEIL_LIBP2P_LISTEN is for clusters on one machine."""
+
+SERVICES_PORT = 4002
+"""The same for connections between instances."""
+
+HEAD = """\
+# Settings of this node. A line that begins with # is a comment: what it sets is the default.
+# What is in the environment counts more. The node reads them when it starts.
+"""
+
+
+@click.command()
+@click.option("--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="the directory to make")
+@click.option(
+    "--registry", type=PATH, help="a file with settings that say where the registry is: `veil cluster deploy` prints them"
+)
+@click.option("--name", help="the node's name in the cluster; by default this machine's")
+@click.option("--address", help="the IP address or name at which other members reach this machine; by default those it has")
+@click.option("--keystore", type=KEYSTORE, help="the operator's account if it exists: a keystore, a key's file, URL#ADDRESS")
+@output_option
+def init(
+    directory: Path, registry: Path | None, name: str | None, address: str | None, keystore: "Path | str | None", output: str
+) -> None:
+    """Make a node: its directory, its key, its operator's account and a settings file. Nothing that is there is changed.
+
+    Then it says which account needs ether, and what comes next.
+    """
+    from veil.cli.diagnosis.route_checks import free_subnet
+
+    values = {
+        "VEIL_NETWORK_SUBNET": str(free_subnet()),
+        "VEIL_SERVICES_LISTEN": f"0.0.0.0:{SERVICES_PORT}",
+        **_settings_in(registry),
+        "VEIL_NODE_NAME": name or _machine_name(),
+        **({"VEIL_OPERATOR_KEYSTORE": str(keystore)} if keystore else {}),
+        **_addresses(address),
+    }
+    fields, found = _make(directory, values)
+    for path in found:
+        click.echo(f"{path} was there, and is as it was", err=True)
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields(fields)
+    steps = [
+        f"send ether to {fields['account']}: it pays for the node's transactions",
+        *(f"in {fields['settings']}, {line}" for line in _wrong(directory)),
+        f"veil node register --dir {directory}",
+        f"have an administrator approve it: veil node approve {fields['peer']}",
+        f"veil node run --dir {directory}",
+    ]
+    click.echo("next:\n" + "\n".join(f"  {number}. {step}" for number, step in enumerate(steps, 1)), err=True)
+
+
+def _settings_in(registry: Path | None) -> dict[str, str]:
+    from veil.config import read_env_file, settings_by_variable
+    from veil.errors import ConfigInvalid
+
+    if registry is None:
+        return {}
+    if not registry.is_file():
+        raise ConfigInvalid(f"{registry}: there is no such file", hint="who runs the registry has it")
+    values = read_env_file(registry)
+    unknown = sorted(values.keys() - settings_by_variable().keys())
+    if unknown or not values.get("VEIL_CONTRACT_ADDRESS"):
+        said = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"
+        raise ConfigInvalid(f"{registry}: {said}", hint="it has to have the lines VEIL_… that `veil cluster deploy` printed")
+    return values
+
+
+def _addresses(address: str | None) -> dict[str, str]:
+    """Where the node listens, and what others are told if that is ``address``. Raises ConfigInvalid."""
+    from veil.errors import ConfigInvalid
+    from veil.mesh.addresses import parse_place
+
+    everywhere = f"/ip4/0.0.0.0/tcp/{PORT}"
+    if address is None:
+        return {"VEIL_LIBP2P_LISTEN": everywhere}
+    try:
+        version = ip_address(address).version
+    except ValueError:
+        if not re.fullmatch(r"[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*\.?", address):
+            raise ConfigInvalid(
+                f"--address: {address!r} is no IP address and no name", hint=f"without a port, which is {PORT}: 203.0.113.7"
+            ) from None
+        place = parse_place(f"/dns/{address}/tcp/{PORT}")
+    else:
+        place = parse_place(f"/ip{version}/{address}/tcp/{PORT}")
+        everywhere = everywhere if version == 4 else f"/ip6/::/tcp/{PORT}"
+    if place.ip is not None and place.ip.is_unspecified:
+        raise ConfigInvalid(f"--address: nobody can dial {address}", hint="leave it out: others are told the machine's addresses")
+    return {"VEIL_LIBP2P_LISTEN": everywhere, "VEIL_LIBP2P_ANNOUNCE": str(place)}
+
+
+def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list[Path]]:
+    """What the node is, and which of its files were there. An account that cannot be opened leaves nothing behind."""
+    from veil.chain.transactions.signer import LocalSigner
+    from veil.config import ENV_FILE, read_env_file
+    from veil.errors import ConfigInvalid
+    from veil.identity import Identity, peer_id_text
+
+    peer_key, operator_key, settings = (directory / name for name in ("peer.key", "operator.key", ENV_FILE))
+    try:
+        found = [path for path in (peer_key, operator_key, settings) if path.exists()]
+        if not found and directory.is_dir() and any(directory.iterdir()):
+            raise ConfigInvalid(f"{directory} is not empty, and no node's", hint="name a new directory")
+        if settings in found:
+            values = read_env_file(settings)
+        keystore, passphrase_file = (
+            os.environ.get(variable) or values.get(variable)
+            for variable in ("VEIL_OPERATOR_KEYSTORE", "VEIL_KEYSTORE_PASSPHRASE_FILE")
+        )
+        signer = signer_of(keystore, Path(passphrase_file) if passphrase_file else None) if keystore else None
+        directory.mkdir(parents=True, exist_ok=True, mode=0o700)
+        directory.chmod(0o700)
+        if peer_key not in found:
+            Identity.generate().save(peer_key)
+        if signer is None and operator_key not in found:
+            LocalSigner.generate().save(operator_key)
+        if settings not in found:
+            draft = settings.with_suffix(".draft")
+            draft.write_text(settings_text(values))
+            draft.chmod(0o600)
+            draft.replace(settings)
+    except OSError as error:
+        raise ConfigInvalid(f"{directory}: {error.strerror}", hint="name a directory that you may write") from error
+    fields = {
+        "directory": str(directory),
+        "peer": peer_id_text(Identity.load(peer_key).peer_id),
+        "account": (signer or signer_of(None, None, default=operator_key)).address,
+        "settings": str(settings),
+    }
+    return fields, found
+
+
+def settings_text(values: dict[str, str]) -> str:
+    """Every setting with what it means; those in ``values`` are set, also where that is still empty and needed."""
+    from veil.config import settings_by_variable
+
+    lines = [HEAD]
+    for variable, (_, item) in settings_by_variable().items():
+        if variable == "VEIL_DIR":
+            continue
+        is_needed = item.default is MISSING
+        value = values.get(variable, "")
+        default = "" if is_needed or item.default in ((), "", None) else item.default
+        set_or_not = f"{variable}={value}" if value or is_needed else f"# {variable}={default}"
+        lines.append(f"# {item.metadata['doc']}{' (needed)' * is_needed}\n{set_or_not}\n")
+    return "\n".join(lines)
+
+
+def _wrong(directory: Path) -> list[str]:
+    """What keeps the node from starting with these settings."""
+    from veil.config import load_settings
+    from veil.errors import ConfigInvalid
+
+    try:
+        load_settings(directory)
+    except ConfigInvalid as error:
+        return error.message.splitlines()
+    return []
+
+
+def _machine_name() -> str:
+    """As a name in the cluster has to be: small letters, digits and dashes."""
+    return re.sub(r"[^a-z0-9]+", "-", socket.gethostname().partition(".")[0].lower()).strip("-")[:63] or "node"

@@ -1,0 +1,114 @@
+"""`veil node mark-down`: operators say together that a node is dead, by hand. Nodes do it by themselves for what they see die."""
+
+import asyncio
+import json
+from collections.abc import Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.registry.administration import (
+    directory_option,
+    keystore_option,
+    output_option,
+    print_fields,
+    prints_call,
+    registry_read,
+)
+from veil.cli.registry.values import PEER, SIGNATURE
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.store.projection import Projection
+    from veil.types import Address, PeerId
+
+
+@click.command("mark-down")
+@click.argument("peer", type=PEER)
+@click.option("--signature", "signatures", type=SIGNATURE, multiple=True, help="another operator's; a multisig's: 0xACCOUNT:0x…")
+@click.option("--typed-data", is_flag=True, help="sign nothing: print what a multisig's owners sign (EIP-712)")
+@output_option
+@keystore_option
+@directory_option
+def mark_down(
+    peer: "PeerId", signatures: tuple[bytes, ...], typed_data: bool, output: str, keystore: "Path | str | None", directory: Path
+) -> None:
+    """Sign that the node PEER is dead. With signatures of enough operators it is marked down, and no round counts on it.
+
+    Until then this prints the command for the next operator. A node that is marked and lives comes back by itself.
+    """
+
+    async def act() -> dict[str, Any]:
+        async with registry_read(directory, keystore) as (chain, projection):
+            operators = _operators(projection, peer)
+            incarnation = await chain.down_floor(peer) + 1
+            if typed_data:
+                return await _message(chain, peer, incarnation)
+            return await _mark(chain, peer, incarnation, signatures, operators)
+
+    fields = asyncio.run(act())
+    if output == "json" or typed_data:
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields({name: value for name, value in fields.items() if name != "signatures"})
+    if not fields["marked"]:
+        given = " ".join(f"--signature {signature}" for signature in fields["signatures"])
+        more = fields["needed"] - len(fields["operators"])
+        click.echo(f"{more} more must sign. The next one: veil node mark-down {fields['peer']} {given}", err=True)
+
+
+def _operators(projection: "Projection", peer: "PeerId") -> "set[Address]":
+    """Who may sign that ``peer`` is dead. Raises NotFound, Conflict."""
+    from veil.errors import Conflict, NotFound
+    from veil.store.rows import MEMBER_STATUSES
+
+    members = {row.peer: row for row in projection.nodes() if row.status in MEMBER_STATUSES}
+    if peer not in members:
+        raise NotFound("no such node is a member", hint="`veil get nodes -o json` has the peer IDs")
+    if members[peer].down_incarnation is not None:
+        raise Conflict("the node is marked down already", hint="it comes back by itself once it sees most members")
+    return {row.operator for row in members.values()}
+
+
+async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> dict[str, Any]:
+    from veil.chain.contract import mark_down_message
+
+    chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
+    message = mark_down_message(chain_id, chain.registry, peer, incarnation)
+    return message | {"message": {"peerID": "0x" + peer.hex(), "incarnation": incarnation}}
+
+
+async def _mark(
+    chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "set[Address]"
+) -> dict[str, Any]:
+    """With the signature of who runs the command, unless that is to print a call."""
+    from veil.chain.contract import contract_of
+    from veil.errors import Forbidden
+    from veil.identity import peer_id_text
+
+    found: dict[Address, bytes] = {}
+    for signature in signatures:
+        signer = chain.mark_down_signer(peer, incarnation, signature) or contract_of(signature)
+        if signer not in operators:
+            raise Forbidden(
+                f"0x{signature.hex()} is no signature of a member's operator for this",
+                hint="after a mark, or its end, each signs anew: run this without --signature first",
+            )
+        found[signer] = signature
+    if not prints_call() and chain.operator in operators:
+        found[chain.operator] = await chain.sign_mark_down(peer, incarnation)
+    if not found:
+        raise Forbidden("no operator of a member signs", hint="name an operator's key with --keystore, or add --signature")
+    needed = await chain.down_signers()
+    if marked := len(found) >= needed:
+        await chain.mark_down(peer, incarnation, list(found.values()))
+    elif prints_call():
+        raise Forbidden(f"{len(found)} operators sign, {needed} must", hint="collect more signatures, without --print-call")
+    return {
+        "peer": peer_id_text(peer),
+        "marked": marked,
+        "needed": needed,
+        "operators": sorted(found),
+        "signatures": ["0x" + signature.hex() for signature in found.values()],
+    }

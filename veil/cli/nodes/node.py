@@ -1,0 +1,305 @@
+"""`veil node`: running one node, and its membership: registering, approving, staking, leaving."""
+
+import asyncio
+import logging
+import os
+import signal
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.connection import parse_duration
+from veil.cli.nodes.cordon import cordon, drain, uncordon
+from veil.cli.nodes.evict import evict
+from veil.cli.nodes.init import init
+from veil.cli.nodes.mark_down import mark_down
+from veil.cli.nodes.node_accounts import operator, payee
+from veil.cli.registry.administration import directory_option, keystore_option, output_option, registry, registry_read
+from veil.cli.registry.registration import holds_a_share, own_peer, registered, show
+from veil.cli.registry.values import ADDRESS, CONTENT, ETHER, PEER, ether
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.store.rows import NodeRow
+    from veil.types import Address, PeerId
+
+
+log = logging.getLogger(__name__)
+
+
+@click.group()
+def node() -> None:
+    """Run a node; make it a member, and let it leave."""
+
+
+for command in (init, cordon, uncordon, drain, evict, mark_down, operator, payee):
+    node.add_command(command)
+
+
+@node.command()
+@directory_option
+@click.option("--log-level", default="INFO", show_default=True, type=click.Choice(["DEBUG", "INFO", "WARNING", "ERROR"]))
+def run(directory: Path, log_level: str) -> None:
+    """Run the node of a directory until SIGTERM or SIGINT. Its containers go on when it ends."""
+    from veil import memory
+    from veil.config import ENV_FILE, load_settings, read_env_file, unknown_variables
+    from veil.node import log_lines
+    from veil.node.lock import only_node
+
+    memory.keep_little()
+    memory.collect_rarely()
+    settings = load_settings(directory)
+    log_lines.begin(log_level, settings.log_format)
+    for sentence in unknown_variables():
+        log.warning("%s", sentence)
+    given = read_env_file(settings.directory / ENV_FILE) | os.environ
+    if given.get("VEIL_DOCKER_SOCKET") and not given.get("VEIL_RUNTIME") and settings.runtime != "docker":
+        log.warning("VEIL_DOCKER_SOCKET is not used: this node's containers are in containerd, until VEIL_RUNTIME=docker is set")
+    with only_node(settings.directory):
+        asyncio.run(_run(settings))
+
+
+async def _run(settings: object) -> None:
+    from veil.cli.ui import words
+    from veil.config import NodeSettings
+    from veil.memory import collect_rarely
+    from veil.node.node import Node
+
+    collect_rarely()
+    assert isinstance(settings, NodeSettings)
+    stop = asyncio.Event()
+    loop = asyncio.get_running_loop()
+    for number in (signal.SIGTERM, signal.SIGINT):
+        loop.add_signal_handler(number, stop.set)
+    await Node(settings, words).run(stop)
+
+
+@node.command()
+@output_option
+@keystore_option
+@directory_option
+def register(output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Register the node of --dir, with the proof that its key and the operator's account belong together.
+
+    A node that was registered without a proof (or by an administrator) gives its proof. It works once an administrator has
+    approved it.
+    """
+    show(asyncio.run(_register(keystore, directory)), output, "an administrator approves it: `veil node approve PEER --dir …`")
+
+
+async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+    from veil.errors import Conflict
+    from veil.identity import Identity
+    from veil.wire.nodes import prove_possession
+
+    identity = Identity.load(directory / "peer.key")
+    async with registry_read(directory, keystore) as (chain, projection):
+        row = projection.node(identity.peer_id)
+        proof = prove_possession(identity, chain.cluster, chain.operator)
+        if row is None or row.status == "Gone":
+            await chain.register_node_with_proof(identity.peer_id, chain.operator, proof)
+        elif row.operator != chain.operator:
+            raise Conflict(
+                f"the node is registered with the operator {row.operator}, this account is {chain.operator}",
+                hint="sign with that account, or have an administrator remove a squatter",
+            )
+        elif not row.proven:
+            await chain.prove_node(identity.peer_id, proof)
+        return await registered(chain, identity.peer_id)
+
+
+@node.command()
+@click.argument("peer", type=PEER)
+@output_option
+@keystore_option
+@directory_option
+def approve(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Make the node PEER a member; by an administrator. Its proof is verified first, which the chain cannot do."""
+    show(asyncio.run(_approve(peer, keystore, directory)), output, "it is a member")
+
+
+async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+    from veil.errors import NotFound, SignatureInvalid
+
+    async with registry_read(directory, keystore) as (chain, projection):
+        row = projection.node(peer)
+        if row is None or row.status == "Gone":
+            raise NotFound("no such node is registered", hint="its operator runs `veil node register`")
+        if not row.proven:
+            raise SignatureInvalid(
+                "the node has no valid proof that its key and its operator's account belong together",
+                hint="its operator runs `veil node register`; remove it if it is a squatter",
+            )
+        await chain.approve_node_of(peer, row.operator)
+        return await registered(chain, peer)
+
+
+@node.command()
+@click.argument("peer", type=PEER)
+@output_option
+@keystore_option
+@directory_option
+def remove(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Take the node PEER out of the registry; by an administrator. It is for squatters, and for nodes whose operator is gone.
+
+    What runs on it starts elsewhere. A member with a stake, or with an open dispute, is Leaving: its stake stays its operator's,
+    and liable for the unbonding period.
+    """
+
+    async def act() -> dict[str, Any]:
+        async with registry(directory, keystore) as chain:
+            await chain.remove_node(peer)
+            return await registered(chain, peer)
+
+    show(asyncio.run(act()), output, "")
+
+
+@node.command()
+@click.argument("amount", type=ETHER)
+@click.option("--peer", type=PEER, help="another node than that of --dir")
+@output_option
+@keystore_option
+@directory_option
+def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Add AMOUNT (in ether) to the node's stake. It is liable while the node is a member, and for a time after it left."""
+
+    async def act() -> dict[str, Any]:
+        async with registry(directory, keystore) as chain:
+            whom = peer or own_peer(directory)
+            await chain.stake(whom, amount)
+            return await registered(chain, whom)
+
+    show(asyncio.run(act()), output, "")
+
+
+@node.command()
+@click.option("--timeout", default="10m", show_default=True, help="how long its replicas may take to move, e.g. 90s, 1h")
+@click.option("--now", is_flag=True, help="do not wait for them: the node ends them where they are, others start them anew")
+@output_option
+@keystore_option
+@directory_option
+def leave(timeout: str, now: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Take the node of --dir out: first its replicas, then, when its stake is free, for good. Run it again for each step.
+
+    A member is drained, as by `veil node drain`, and becomes Leaving. After the unbonding period the same command makes it
+    Gone and pays the stake out to the operator's account; a payee fetches it. A Pending node is Gone at once.
+    """
+    limit_s = None if now else parse_duration(timeout)
+    fields = asyncio.run(_leave(keystore, directory, limit_s))
+    fetched = "its payee fetches the stake: `veil node withdraw`, signed by that account"
+    show(fields, output, fetched if fields["status"] == "Gone" and "payee" in fields else "")
+
+
+async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None) -> dict[str, Any]:
+    """``limit_s`` None: without waiting for what the node runs."""
+    from veil.chain.ports import NodeStatus
+    from veil.cli.diagnosis.node_checks import HOLDER_LEFT
+    from veil.errors import Conflict, NotFound
+
+    peer = own_peer(directory)
+    async with registry_read(directory, keystore) as (chain, projection):
+        row = projection.node(peer)
+        if row is None or row.status == "Gone":
+            raise NotFound("the node is not registered", hint="there is nothing to leave")
+        if limit_s is not None:
+            await _empty(chain, row, directory, limit_s)
+        if row.status in ("Active", "Cordoned"):
+            await chain.set_node_status(peer, NodeStatus.LEAVING)
+            if holds_a_share(directory, projection, peer):
+                click.echo(f"warning: the node holds a share of the key: {HOLDER_LEFT}", err=True)
+            return await registered(chain, peer)
+        bond = await chain.stake_of(peer)
+        if row.status == "Leaving" and bond.disputes:
+            raise Conflict(f"{bond.disputes} disputes against the node are open", hint="wait until they are decided or lapse")
+        paid_to = await chain.payee_of(peer)  # forgotten with the node
+        await chain.set_node_status(peer, NodeStatus.GONE)
+        paid = await chain.credit_of(chain.operator)
+        if paid:
+            await chain.withdraw(chain.operator)
+        others = {"payee": paid_to} if paid_to not in (None, chain.operator) and bond.amount_wei else {}
+        return await registered(chain, peer) | {"paidOutEther": ether(paid)} | others
+
+
+async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_s: float) -> None:
+    """Nothing runs on the node any more when this returns. Raises Conflict, DeadlineExceeded."""
+    from veil.chain.ports import NodeStatus
+    from veil.cli.nodes import before_leave
+
+    if not await asyncio.to_thread(before_leave.is_running, directory):
+        before_leave.refuse_with_remains(directory)
+        return
+    if row.status == "Active":
+        await chain.set_node_status(row.peer, NodeStatus.CORDONED)
+    if row.status != "Pending":
+        await asyncio.to_thread(before_leave.wait_until_empty, directory, row.name, limit_s)
+
+
+@node.command()
+@click.argument("peer", type=PEER)
+@click.option("--no-more", is_flag=True, help="take it back: the labels are the node's own word again")
+@output_option
+@keystore_option
+@directory_option
+def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Vouch for the labels that the node PEER says it has now; by an administrator, who has looked.
+
+    From then on labels of the node count only while they are exactly these. (Its host name is its own.)
+    """
+    show(asyncio.run(_vouch(peer, no_more, keystore, directory)), output, "")
+
+
+async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+    from veil.errors import NotFound
+    from veil.types import Digest
+    from veil.wire.nodes import HOSTNAME_LABEL, labels_digest
+
+    async with registry_read(directory, keystore) as (chain, projection):
+        row = projection.node(peer)
+        if row is None or row.info is None or row.status == "Gone":
+            raise NotFound("the node has not said anything of itself yet", hint="start it, once it is approved")
+        labels = {name: value for name, value in row.info.labels.items() if name != HOSTNAME_LABEL}
+        await chain.set_node_labels(peer, Digest(bytes(32)) if no_more else labels_digest(labels))
+        said = [f"{name}={value}" for name, value in sorted(labels.items())]
+        return await registered(chain, peer) | {"labels": said, "vouched": not no_more}
+
+
+@node.command()
+@click.argument("peer", type=PEER)
+@click.argument("amount", type=ETHER)
+@click.option("--reason", type=CONTENT, required=True, help="a file that says why")
+@output_option
+@keystore_option
+@directory_option
+def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Take AMOUNT (in ether, at most all of it) of the stake of PEER for the pool; by an arbiter.
+
+    The registry gets the digest of the file with the reason; the file itself is kept by the node in --dir, for whoever asks.
+    """
+
+    async def act() -> dict[str, Any]:
+        from veil.mesh.blobs import BlobStore
+
+        digest = BlobStore(directory / "blobs").put(reason)
+        async with registry(directory, keystore) as chain:
+            await chain.slash(peer, amount, digest)
+            return await registered(chain, peer) | {"reason": digest.hex(), "poolEther": ether(await chain.slashed_pool())}
+
+    show(asyncio.run(act()), output, "")
+
+
+@node.command()
+@click.option("--to", type=ADDRESS, help="the account that gets it; by default the one that signs")
+@output_option
+@keystore_option
+@directory_option
+def withdraw(to: "Address | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Pay out everything that the registry owes the account that signs: stakes that are free, bonds that came back."""
+
+    async def act() -> dict[str, Any]:
+        async with registry(directory, keystore) as chain:
+            owed = await chain.credit_of(chain.operator)
+            await chain.withdraw(to or chain.operator)
+            return {"account": chain.operator, "to": to or chain.operator, "paidOutEther": ether(owed)}
+
+    show(asyncio.run(act()), output, "")

@@ -1,0 +1,108 @@
+"""`veil node operator` and `payee`: which account speaks for a node, and which one is paid its stake."""
+
+import asyncio
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.registry.administration import directory_option, keystore_option, output_option, registry, registry_read
+from veil.cli.registry.registration import own_peer, registered, show
+from veil.cli.registry.values import ADDRESS, PEER
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.store.projection import Projection
+    from veil.types import Address, PeerId
+
+
+@click.command()
+@click.argument("account", type=ADDRESS, required=False)
+@click.option("--peer", type=PEER, help="another node than that of --dir")
+@output_option
+@keystore_option
+@directory_option
+def payee(account: "Address | None", peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Have ACCOUNT paid the node's stake, in place of its operator, whose key is on the node. Without ACCOUNT: say who is.
+
+    The operator names the first payee, best before anybody stakes. From then on the payee alone names the next one, and the
+    node's operator: an account that nobody has the key of is never paid.
+    """
+
+    async def act() -> dict[str, Any]:
+        async with registry(directory, keystore) as chain:
+            whom = peer or own_peer(directory)
+            found = await _decided(chain, whom, to_change=account is not None)
+            if account is None or account == found["payee"] != found["operator"]:
+                return found
+            await chain.set_payee(whom, account)
+            return await registered(chain, whom)
+
+    show(asyncio.run(act()), output, "")
+
+
+@click.command()
+@click.argument("account", type=ADDRESS)
+@output_option
+@keystore_option
+@directory_option
+def operator(account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Have ACCOUNT operate the node of --dir from now on: a new key, or somebody else's. What runs on the node stays.
+
+    By the node's payee if it has one, else by its present operator. The node signs with ACCOUNT's key once it is started with
+    it. A multisig has none: let it be the payee.
+    """
+
+    async def act() -> dict[str, Any]:
+        from veil.errors import Conflict
+        from veil.identity import Identity
+        from veil.wire.nodes import prove_possession
+
+        identity = Identity.load(directory / "peer.key")
+        async with registry_read(directory, keystore) as (chain, projection):
+            found = await _decided(chain, identity.peer_id, to_change=True)
+            if account == found["operator"]:
+                return found
+            if found["status"] == "Pending":
+                raise Conflict(
+                    "the node is Pending: nobody has approved it yet",
+                    hint="take it out with `veil node leave`, and register it with the other account",
+                )
+            _keep_the_share(projection, identity.peer_id, directory)
+            await chain.set_operator(identity.peer_id, account, prove_possession(identity, chain.cluster, account))
+            return await registered(chain, identity.peer_id)
+
+    next_step = f"start the node again with the key of {account}: in DIR/operator.key, or named by VEIL_OPERATOR_KEYSTORE"
+    show(asyncio.run(act()), output, next_step.replace("DIR", str(directory)))
+
+
+async def _decided(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:
+    """What the registry has of the node. Raises NotFound, and Forbidden if the account that signs is not to change it."""
+    from veil.chain.governance.unsigned import sender_of
+    from veil.errors import Forbidden, NotFound
+
+    found = await registered(chain, peer)
+    if found["status"] == "Gone":
+        raise NotFound("the node is not registered", hint="`veil node register` does it")
+    decides, signs = found["payee"], sender_of(chain)
+    if to_change and signs not in (None, decides):
+        role = "operator" if decides == found["operator"] else "payee"
+        raise Forbidden(f"{signs} does not decide that: the node's {role} {decides} does", hint="sign with that account")
+    return found
+
+
+def _keep_the_share(projection: "Projection", peer: "PeerId", directory: Path) -> None:
+    """What the registry has of a node's journals ends with its operator, and the next journal that asks gets the key share.
+
+    Raises Conflict unless that can only be the one that has it: another would decrypt rounds a second time.
+    """
+    from veil.errors import Conflict
+    from veil.store.journal import id_of
+
+    row, active = projection.node(peer), {epoch.epoch for epoch in projection.epochs() if epoch.active}
+    named = {journal for epoch, journal in row.info.journals if epoch in active} if row and row.info else set()
+    if named - {id_of(directory / "journal.db")}:
+        raise Conflict(
+            f"the node's share of the cluster's key belongs to another journal than {directory / 'journal.db'}",
+            hint="run this in the node's own directory; if its journal is lost, rotate the keys first",
+        )

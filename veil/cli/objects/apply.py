@@ -1,0 +1,135 @@
+"""`veil apply`: checks every manifest here, then has the node apply each object (server-side apply)."""
+
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option, selector_option
+from veil.cli.objects.batches import Deed, independent, several
+from veil.cli.objects.manifest_options import described, described_options
+from veil.cli.objects.manifests import in_namespace
+from veil.cli.output import dump, print_warning, without_notes
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.client.kinds import Obj
+
+CONFLICT_HINT = "leave these fields out of the manifest, or take them over with --force-conflicts"
+MANAGER = "veil"
+
+TRIES = 2
+"""How often each of several objects is applied while other members, or the chain, are slow or away."""
+
+
+@click.command()
+@described_options
+@click.option("--force-conflicts", is_flag=True, help="take over fields that others applied")
+@click.option(
+    "--dry-run",
+    type=click.Choice(["none", "client", "server"]),
+    is_flag=False,
+    flag_value="server",
+    default="none",
+    help="check only: here, or (default) by the node too; nothing is sent to the chain",
+)
+@click.option("-o", "--output", type=click.Choice(["name", "json", "yaml"]), help="print the objects instead")
+@click.option("--prune", is_flag=True, help="delete what was applied before and is not there any more; with -l or --all")
+@click.option("--all", "everything", is_flag=True, help="with --prune: whatever its labels")
+@selector_option
+@namespace_option
+@click.pass_obj
+def apply(
+    connection: NodeConnection,
+    files: tuple[str, ...],
+    recursive: bool,
+    kustomize: str | None,
+    force_conflicts: bool,
+    dry_run: str,
+    output: str | None,
+    prune: bool,
+    everything: bool,
+    selector: str,
+    namespace: str,
+) -> None:
+    """Create or change objects from manifests."""
+    from veil.client.kinds import of_object
+    from veil.errors import Conflict, NotSeenYet
+    from veil.manifest.selectors import selector as matching
+    from veil.manifest.validate import identity_of
+
+    if prune and (bool(selector) == everything or dry_run == "client"):
+        raise click.UsageError("--prune needs -l or --all, which say what may be deleted, and a node to ask.")
+    objects = list(filter(matching(labels=selector), described(files, kustomize, recursive=recursive)))
+    if dry_run == "client":
+        for obj in objects:
+            name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
+            if output in ("json", "yaml"):
+                click.echo(dump(obj, output))
+            else:
+                click.echo(name if output else f"{name} valid (dry run)")
+        return
+    note = " (dry run)" if dry_run == "server" else ""
+    found: dict[int, Obj | None] = {}
+
+    def apply_one(client: "BlockingClient", obj: "Obj") -> "tuple[Obj | None, Obj]":
+        """As it was before this command, and as it is."""
+        resource, metadata = of_object(obj), obj["metadata"]
+        before = found.setdefault(id(obj), client.find(resource, metadata["name"], metadata.get("namespace", "")))
+        try:
+            return before, client.apply(resource, obj, manager=MANAGER, force=force_conflicts, dry_run=dry_run == "server")
+        except Conflict as error:
+            raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
+        except NotSeenYet as error:
+            print_warning(error.message)
+            return before, obj
+
+    def tell(result: "tuple[Obj | None, Obj]") -> None:
+        before, after = result
+        name = f"{of_object(after).singular}/{after['metadata']['name']}"
+        if output in ("json", "yaml"):
+            click.echo(dump(without_notes(after), output))
+        else:
+            click.echo(name if output else f"{name} {_what_happened(before, after)}{note}")
+
+    placed = [in_namespace(obj, connection, namespace) for obj in objects]
+    several(
+        connection,
+        independent(placed, identity_of),
+        apply_one,
+        tell,
+        Deed("applying", "applied", _namer(placed), again="apply the same again: what is stored stays as it is", tries=TRIES),
+        needed=lambda obj: obj["kind"] == "Namespace",
+    )
+    if prune:
+        _prune(connection, placed, selector, note)
+
+
+def _namer(objects: "Sequence[Obj]") -> "Callable[[Obj], str]":
+    """Kind and name, with the namespace where they are of several."""
+    places = {obj["metadata"].get("namespace") for obj in objects} - {None}
+
+    def name(obj: "Obj") -> str:
+        metadata = obj["metadata"]
+        where = f"{metadata['namespace']}/" if len(places) > 1 and "namespace" in metadata else ""
+        return f"{obj['kind']} {where}{metadata['name']}"
+
+    return name
+
+
+def _prune(connection: NodeConnection, placed: "list[Obj]", labels: str, note: str) -> None:
+    from veil.cli.objects.prune import left_over
+
+    with connection.client() as client:
+        for resource, obj in list(left_over(client, placed, labels=labels, manager=MANAGER)):
+            metadata = obj["metadata"]
+            if not note:
+                client.delete(resource, metadata["name"], metadata["namespace"], uid=metadata["uid"])
+            click.echo(f"{resource.singular}/{metadata['name']} pruned{note}")
+
+
+def _what_happened(before: dict[str, object] | None, after: dict[str, object]) -> str:
+    if before is None:
+        return "created"
+    same = all(before.get(part) == after.get(part) for part in ("spec", "metadata"))
+    return "unchanged" if same else "configured"

@@ -1,0 +1,128 @@
+"""`veil delete`: by manifest or by name; waits until the objects, and the instances of workloads, are gone."""
+
+import time
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.completion_words import objects
+from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, selector_option
+from veil.cli.objects.batches import Deed, independent, several
+from veil.cli.objects.manifest_options import described, described_options
+from veil.cli.objects.manifests import in_namespace
+from veil.cli.output import print_warning, progress
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.client.kinds import Resource
+
+    Doomed = tuple[Resource, str, str]
+    """What is to be deleted: kind, namespace, name."""
+
+POLL_S = 0.5
+
+
+@click.command()
+@click.argument("words", nargs=-1, metavar="[KIND NAME]...", shell_complete=objects)
+@described_options
+@click.option("--all", "everything", is_flag=True, help="all objects of the kind in the namespace")
+@click.option("--wait/--no-wait", default=True, show_default=True, help="wait until they are gone")
+@click.option("--timeout", default="2m", show_default=True, help="how long to wait, e.g. 30s, 5m")
+@click.option("--ignore-not-found", is_flag=True, help="what is gone already is no error")
+@namespace_option
+@selector_option
+@click.pass_obj
+def delete(
+    connection: NodeConnection,
+    words: tuple[str, ...],
+    files: tuple[str, ...],
+    recursive: bool,
+    kustomize: str | None,
+    everything: bool,
+    wait: bool,
+    timeout: str,
+    ignore_not_found: bool,
+    namespace: str,
+    selector: str,
+) -> None:
+    """Delete objects."""
+    from veil.client.kinds import of_object
+    from veil.errors import ConfigInvalid, NotFound, NotSeenYet
+
+    def delete_one(client: "BlockingClient", one: "Doomed") -> "tuple[Doomed, str | None]":
+        """And its uid, if it was there."""
+        resource, place, name = one
+        try:
+            answer = client.delete(resource, name, place)
+            return one, str((answer.get("details") or answer["metadata"]).get("uid", ""))
+        except NotSeenYet as error:
+            print_warning(error.message)
+            return one, str((client.find(resource, name, place) or {"metadata": {}})["metadata"].get("uid", ""))
+        except NotFound:
+            if not ignore_not_found:
+                raise
+            return one, None
+
+    def tell(result: "tuple[Doomed, str | None]") -> None:
+        one, uid = result
+        if uid is not None:
+            gone.append((one, uid))
+            click.echo(f"{one[0].singular}/{one[2]} deleted")
+
+    if bool(words) == bool(files or kustomize):
+        raise ConfigInvalid("name manifests (-f, -k), or a kind and names", hint="`veil delete -f FILE`, `veil delete wl NAME`")
+    gone: list[tuple[Doomed, str]] = []
+    deadline = time.monotonic() + parse_duration(timeout)
+    where = connection.namespace(namespace)
+    with connection.client() as client:
+        if files or kustomize:
+            objects = [in_namespace(obj, connection, namespace) for obj in described(files, kustomize, recursive=recursive)]
+            doomed = [(of_object(obj), obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) for obj in objects[::-1]]
+        else:
+            doomed = _named(client, words, where, selector, everything)
+            if not doomed:
+                click.echo("nothing was found to delete", err=True)
+        groups = independent(doomed, lambda one: (one[0].kind, one[1], one[2]))
+        again = "repeat the command with --ignore-not-found"
+        several(connection, groups, delete_one, tell, Deed("deleting", "deleted", lambda one: f"{one[0].kind} {one[2]}", again))
+        if wait:
+            for one, uid in gone:
+                with progress(f"waiting until {one[0].kind} {one[2]} is gone"):
+                    _await_gone(client, one, uid, deadline)
+
+
+def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selector: str, everything: bool) -> "list[Doomed]":
+    from veil.errors import ConfigInvalid
+
+    found = []
+    for resource, name in names_of(words):
+        if name:
+            found.append((resource, where, name))
+        elif selector or everything:
+            items = client.list(resource, where, labels=selector)["items"]
+            found += [(resource, item["metadata"].get("namespace", ""), item["metadata"]["name"]) for item in items]
+        else:
+            raise ConfigInvalid(f"which {resource.plural}?", hint="name them, select them with -l, or say --all")
+    return found
+
+
+def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: float) -> None:
+    """Another one of its name is not waited for: of a deleted pod there always is one."""
+    from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS
+    from veil.errors import DeadlineExceeded
+
+    resource, where, name = one
+    while True:
+        live = client.find(resource, name, where)
+        left = [name] if live and live["metadata"].get("uid", uid) == uid else []
+        if resource == WORKLOADS and not left:
+            items = client.list(INSTANCES, where, labels=f"veil.dev/workload={name}")["items"]
+            left = [item["metadata"]["name"] for item in items]
+        if not left:
+            return
+        if time.monotonic() > deadline:
+            look = f"`veil why gitsource/{name}`" if resource == GITSOURCES else f"`veil get {resource.plural}`"
+            raise DeadlineExceeded(
+                f"still there: {', '.join(left)}", hint=f"deleting goes on; look with {look}, wait longer with --timeout"
+            )
+        time.sleep(POLL_S)

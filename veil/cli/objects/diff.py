@@ -1,0 +1,149 @@
+"""`veil diff`: what manifests would change, found by a dry run of the node's API. Nothing is sent to the chain."""
+
+from collections.abc import Iterator
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.objects.batches import Deed, several
+from veil.cli.objects.manifest_options import described, described_options
+from veil.cli.objects.manifests import in_namespace
+from veil.cli.output import dump, print_error
+from veil.errors import ConfigInvalid, VeilError
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.client.kinds import Obj
+
+DIFFERENT = 1
+FAILED = 2
+"""The least exit code of an error: 1 says that something differs."""
+
+_COLOURS = {"+": "green", "-": "red", "@": "cyan"}
+
+
+class _Change(NamedTuple):
+    obj: "Obj"
+    is_new: bool
+    lines: list[str]
+
+
+class Comparing(click.Command):
+    """As kubectl's diff: whoever reads the exit code has to know an error from a difference."""
+
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        with _failing():
+            return super().parse_args(ctx, args)
+
+    def invoke(self, ctx: click.Context) -> Any:
+        with _failing():
+            return super().invoke(ctx)
+
+
+@contextmanager
+def _failing() -> Iterator[None]:
+    try:
+        yield
+    except click.UsageError as error:
+        where = error.ctx.command_path if error.ctx else "veil diff"
+        print_error(ConfigInvalid(error.format_message(), hint=f"see `{where} --help`"))
+        raise click.exceptions.Exit(FAILED) from error
+    except VeilError as error:
+        print_error(error)
+        raise click.exceptions.Exit(max(FAILED, error.exit_code)) from error
+
+
+@click.command(cls=Comparing)
+@described_options
+@click.option("--force-conflicts", is_flag=True, help="as if fields that others applied were taken over")
+@click.option("-o", "--output", type=click.Choice(["json"]), help="one entry for each object instead, also of unchanged ones")
+@namespace_option
+@click.pass_obj
+def diff(
+    connection: NodeConnection,
+    files: tuple[str, ...],
+    recursive: bool,
+    kustomize: str | None,
+    force_conflicts: bool,
+    output: str | None,
+    namespace: str,
+) -> None:
+    """Show what `veil apply` of the same manifests would change.
+
+    Exit code 0: nothing, 1: something, 2 or more: an error. Annotations and status are each node's own and left out. Secrets are
+    masked, and so are variables and files of a confidential workload; one that would change is marked on both sides.
+    """
+    from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
+    from veil.cli.objects.differences import difference
+    from veil.client.kinds import of_object
+    from veil.errors import Conflict, NotFound
+    from veil.manifest.git_sources import masked
+    from veil.manifest.validate import default
+
+    objects = [in_namespace(obj, connection, namespace) for obj in described(files, kustomize, recursive=recursive)]
+    made = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "Namespace"}
+    changes: list[_Change] = []
+
+    def compare(client: "BlockingClient", obj: "Obj") -> _Change:
+        resource, metadata = of_object(obj), obj["metadata"]
+        before = client.find(resource, metadata["name"], metadata.get("namespace", ""))
+        _require_whole(before)
+        try:
+            after = client.apply(resource, obj, manager=MANAGER, force=force_conflicts, dry_run=True)
+        except Conflict as error:
+            raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
+        except NotFound:
+            if metadata.get("namespace") not in made:
+                raise
+            after = masked(default(obj))  # its namespace is made by the same manifests
+        name = "/".join(part for part in (metadata.get("namespace", ""), resource.singular, metadata["name"]) if part)
+        return _Change(obj, before is None, difference(before, after, name))
+
+    def tell(change: _Change) -> None:
+        changes.append(change)
+        if output is None:
+            show(change.lines)
+
+    several(
+        connection,
+        [objects],
+        compare,
+        tell,
+        Deed("comparing", "compared", lambda obj: f"{obj['kind']} {obj['metadata']['name']}"),
+    )
+    if output is not None:
+        click.echo(dump({"items": [_entry(change) for change in changes]}, output))
+    if any(change.lines for change in changes):
+        raise click.exceptions.Exit(DIFFERENT)
+
+
+def show(lines: list[str]) -> None:
+    """A diff, in colours on a terminal."""
+    for line in lines:
+        click.secho(line, fg=_COLOURS.get(line[:1]))
+
+
+def _require_whole(live: "Obj | None") -> None:
+    """Raises Forbidden for an object of which the node asked sees a part only."""
+    from veil.errors import Forbidden
+    from veil.manifest.withheld import withheld_from
+
+    if withheld := withheld_from(live):
+        assert live is not None
+        raise Forbidden(
+            f"this node cannot read the {' and '.join(sorted(withheld))} of {live['kind']} {live['metadata']['name']}",
+            hint="ask one of the namespace's home nodes",
+        )
+
+
+def _entry(change: _Change) -> dict[str, Any]:
+    metadata = change.obj["metadata"]
+    return {
+        "kind": change.obj["kind"],
+        "namespace": metadata.get("namespace", ""),
+        "name": metadata["name"],
+        "change": "created" if change.is_new else "configured" if change.lines else "unchanged",
+        "diff": "\n".join(change.lines),
+    }

@@ -1,0 +1,190 @@
+"""`veil get`: objects in columns (the node's own tables), or in another form; `-w` goes on with what changes."""
+
+from collections.abc import Callable
+from typing import TYPE_CHECKING, Any, NamedTuple
+
+import click
+
+from veil.cli.completion_words import objects
+from veil.cli.connection import NodeConnection, names_of, namespace_option, selector_option
+from veil.cli.objects import jsonpath
+from veil.cli.output import columns, dump, table_rows, without_notes
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.client.kinds import Resource
+
+
+JSONPATH = "jsonpath="
+
+
+class OutputFormat(click.Choice[str]):
+    """One of the forms, or ``jsonpath=TEMPLATE``."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        return value if str(value).startswith(JSONPATH) else super().convert(value, param, ctx)
+
+
+@click.command()
+@click.argument("words", nargs=-1, required=True, metavar="KIND [NAME]...", shell_complete=objects)
+@namespace_option
+@selector_option
+@click.option("-A", "--all-namespaces", is_flag=True, help="of every namespace")
+@click.option(
+    "-o",
+    "--output",
+    type=OutputFormat(["wide", "json", "yaml", "name"]),
+    help="the form of the output; also jsonpath=TEMPLATE, as kubectl has it",
+)
+@click.option("--field-selector", "fields", default="", help="only objects with these fields, e.g. status.phase=Running")
+@click.option("--sort-by", default="", help="a field to sort by, e.g. .metadata.creationTimestamp")
+@click.option("-w", "--watch", is_flag=True, help="go on with what changes")
+@click.option("--no-headers", is_flag=True, help="leave out the first line")
+@click.pass_obj
+def get(
+    connection: NodeConnection,
+    words: tuple[str, ...],
+    namespace: str,
+    selector: str,
+    all_namespaces: bool,
+    output: str | None,
+    fields: str,
+    sort_by: str,
+    watch: bool,
+    no_headers: bool,
+) -> None:
+    """List objects: workloads (wl), instances (inst), nodes (no), namespaces (ns), gitsources (gs), placements (pl), pods."""
+    from veil.errors import ConfigInvalid
+
+    wanted = names_of(words)
+    where = "" if all_namespaces else connection.namespace(namespace)
+    if watch and len(wanted) > 1:
+        raise ConfigInvalid("only one kind or object can be watched", hint="leave out -w, or name one")
+    asked = ObjectQuery(where, selector, fields, sort_by)
+    with connection.client() as client:
+        if output in ("json", "yaml", "name") or str(output).startswith(JSONPATH):
+            _objects(client, wanted, asked, str(output))
+            if watch:
+                resource, name = wanted[0]
+                for change in client.watch(resource, where, since="", labels=selector, fields=_by_name(name) or fields):
+                    click.echo(_formatted(resource, change.object, str(output)))
+            return
+        since, shown = _tables(client, wanted, asked, output == "wide", all_namespaces, no_headers)
+        if watch:
+            headed = bool(shown) or no_headers
+            _follow(client, wanted[0], asked, since, output == "wide", all_namespaces, headed)
+
+
+class ObjectQuery(NamedTuple):
+    """Which objects, and in which order. An empty namespace: of all."""
+
+    namespace: str
+    labels: str
+    fields: str
+    sort_by: str
+
+    def listed(self, client: "BlockingClient", resource: "Resource", *, table: bool = False) -> dict[str, Any]:
+        return client.list(resource, self.namespace, labels=self.labels, fields=self.fields, table=table)
+
+    def sorted(self, items: list[Any], of: Callable[[Any], dict[str, Any]]) -> list[Any]:
+        """``of`` gives the object of an item. Those without the field come first, as with kubectl."""
+        if not self.sort_by:
+            return items
+
+        def place(item: Any) -> tuple[bool, bool, Any]:
+            found = jsonpath.values(self.sort_by.strip("{}"), of(item))
+            value = found[0] if found else ""
+            return bool(found), isinstance(value, str), value if isinstance(value, (str, int, float)) else str(value)
+
+        return sorted(items, key=place)
+
+
+def _by_name(name: str) -> str:
+    return f"metadata.name={name}" if name else ""
+
+
+def _objects(client: "BlockingClient", wanted: "list[tuple[Resource, str]]", asked: ObjectQuery, output: str) -> None:
+    found: list[tuple[Any, Any]] = []
+    for resource, name in wanted:
+        if name:
+            found.append((resource, client.get(resource, name, asked.namespace)))
+        else:
+            found += [(resource, item) for item in asked.listed(client, resource)["items"]]
+    found = asked.sorted(found, lambda one: one[1])
+    if output == "name":
+        for resource, obj in found:
+            click.echo(_formatted(resource, obj, output))
+    elif len(wanted) == 1 and wanted[0][1]:
+        click.echo(_formatted(*found[0], output), nl=not output.startswith(JSONPATH))
+    else:
+        items = [without_notes(obj) for _, obj in found]
+        listed = {"apiVersion": "v1", "kind": "List", "metadata": {}, "items": items}
+        click.echo(_dumped(listed, output), nl=not output.startswith(JSONPATH))
+
+
+def _formatted(resource: "Resource", obj: dict[str, Any], output: str) -> str:
+    if output == "name":
+        return f"{resource.singular}/{obj['metadata']['name']}"
+    return _dumped(without_notes(obj), output)
+
+
+def _dumped(value: Any, output: str) -> str:
+    if output.startswith(JSONPATH):
+        return jsonpath.rendered(output.removeprefix(JSONPATH), value)
+    return dump(value, output)
+
+
+def _tables(
+    client: "BlockingClient",
+    wanted: "list[tuple[Resource, str]]",
+    asked: ObjectQuery,
+    wide: bool,
+    all_namespaces: bool,
+    no_headers: bool,
+) -> tuple[str, int]:
+    """Print one table for each kind; gives back the version to watch from, and how many tables were not empty."""
+    since, shown = "", 0
+    tables: dict[Any, dict[str, Any]] = {}
+    for resource, name in wanted:
+        table = client.get(resource, name, asked.namespace, table=True) if name else asked.listed(client, resource, table=True)
+        since = table["metadata"].get("resourceVersion", "")
+        if resource in tables:
+            tables[resource]["rows"] += table["rows"]
+        else:
+            tables[resource] = table
+    for resource, table in tables.items():
+        if asked.sort_by:  # rows have metadata alone
+            whole = {item["metadata"]["name"]: item for item in asked.listed(client, resource)["items"]}
+            table["rows"] = asked.sorted(table["rows"], lambda row: whole.get(row["object"]["metadata"]["name"], {}))  # noqa: B023
+        header, rows = table_rows(table, wide=wide, namespaces=all_namespaces and resource.namespaced)
+        if not rows:
+            continue
+        lines = columns(header, rows)
+        click.echo("\n" * bool(shown) + "\n".join(lines[1:] if no_headers else lines))
+        shown += 1
+    if not shown:
+        where = asked.namespace
+        place = f" in namespace {where}" if where and any(resource.namespaced for resource in tables) else ""
+        click.echo(f"no {', '.join(resource.plural for resource in tables)}{place}", err=True)
+    return since, shown
+
+
+def _follow(
+    client: "BlockingClient",
+    wanted: "tuple[Resource, str]",
+    asked: ObjectQuery,
+    since: str,
+    wide: bool,
+    all_namespaces: bool,
+    headed: bool,
+) -> None:
+    resource, name = wanted
+    fields = _by_name(name) or asked.fields
+    for change in client.watch(resource, asked.namespace, since=since, labels=asked.labels, fields=fields, table=True):
+        header, rows = table_rows(change.object, wide=wide, namespaces=all_namespaces and resource.namespaced)
+        note = "   (deleted)" if change.type == "DELETED" else ""
+        lines = columns(header, rows)
+        if not headed:
+            click.echo(lines[0])
+            headed = True
+        click.echo(lines[1] + note)

@@ -1,0 +1,17 @@
+"""`veil label`: labels of objects, without a manifest."""
+
+import click
+
+from veil.cli.completion_words import objects
+from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.objects.metadata_edits import mark
+
+
+@click.command()
+@click.argument("words", nargs=-1, required=True, metavar="KIND/NAME... KEY=VALUE|KEY-...", shell_complete=objects)
+@click.option("--overwrite", is_flag=True, help="replace another value that is there")
+@namespace_option
+@click.pass_obj
+def label(connection: NodeConnection, words: tuple[str, ...], overwrite: bool, namespace: str) -> None:
+    """Set labels of objects, for example `veil label workload/hello tier=front`. KEY- takes one away."""
+    mark(connection, words, "labels", done="labeled", overwrite=overwrite, namespace=namespace)

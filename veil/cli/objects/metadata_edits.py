@@ -1,0 +1,54 @@
+"""Labels and annotations of objects, set and taken away by words such as ``tier=front`` and ``tier-``."""
+
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.connection import NodeConnection, names_of
+
+if TYPE_CHECKING:
+    from veil.client.kinds import Obj
+
+
+def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done: str, overwrite: bool, namespace: str) -> None:
+    """Change ``field`` of the metadata of all objects that ``words`` name, or of none. ``done`` is printed of each.
+
+    Raises ConfigInvalid for words that name no object or no change, Conflict for another value that is there.
+    """
+    from veil.client.requests import patch
+    from veil.errors import ConfigInvalid, Conflict
+
+    wanted, names = _told_apart(words)
+    found = names_of(names) if names else []
+    if not wanted or not found or not all(name for _, name in found):
+        raise ConfigInvalid(
+            f"{' '.join(words)} does not say what of which object",
+            hint="for example `workload/hello tier=front`, or `tier-` to end it",
+        )
+    where = connection.namespace(namespace)
+    with connection.client() as client:
+        there: list[Obj] = [client.get(resource, name, where)["metadata"].get(field) or {} for resource, name in found]
+        for (resource, name), marks in zip(found, there, strict=True):
+            for key, value in wanted.items():
+                if not overwrite and value is not None and marks.get(key, value) != value:
+                    raise Conflict(f"{resource.singular}/{name} has {key}={marks[key]}", hint="--overwrite replaces it")
+        for (resource, name), marks in zip(found, there, strict=True):
+            change = {key: value for key, value in wanted.items() if marks.get(key) != value}
+            if change:
+                client.send(patch(resource, name, {"metadata": {field: change}}, where))
+            click.echo(f"{resource.singular}/{name} {done if change else 'unchanged'}")
+
+
+def _told_apart(words: tuple[str, ...]) -> tuple[dict[str, str | None], tuple[str, ...]]:
+    """What each key is to be (None: nothing any more), and the words that name objects."""
+    wanted: dict[str, str | None] = {}
+    names = []
+    for word in words:
+        key, equals, value = word.partition("=")
+        if equals:
+            wanted[key] = value
+        elif word.endswith("-"):
+            wanted[word[:-1]] = None
+        else:
+            names.append(word)
+    return wanted, tuple(names)

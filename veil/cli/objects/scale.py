@@ -1,0 +1,25 @@
+"""`veil scale`: another number of replicas, and nothing else."""
+
+import click
+
+from veil.cli.completion_words import objects
+from veil.cli.connection import NodeConnection, names_of, namespace_option
+
+
+@click.command()
+@click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
+@click.option("--replicas", type=click.IntRange(min=0), required=True, help="how many there are to be")
+@namespace_option
+@click.pass_obj
+def scale(connection: NodeConnection, words: tuple[str, ...], replicas: int, namespace: str) -> None:
+    """Change how many replicas a workload has. Those that run stay where they are."""
+    from veil.client.kinds import WORKLOADS
+    from veil.errors import ConfigInvalid
+
+    found = names_of(words)
+    if any(resource.kind != "Workload" or not name for resource, name in found):
+        raise ConfigInvalid(f"{' '.join(words)} names no workload", hint="for example `veil scale workload/hello --replicas 3`")
+    with connection.client() as client:
+        for _, name in found:
+            client.patch(WORKLOADS, name, {"spec": {"replicas": replicas}}, connection.namespace(namespace))
+            click.echo(f"{WORKLOADS.singular}/{name} scaled")

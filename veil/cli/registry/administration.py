@@ -1,0 +1,209 @@
+"""What verbs that administer a cluster have in common: their options, and the registry of a node's directory."""
+
+import json
+import os
+from collections.abc import AsyncIterator, Callable
+from contextlib import asynccontextmanager
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, TypeVar
+
+import click
+
+from veil.cli.registry.values import ADDRESS
+from veil.types import rfc3339
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.chain.governance.timelock import Operation
+    from veil.chain.transactions.signer import Signer
+    from veil.config import NodeSettings
+    from veil.store.projection import Projection
+
+F = TypeVar("F", bound=Callable[..., Any])
+
+
+class _Path(click.ParamType[Path]):
+    """A path as people write it, made absolute."""
+
+    name = "path"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
+        return Path(value).expanduser().resolve()
+
+
+PATH = _Path()
+
+
+class _Keystore(click.ParamType["Path | str"]):
+    """A file, made absolute, or a signing server as URL#ADDRESS."""
+
+    name = "keystore"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> "Path | str":
+        return value if str(value).startswith(("http://", "https://")) else PATH.convert(value, param, ctx)
+
+
+KEYSTORE = _Keystore()
+
+
+def directory_option(function: F) -> F:
+    option = click.option(
+        "--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="a node's directory: which registry, which keys"
+    )
+    return option(function)
+
+
+def keystore_option(function: F) -> F:
+    text = "who signs: a JSON keystore, a raw key's file, or URL#ADDRESS; by default VEIL_OPERATOR_KEYSTORE, DIR/operator.key"
+    return click.option("--keystore", type=KEYSTORE, help=text)(print_call_option(function))
+
+
+PRINT_CALL, CALL_FROM = "veil.print_call", "veil.call_from"
+"""Where a command's context has the two options: :func:`registry` does what they say, for every verb."""
+
+
+def print_call_option(function: F) -> F:
+    """``--print-call`` and ``--from``, for commands that write."""
+
+    def keep(key: str) -> Callable[[click.Context, click.Parameter, Any], None]:
+        return lambda ctx, _param, value: ctx.meta.update({key: value})
+
+    account = click.option(
+        "--from", type=ADDRESS, expose_value=False, callback=keep(CALL_FROM), help="with --print-call: the multisig's account"
+    )
+    text = "sign nothing: print the call as JSON for Safe's Transaction Builder; needs no key"
+    return click.option("--print-call", is_flag=True, expose_value=False, callback=keep(PRINT_CALL), help=text)(account(function))
+
+
+def prints_call() -> bool:
+    """Whether the command that runs is to print its call."""
+    context = click.get_current_context(silent=True)
+    return context is not None and bool(context.meta.get(PRINT_CALL))
+
+
+def output_option(function: F) -> F:
+    option = click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", show_default=True)
+    return option(function)
+
+
+execute_option = click.option("--execute", is_flag=True, help="do what the same command scheduled, after the timelock's delay")
+
+
+def change_fields(operation: "Operation | None", executed: bool) -> dict[str, str]:
+    """How far a change is that may have to go through a timelock."""
+    if operation is None or executed:
+        return {"state": "Done"}
+    ready = rfc3339(operation.ready_at_s)
+    return {"state": "Scheduled", "timelock": operation.timelock, "operation": operation.id.hex(), "readyAt": ready}
+
+
+def show_change(fields: dict[str, Any], output: str) -> None:
+    """With what is to be done after the delay."""
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields(fields)
+    if fields["state"] == "Scheduled":
+        click.echo("after that: the same command with --execute", err=True)
+
+
+def print_fields(fields: dict[str, Any]) -> None:
+    width = max(map(len, fields)) + 3
+    for name, value in fields.items():
+        lines = value if isinstance(value, list) else [value]
+        for index, line in enumerate(lines or ["-"]):
+            click.echo(f"{'' if index else name + ':':<{width}}{line}")
+
+
+def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, default: Path | None = None) -> "Signer":
+    """Who signs: what is named, else the raw key in the environment, else ``default``. Raises ConfigInvalid, Forbidden."""
+    from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
+    from veil.errors import ConfigInvalid
+
+    if not keystore and (found := signer_of_environment()) is not None:
+        return found
+    if not (where := keystore or default):
+        raise ConfigInvalid("who signs?", hint=f"name a key with --keystore, or set {RAW_KEY} (development only)")
+    return open_signer(where, passphrase_file=passphrase_file, ask=_ask_passphrase)
+
+
+def _ask_passphrase(question: str) -> str:
+    return str(click.prompt(question, hide_input=True, err=True))
+
+
+@asynccontextmanager
+async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterator[RegistryChain]":
+    """The registry of the node in ``directory``. Raises ConfigInvalid, ChainUnavailable.
+
+    With ``--print-call`` the first write is printed instead of sent, and ends the command. Reading needs no key.
+    """
+    from veil.config import load_settings
+
+    settings = load_settings(directory)
+    if prints_call() or not (keystore or _has_key(settings)):
+        async with _unsigned(settings) as unsigned:
+            yield unsigned
+        return
+    from veil.chain.client import RegistryChain
+    from veil.types import Address
+
+    configured = keystore or settings.operator_keystore
+    signer = signer_of(configured, settings.passphrase_file, default=settings.directory / "operator.key")
+    chain = RegistryChain(settings.rpc_urls, Address(settings.contract), signer, deploy_block=settings.contract_block)
+    try:
+        await chain.start()
+        yield chain
+    finally:
+        await chain.close()
+
+
+def _has_key(settings: "NodeSettings") -> bool:
+    from veil.chain.transactions.keystore import RAW_KEY
+
+    return bool(settings.operator_keystore or os.environ.get(RAW_KEY)) or (settings.directory / "operator.key").exists()
+
+
+@asynccontextmanager
+async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
+    from veil.chain.governance.unsigned import AccountUnknown, CallToMake, UnsignedRegistry, safe_batch
+    from veil.errors import ConfigInvalid
+    from veil.types import Address
+
+    account = click.get_current_context().meta.get(CALL_FROM)
+    chain = UnsignedRegistry(settings.rpc_urls, Address(settings.contract), account, deploy_block=settings.contract_block)
+    try:
+        await chain.start()
+        yield chain
+    except (CallToMake, AccountUnknown) as call:
+        if not prints_call():
+            raise ConfigInvalid(
+                f"{settings.directory / 'operator.key'}: no key can be read", hint="name one with --keystore, or add --print-call"
+            ) from None
+        if isinstance(call, AccountUnknown):
+            raise
+        if call.to is None:
+            raise ConfigInvalid(
+                "a multisig cannot put code on the chain",
+                hint="any account can: `veil cluster upgrade --only-code`, then name the code with --code",
+            ) from None
+        chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
+        click.echo(json.dumps(safe_batch([call], chain_id, account), indent=2, ensure_ascii=False))
+        click.echo(f"nothing was sent. The call: {call}", err=True)
+        raise click.exceptions.Exit(0) from None
+    finally:
+        await chain.close()
+
+
+@asynccontextmanager
+async def registry_read(directory: Path, keystore: Path | str | None) -> "AsyncIterator[tuple[RegistryChain, Projection]]":
+    """The same, with all that it says."""
+    from veil.chain.events.history import read_registry
+    from veil.cli.output import progress
+
+    async with registry(directory, keystore) as chain:
+        with progress("reading the registry from its first block"):
+            projection = await read_registry(chain)
+        try:
+            yield chain, projection
+        finally:
+            projection.close()

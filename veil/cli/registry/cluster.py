@@ -1,0 +1,324 @@
+"""`veil cluster`: deploying a registry, looking at it, replacing its code."""
+
+import asyncio
+import json
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.registry import timelock, votes
+from veil.cli.registry.administration import (
+    KEYSTORE,
+    PATH,
+    directory_option,
+    execute_option,
+    keystore_option,
+    output_option,
+    print_fields,
+    registry,
+    signer_of,
+)
+from veil.cli.registry.channel import deploy_channel
+from veil.cli.registry.values import ACCOUNTS, ADDRESS, ETHER, ether
+from veil.types import rfc3339
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.chain.governance.deploy import Deployment
+    from veil.chain.governance.upgrades import Status
+    from veil.types import Address
+
+DELAY_S = 10 * 24 * 3600
+"""Of a new timelock: three days to look at an upgrade, and the seven that it takes to leave with one's stake before it."""
+
+
+@click.group()
+def cluster() -> None:
+    """Deploy and administer a registry."""
+
+
+for command in (*timelock.VERBS, *votes.VERBS, deploy_channel):
+    cluster.add_command(command)
+
+
+class _CallText(click.ParamType[bytes]):
+    """A call of the registry as people write it."""
+
+    name = "call"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> bytes:
+        from veil.chain.governance.call_text import written_call
+
+        try:
+            return value if isinstance(value, bytes) else written_call(value)
+        except ValueError as error:
+            self.fail(str(error), param, ctx)
+
+
+@cluster.command()
+@click.option("--rpc", envvar="VEIL_CHAIN_RPC", required=True, help="Ethereum JSON-RPC endpoints, comma separated")
+@click.option("--keystore", type=KEYSTORE, help="who pays: a JSON keystore, a raw key's file, or URL#ADDRESS")
+@click.option("--passphrase-file", type=PATH, envvar="VEIL_KEYSTORE_PASSPHRASE_FILE", help="the keystore's passphrase")
+@click.option("--admin", type=ADDRESS, help="approves nodes, sets policy and keys; by default who pays")
+@click.option("--arbiter", type=ADDRESS, help="decides disputes and takes stakes; by default the admin")
+@click.option("--guardian", type=ADDRESS, help="may pause, and nothing else; by default the admin")
+@click.option("--proposer", "proposers", type=ADDRESS, multiple=True, help="schedules upgrades; by default the admin; repeatable")
+@click.option(
+    "--governor", "voters", type=ACCOUNTS, help="instead of --proposer: organisations with a vote each, ACCOUNT,ACCOUNT,…"
+)
+@click.option("--delay-s", type=click.IntRange(0), default=DELAY_S, show_default=True, help="between scheduling and upgrading")
+@click.option("--channel", is_flag=True, help="also a state channel: for a registry on Ethereum itself, with its slow blocks")
+@click.option("--alone", is_flag=True, help="one account may be arbiter and proposer: nobody else has a stake in this cluster")
+@output_option
+def deploy(
+    rpc: str,
+    keystore: Path | str | None,
+    passphrase_file: Path | None,
+    admin: "Address | None",
+    arbiter: "Address | None",
+    guardian: "Address | None",
+    proposers: "tuple[Address, ...]",
+    voters: "tuple[Address, ...] | None",
+    delay_s: int,
+    channel: bool,
+    alone: bool,
+    output: str,
+) -> None:
+    """Put a registry on a chain: its code, a proxy, and a timelock that alone may replace the code and give out roles.
+
+    The account that pays keeps a role only if you name it, or if you name nobody. Between organisations that do not trust each
+    other the roles are a multisig's, which every command serves with --print-call. More than ten vote: --governor names them.
+    """
+    from veil.chain.endpoints.finality import deepest
+    from veil.chain.governance.deploy import UNBOND_PERIOD_S, deploy_governed
+    from veil.chain.governance.upgrades import too_short
+    from veil.channel.contract import channel_creation
+    from veil.errors import ConfigInvalid
+
+    signer = signer_of(keystore, passphrase_file)
+    chosen, endpoints = admin or signer.address, [url.strip() for url in rpc.split(",")]
+    if voters and proposers:
+        raise ConfigInvalid("--governor and --proposer: either of them proposes", hint="leave one out")
+    warning = "" if alone or voters else _too_mighty(arbiter, chosen, proposers)
+    finality = asyncio.run(deepest(endpoints))
+    done = asyncio.run(
+        deploy_governed(
+            endpoints,
+            signer,
+            admin=chosen,
+            arbiter=arbiter,
+            guardian=guardian or chosen,
+            proposers=proposers or (chosen,),
+            voters=voters or (),
+            delay_s=delay_s,
+            finality="latest" if finality == "latest" else None,
+            channel=channel_creation if channel else None,
+        )
+    )
+    _show_deployment(done, rpc, finality, output)
+    _warn(warning)
+    _warn(too_short(delay_s, UNBOND_PERIOD_S))
+    _warn("no node has a stake that the channel could take: see `veil policy stake-terms --min-stake`" if channel else "")
+
+
+def _too_mighty(arbiter: "Address | None", admin: "Address", proposers: "tuple[Address, ...]") -> str:
+    """What an account could do that is arbiter and proposer. Raises ConfigInvalid where it was named as arbiter on purpose."""
+    from veil.errors import ConfigInvalid
+
+    judge = arbiter or admin
+    if judge not in (proposers or (admin,)):
+        return ""
+    text = f"{judge} is arbiter and proposer: it alone can take every stake, and pay it out to itself"
+    if arbiter is not None:
+        raise ConfigInvalid(text, hint="name different accounts; if nobody else has a stake in this cluster, add --alone")
+    return f"{text}. Name others with --arbiter and --proposer, or say --alone if nobody else has a stake in this cluster"
+
+
+def _warn(text: str) -> None:
+    if text:
+        click.echo(f"warning: {text}", err=True)
+
+
+def _show_deployment(done: "Deployment", rpc: str, finality: str, output: str) -> None:
+    fields = {
+        "registry": done.registry,
+        "block": done.block,
+        "implementation": done.implementation,
+        "timelock": done.timelock,
+        "finality": finality,
+        **({"governor": done.governor} if done.governor is not None else {}),
+        **({"channel": done.channel} if done.channel is not None else {}),
+    }
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields(fields)
+    click.echo("in each node's node.env:", err=True)
+    click.echo(f"VEIL_CHAIN_RPC={rpc}\nVEIL_CONTRACT_ADDRESS={done.registry}\nVEIL_CONTRACT_BLOCK={done.block}", err=True)
+    if finality == "latest":  # not what a node waits for by default, and the chain has nothing else
+        click.echo("VEIL_FINALITY=latest", err=True)
+
+
+@cluster.command()
+@output_option
+@directory_option
+def status(output: str, directory: Path) -> None:
+    """Show the registry of the node in --dir: its code, who holds which role, whether it is paused.
+
+    codeOfThisRelease names the parts whose code on the chain is the one that came with this program, byte for byte.
+    """
+    from veil.chain.governance import upgrades
+    from veil.config import load_settings
+
+    async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
+        async with registry(directory, None) as chain:
+            found = await upgrades.status(chain, load_settings(directory).contract_block)
+            return chain, found, await _channel_fields(chain, found)
+
+    chain, found, channel = asyncio.run(read())
+    if found.timelock is not None:
+        _warn(upgrades.too_short(found.delay_s, found.unbond_period_s))
+    fields: dict[str, Any] = {
+        "registry": chain.registry,
+        "implementation": found.implementation,
+        "extension": found.administration,
+        "timelock": found.timelock,
+        "delaySeconds": found.delay_s,
+        "unbondPeriodSeconds": found.unbond_period_s,
+        "paused": found.paused,
+        "resourceVersion": found.rv,
+        "members": found.members,
+        "downSigners": found.down_signers,
+        "roles": found.roles,
+        "timelockRoles": found.timelock_roles,
+        **({"governor": found.governor, "voters": list(found.voters)} if found.governor is not None else {}),
+        "codeOfThisRelease": found.released,
+        **channel,
+        "endpointComplaints": chain.endpoints.complaints,
+    }
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    for name, held in (("roles", found.roles), ("timelockRoles", found.timelock_roles)):
+        fields[name] = [f"{role} {account}" for role, accounts in held.items() for account in accounts]
+    print_fields({name: "-" if value is None else value for name, value in fields.items()})
+
+
+async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, Any]:
+    """Nothing where the policy names no channel."""
+    from veil.channel.contract import is_released
+    from veil.types import Address
+    from veil.wire.policy import channel_of, read_policy
+
+    if not (channel := channel_of(read_policy(await chain.get_policy()))):
+        return {}
+    if channel not in found.roles.get("ARBITER", []):
+        _warn(f"the channel takes no stakes: `veil role grant ARBITER {channel}`")
+    released = ["channel"] if await is_released(chain, Address(channel)) else []
+    return {"channel": channel, "codeOfThisRelease": [*found.released, *released]}
+
+
+@cluster.command()
+@click.option("--execute", "scheduled", type=ADDRESS, help="do what was scheduled: the new code's address")
+@click.option("--only-code", is_flag=True, help="put the new code on the chain, and schedule nothing; any account can")
+@click.option("--code", type=ADDRESS, help="schedule the code that --only-code put there; it is compared with this release's")
+@click.option(
+    "--migrate",
+    "migration",
+    type=_CallText(),
+    default=b"",
+    help="a call of the new code in the same transaction: 'FUNCTION(VALUE, …)', or its data as 0x…",
+)
+@output_option
+@keystore_option
+@directory_option
+def upgrade(
+    scheduled: "Address | None",
+    only_code: bool,
+    code: "Address | None",
+    migration: bytes,
+    output: str,
+    keystore: Path | str | None,
+    directory: Path,
+) -> None:
+    """Replace the registry's code by that of this release. Its storage, its address and its events stay.
+
+    Without --execute the new code is put on the chain and scheduled in the timelock. After the timelock's delay the same
+    with --execute (and --migrate, if that was given) does it. A registry without a timelock is upgraded at once.
+
+    A multisig cannot put code on the chain: any account does that with --only-code, and the multisig schedules it with --code
+    and --print-call.
+    """
+    from veil.errors import ConfigInvalid
+
+    if sum((scheduled is not None, only_code, code is not None)) > 1:
+        raise ConfigInvalid("one step at a time", hint="give one of --only-code, --code and --execute")
+    fields = asyncio.run(_upgrade(scheduled, only_code, code, migration, keystore, directory))
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields(fields)
+    if fields["state"] == "Scheduled":
+        click.echo(f"after that: `veil cluster execute {fields['operation']} --dir …`", err=True)
+    elif fields["state"] == "Deployed":
+        click.echo(f"a proposer schedules it: `veil cluster upgrade --code {fields['implementation']} --dir …`", err=True)
+
+
+async def _upgrade(
+    scheduled: "Address | None",
+    only_code: bool,
+    code: "Address | None",
+    migration: bytes,
+    keystore: Path | str | None,
+    directory: Path,
+) -> dict[str, Any]:
+    from veil.chain.governance import upgrades
+    from veil.chain.governance.deploy import deploy_code
+
+    async with registry(directory, keystore) as chain:
+        if scheduled is not None:
+            operation = await upgrades.execute_upgrade(chain, scheduled, migration)
+            return {"state": "Upgraded", "implementation": scheduled, "timelock": operation.timelock}
+        if only_code:
+            return {"state": "Deployed", "implementation": await deploy_code(chain.sender)}
+        code, waiting = await upgrades.schedule_upgrade(chain, code, migration)
+        if waiting is None:
+            return {"state": "Upgraded", "implementation": code}
+        return {
+            "state": "Scheduled",
+            "implementation": code,
+            "timelock": waiting.timelock,
+            "operation": waiting.id.hex(),
+            "readyAt": rfc3339(waiting.ready_at_s),
+        }
+
+
+@cluster.command("pay-pool")
+@click.argument("account", type=ADDRESS)
+@click.argument("amount", type=ETHER)
+@execute_option
+@output_option
+@keystore_option
+@directory_option
+def pay_pool(account: "Address", amount: int, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Credit ACCOUNT with AMOUNT (in ether) of what stakes and bonds forfeited. It gets it with `veil node withdraw`."""
+
+    async def act() -> dict[str, Any]:
+        from veil.chain.governance import upgrades
+
+        async with registry(directory, keystore) as chain:
+            operation = await upgrades.pay_pool(chain, account, amount, execute=execute)
+            fields: dict[str, Any] = {"state": "Paid", "account": account}
+            if operation is not None and not execute:
+                fields |= {"state": "Scheduled", "timelock": operation.timelock, "readyAt": rfc3339(operation.ready_at_s)}
+            left, owed = await chain.slashed_pool(), await chain.credit_of(account)
+            return fields | {"poolEther": ether(left), "creditEther": ether(owed)}
+
+    fields = asyncio.run(act())
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields(fields)
+    if fields["state"] == "Scheduled":
+        click.echo("after that: the same command with --execute", err=True)

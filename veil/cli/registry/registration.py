@@ -1,0 +1,73 @@
+"""What the registry has of a node, as the verbs of `veil node` show it."""
+
+import json
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.registry.administration import print_fields
+from veil.cli.registry.values import ether
+from veil.types import rfc3339
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.store.projection import Projection
+    from veil.types import Digest, PeerId
+    from veil.wire.nodes import KeyEpoch
+
+
+async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
+    """What the registry has of the node now."""
+    from veil.chain.events.logs import STATUSES
+    from veil.identity import peer_id_text
+
+    found = await chain.read("getNode", peer)
+    operator, status = found[0], STATUSES[found[1]]
+    bond = await chain.stake_of(peer)
+    fields = {
+        "peer": peer_id_text(peer),
+        "operator": operator,
+        "status": str(status or "Gone"),
+        "stakeEther": ether(bond.amount_wei),
+    }
+    if status:
+        fields["payee"] = await chain.payee_of(peer) or operator
+    if status == "Leaving":
+        fields["stakeFreeAt"] = rfc3339(bond.unbond_at_s)
+    return fields
+
+
+def own_peer(directory: Path) -> "PeerId":
+    from veil.identity import Identity
+
+    return Identity.load(directory / "peer.key").peer_id
+
+
+def show(fields: dict[str, Any], output: str, next_step: str) -> None:
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+        return
+    print_fields(fields)
+    if next_step:
+        click.echo(next_step.replace("PEER", fields["peer"]), err=True)
+
+
+def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
+    """An epoch as the node in ``directory`` has it."""
+    from veil.errors import NotFound
+    from veil.mesh.blobs import BlobStore
+    from veil.wire.codec import decode
+    from veil.wire.nodes import KeyEpoch
+
+    try:
+        return decode(BlobStore(directory / "blobs").read(digest), KeyEpoch)
+    except NotFound:
+        return None
+
+
+def holds_a_share(directory: Path, projection: "Projection", peer: "PeerId") -> bool:
+    """Whether ``peer`` is one of those who decrypt decisions now, as far as the node in ``directory`` knows."""
+    row = projection.active_epoch()
+    epoch = fetched_epoch(directory, row.digest) if row is not None else None
+    return epoch is not None and peer in epoch.committee

@@ -1,0 +1,151 @@
+"""Verbs of `veil cluster` for organisations with a vote each: proposing what the timelock is to do, and voting on it."""
+
+import asyncio
+import json
+from pathlib import Path
+from typing import TYPE_CHECKING, Any
+
+import click
+
+from veil.cli.registry.administration import (
+    change_fields,
+    directory_option,
+    keystore_option,
+    output_option,
+    print_fields,
+    registry,
+)
+from veil.cli.registry.timelock import first_block
+from veil.cli.registry.values import ADDRESS, CONTENT, DIGEST
+from veil.types import rfc3339
+
+if TYPE_CHECKING:
+    from veil.chain.governance.governor import Proposal
+    from veil.types import Address, Digest
+
+
+@click.command()
+@click.argument("file", type=CONTENT, required=False)
+@click.option("--reason", required=True, help="why; the others read it before they vote")
+@click.option("--admit", "admitted", type=ADDRESS, multiple=True, help="an organisation that gets a vote; repeatable")
+@click.option("--expel", "expelled", type=ADDRESS, multiple=True, help="an organisation that loses its vote; repeatable")
+@output_option
+@keystore_option
+@directory_option
+def propose(
+    file: bytes | None,
+    reason: str,
+    admitted: "tuple[Address, ...]",
+    expelled: "tuple[Address, ...]",
+    output: str,
+    keystore: Path | str | None,
+    directory: Path,
+) -> None:
+    """Have the organisations vote on what the timelock is to do.
+
+    FILE is what any command prints with --print-call --from TIMELOCK.
+    """
+    from veil.errors import ConfigInvalid
+
+    if file is None and not (admitted or expelled):
+        raise ConfigInvalid("what is proposed?", hint="name a file that a command printed with --print-call, or --admit, --expel")
+
+    async def act() -> dict[str, Any]:
+        from veil.chain.governance import votes as voting
+
+        calls = voting.calls_of(file) if file is not None else []
+        async with registry(directory, keystore) as chain:
+            made = await voting.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
+            return _shown(made, chain.registry)
+
+    _show(asyncio.run(act()), output)
+
+
+@click.command()
+@output_option
+@directory_option
+def proposals(output: str, directory: Path) -> None:
+    """Show what was proposed: what it changes, why, until when votes are taken, and how many there are."""
+
+    async def read() -> list[dict[str, Any]]:
+        from veil.chain.governance import votes as voting
+
+        async with registry(directory, None) as chain:
+            found = await voting.proposals(chain, first_block(directory))
+            return [{**_shown(one, chain.registry), "state": state, "votes": votes} for one, state, votes in found]
+
+    found = asyncio.run(read())
+    if output == "json":
+        click.echo(json.dumps(found, indent=2))
+        return
+    for number, one in enumerate(found):
+        if number:
+            click.echo()
+        print_fields({**one, "votes": _said(one["votes"])})
+    if not found:
+        click.echo("nothing was proposed", err=True)
+
+
+@click.command()
+@click.argument("proposal", type=DIGEST)
+@click.argument("choice", type=click.Choice(["for", "against", "abstain"]))
+@output_option
+@keystore_option
+@directory_option
+def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Vote on PROPOSAL, which `veil cluster proposals` names. A vote is not changed afterwards."""
+
+    async def act() -> dict[str, int]:
+        from veil.chain.governance import votes as voting
+
+        async with registry(directory, keystore) as chain:
+            return await voting.vote(chain, first_block(directory), proposal, choice)
+
+    votes = asyncio.run(act())
+    _show({"proposal": proposal.hex(), "votes": votes if output == "json" else _said(votes)}, output)
+
+
+@click.command()
+@click.argument("proposal", type=DIGEST)
+@output_option
+@keystore_option
+@directory_option
+def schedule(proposal: "Digest", output: str, keystore: Path | str | None, directory: Path) -> None:
+    """Give PROPOSAL, once it was accepted, to the timelock; any account can. `veil cluster execute` does it after the delay."""
+
+    async def act() -> dict[str, str]:
+        from veil.chain.governance import votes as voting
+
+        async with registry(directory, keystore) as chain:
+            return change_fields(await voting.schedule(chain, first_block(directory), proposal), executed=False)
+
+    fields = asyncio.run(act())
+    _show(fields, output)
+    if output != "json":
+        click.echo(f"after that: `veil cluster execute {fields['operation']} --dir …`", err=True)
+
+
+def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
+    from veil.chain.governance.timelock_queue import effects
+
+    return {
+        "proposal": proposal.id.hex(),
+        "does": effects(proposal.calls, registry_address),
+        "reason": proposal.reason,
+        "proposer": proposal.proposer,
+        "votesUntil": rfc3339(proposal.ends_at_s),
+    }
+
+
+def _said(votes: dict[str, int]) -> str:
+    return ", ".join(f"{count} {choice}" for choice, count in votes.items())
+
+
+def _show(fields: dict[str, Any], output: str) -> None:
+    if output == "json":
+        click.echo(json.dumps(fields, indent=2))
+    else:
+        print_fields(fields)
+
+
+VERBS = (propose, proposals, vote, schedule)
