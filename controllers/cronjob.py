@@ -17,8 +17,8 @@ import kopf
 
 from veil.client.kinds import CRONJOBS, GROUP, VERSION, WORKLOADS, Obj, Resource
 from veil.errors import AlreadyExists, Conflict, NotFound, VeilError
-from veil.manifest.cronjobs import workload_for
-from veil.manifest.schedules import Schedule
+from veil.manifest.kubernetes.cronjobs import workload_for
+from veil.manifest.values.cron import CronSchedule
 from veil.manifest.withheld import withheld_from
 from veil.rollout.runs import LABEL_CRONJOB, Run, run_name, run_of, step
 from veil.types import rfc3339
@@ -97,7 +97,7 @@ class Runs:
             if not withheld_from(cronjob):
                 await self._act(key, cronjob, since_s)
                 spec = cronjob["spec"]
-                due_s = Schedule(spec["schedule"], spec.get("timeZone", "")).after(self._now_s())
+                due_s = CronSchedule(spec["schedule"], spec.get("timeZone", "")).after(self._now_s())
                 look_s = min(look_s, due_s or look_s)
         except VeilError as error:
             log.warning("CronJob %s/%s: %s: %s", *key, error.reason, error.message)

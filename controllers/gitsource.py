@@ -32,7 +32,7 @@ from veil.gitops.cluster import Cluster, SyncApi, owned_by
 from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
 from veil.gitops.unforeseen import foreseen
-from veil.manifest.duration import parse_duration
+from veil.manifest.values.duration import parse_duration
 from veil.manifest.withheld import withheld_from
 from veil.setting_values import hosts, paths
 from veil.types import rfc3339

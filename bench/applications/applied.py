@@ -21,8 +21,8 @@ from veil.config import load_settings
 from veil.dev.layout import Layout
 from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
-from veil.manifest.cronjobs import workload_for
 from veil.manifest.ending import is_to_end
+from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.node.runtimes import make_image_store
 from veil.runtime.images import busybox_layer, write_image
 from veil.types import Obj

@@ -7,7 +7,7 @@ import msgspec
 from veil.cli.objects.convert import converted, printed
 from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
 from veil.types import Obj
 
 SETS = Path(__file__).parent / "sets"

@@ -61,7 +61,7 @@ def test_its_manifests_and_plans_are_found_from_anywhere(wheel: ZipFile, tmp_pat
     wheel.extractall(tmp_path / "site")
     code = (
         "from pathlib import Path; import veil; from veil.ceremony.keyplan import read_plan; from veil.cli.main import run\n"
-        "from veil.manifest.brought import look_up_plan\n"
+        "from veil.manifest.bundled import look_up_plan\n"
         "print(Path(veil.__file__).parents[1].name, *(read_plan(look_up_plan(Path(one))).members for one in PLANS))\n"
         "print(run(['apply', '--dry-run=client', '-f', 'manifests/hello.yaml']))\n"
     ).replace("PLANS", "('small', 'manifests/keys/small.yaml', 'standard')")

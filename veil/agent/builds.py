@@ -17,7 +17,7 @@ from veil.agent.references import in_place
 from veil.agent.volumes import volumes_of
 from veil.errors import VeilError
 from veil.manifest.references import Objects
-from veil.manifest.rules import LOGIN_FILE
+from veil.manifest.validation.rules import LOGIN_FILE
 from veil.runtime.credentials import Logins, usable
 from veil.runtime.oci import sha256
 from veil.runtime.ports import Runtime

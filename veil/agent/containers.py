@@ -14,7 +14,7 @@ from veil.agent.keys import grace_of, owner_of, sidecar_of
 from veil.agent.probe_calls import ProbeCalls
 from veil.agent.spec import GRACE_DEFAULT_S, InstancePlan
 from veil.errors import NotFound
-from veil.manifest.rules import CONTAINERS_MAX
+from veil.manifest.validation.rules import CONTAINERS_MAX
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, Runtime
 from veil.types import ReplicaKey
 

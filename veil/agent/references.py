@@ -10,10 +10,10 @@ from typing import Any
 
 from veil.agent import addresses, own_figures
 from veil.agent.expansion import literal
-from veil.manifest.pods import NUMBER, OWN_NAME
-from veil.manifest.references import LOGIN_KEY, Objects, Reference, missing, references, text_of
-from veil.manifest.rules import LOGIN_FILE
-from veil.manifest.volume_claims import KIND as CLAIM
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.references import LOGIN_KEY, ObjectReference, Objects, missing, references, text_of
+from veil.manifest.validation.rules import LOGIN_FILE
 from veil.types import Obj
 
 MISSING = "missing"
@@ -77,7 +77,7 @@ def _own_text(path: str, template: Obj) -> str:
     return "\n".join(f"{key}={json.dumps(str(value), ensure_ascii=False)}" for key, value in sorted(own.items()))
 
 
-def _named(source: Mapping[str, Any]) -> Reference | None:
+def _named(source: Mapping[str, Any]) -> ObjectReference | None:
     return next(references({"volumes": [{"name": "", **source}]}), None)
 
 

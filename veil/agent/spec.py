@@ -24,10 +24,10 @@ from veil.agent.security import security_of
 from veil.agent.volumes import HostsFile, Volume, VolumeKind, mounts_of, volumes_of
 from veil.errors import InvalidInput
 from veil.manifest.job_policies import Rule, rules_of
-from veil.manifest.pods import NUMBER, OWN_NAME
-from veil.manifest.rules import CONTAINERS_MAX, LOGIN_FILE
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
 from veil.manifest.runtime_class import class_of
 from veil.manifest.sidecars import is_sidecar, lasting
+from veil.manifest.validation.rules import CONTAINERS_MAX, LOGIN_FILE
 from veil.rollout.names import instance_name
 from veil.runtime.classes import RuntimeClass
 from veil.runtime.credentials import Logins

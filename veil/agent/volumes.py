@@ -21,7 +21,7 @@ from veil.agent.nested import make_places, places_in
 from veil.agent.nfs import NfsMounts
 from veil.agent.sub_paths import forget_parts, mount_part, parts_of
 from veil.errors import Forbidden, NotFound
-from veil.manifest.quantity import parse_bytes
+from veil.manifest.values.quantity import parse_bytes
 from veil.runtime.disk_use import remove_tree
 from veil.runtime.mounts import bind, mount_tmpfs, unmount_below
 from veil.runtime.ports import Mount

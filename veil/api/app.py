@@ -17,21 +17,24 @@ from aiohttp.typedefs import Handler, Middleware
 from prometheus_client import CONTENT_TYPE_LATEST
 
 from veil import metrics
-from veil.api import access, bodies, drafts, execs, forwards, logs, rights, rounds, scheduled, use, watches
-from veil.api.attaching import attach
-from veil.api.evictions import COMMAND_HEADER, Evictions
-from veil.api.guests import Guest
+from veil.api import bodies, drafts, rounds, timelock_queue, watches
+from veil.api.access import authentication, rights
+from veil.api.access.guests import Guest
 from veil.api.kinds import BARE_POD, INSTANCE, POD, WORKLOAD, Kind
-from veil.api.metrics import Metrics
-from veil.api.openapi import V2_PROTOBUF, own_documents
+from veil.api.kubernetes import use
+from veil.api.kubernetes.evictions import COMMAND_HEADER, PodEvictions
+from veil.api.kubernetes.openapi import V2_PROTOBUF, own_documents
+from veil.api.kubernetes.scales import change_of, scale_of
+from veil.api.kubernetes.tables import table
+from veil.api.kubernetes.views import identity_of, served
+from veil.api.metrics.exposition import Metrics
 from veil.api.ports import Auditor, Caller, Drainer, ExecSource, LogSource, Previewer
-from veil.api.restarts import Restarts
-from veil.api.scales import change_of, scale_of
+from veil.api.restarts import PodRestarts
 from veil.api.status import Rejected, code_and_reason, status_of
-from veil.api.tables import table
-from veil.api.targets import AUDITS, EVICTION, SPOKEN, Options, Target, is_true, parse_options, parse_target
+from veil.api.streams import execs, forwards, logs
+from veil.api.streams.attach import attach
+from veil.api.targets import AUDITS, EVICTION, SPOKEN, Options, RequestTarget, is_true, parse_options, parse_target
 from veil.api.verbs import Verbs, Written, patched
-from veil.api.views import identity_of, served
 from veil.channel.remarks import remarks_heard
 from veil.client.answers import warning_header
 from veil.client.kinds import GROUP, PODS
@@ -41,7 +44,7 @@ from veil.store.objects import Gone, ObjectStore
 from veil.types import Clock, Obj
 
 READY_PATH = "/readyz"
-_TARGET = web.RequestKey("target", Target)
+_TARGET = web.RequestKey("target", RequestTarget)
 _SUCCESS = {"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"}
 
 
@@ -104,7 +107,7 @@ def _failure(request: web.Request, error: VeilError) -> web.Response:
     return reply(status_of(error, details), code_and_reason(error)[0], told)
 
 
-class Door:
+class Routes:
     """The handlers of one application."""
 
     def __init__(
@@ -118,7 +121,7 @@ class Door:
         drainer: Drainer,
         previewer: Previewer,
         exec_source: ExecSource,
-        restarts: Restarts,
+        restarts: PodRestarts,
         clock: Clock,
         discovery: Mapping[str, Obj],
         closing: watches.Signal,
@@ -127,7 +130,7 @@ class Door:
         use_source: use.UseSource | None = None,
         round_source: rounds.RoundSource | None = None,
         draft_source: drafts.DraftSource | None = None,
-        schedule_source: scheduled.ScheduleSource | None = None,
+        schedule_source: timelock_queue.ScheduleSource | None = None,
     ) -> None:
         self._caller = caller
         self._store = store
@@ -138,7 +141,7 @@ class Door:
         self._previewer = previewer
         self._execs = exec_source
         self._restarts = restarts
-        self._evictions = Evictions(store, drainer, clock)
+        self._evictions = PodEvictions(store, drainer, clock)
         self._clock = clock
         self._rounds = round_source
         self._drafts = draft_source
@@ -161,7 +164,7 @@ class Door:
         for path in self._discovery:
             router.add_get(path, self._discover)
             router.add_get(path + "/", self._discover)
-        for path in sorted(access.OPEN_PATHS - {READY_PATH}):
+        for path in sorted(authentication.OPEN_PATHS - {READY_PATH}):
             router.add_get(path, self._healthy)
         router.add_get(READY_PATH, self._ready)
         router.add_get("/metrics", self._measured)
@@ -179,7 +182,7 @@ class Door:
         if self._drafts is not None and not self._caller.controllers:
             router.add_post(drafts.PATH, self._draft)
         if self._schedule is not None:
-            router.add_get(scheduled.PATH, self._list_scheduled)
+            router.add_get(timelock_queue.PATH, self._list_scheduled)
         router.add_route("*", "/{root:apis?}/{rest:.+}", self._resource)
         return app
 
@@ -211,13 +214,13 @@ class Door:
         return reply(document)
 
     async def _review(self, request: web.Request) -> web.Response:
-        return reply(access.review(self._caller, await self._body(request)), 201)
+        return reply(authentication.review(self._caller, await self._body(request)), 201)
 
     async def _tell_who(self, request: web.Request) -> web.Response:
-        return reply(access.myself(self._caller), 201)
+        return reply(authentication.myself(self._caller), 201)
 
     async def _list_rules(self, request: web.Request) -> web.Response:
-        return reply(access.rules(self._caller, await self._body(request)), 201)
+        return reply(authentication.rules(self._caller, await self._body(request)), 201)
 
     # resources
 
@@ -259,7 +262,7 @@ class Door:
                 return await self._delete(request, target)
         raise Rejected(405, "MethodNotAllowed", "the server does not allow this method on the requested resource")
 
-    def _meant(self, request: web.Request, target: Target) -> Target:
+    def _meant(self, request: web.Request, target: RequestTarget) -> RequestTarget:
         """Pods are only shown, but for those that nobody owns: people write them."""
         if target.kind != POD or request.method == "GET" or target.subresource:
             return target
@@ -274,7 +277,7 @@ class Door:
             raise InvalidInput("the body must be a JSON object")
         return body
 
-    async def _get(self, request: web.Request, target: Target) -> web.StreamResponse:
+    async def _get(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         query = request.query
         if is_true(query.get("watch", "")):
             show = self._shower(request, target.kind)
@@ -298,7 +301,7 @@ class Door:
         listed = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": metadata, "items": items}
         return reply(listed)
 
-    async def _delete(self, request: web.Request, target: Target) -> web.Response:
+    async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
         options, asked = _options(request), await bodies.read(request)
         asked = _grace(request.query) | (asked if isinstance(asked, dict) else {})
         if asked.get("dryRun") == ["All"]:
@@ -310,11 +313,11 @@ class Door:
             return reply(_SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
         for obj in self._verbs.select(self._caller, target, request.query):
             metadata = obj["metadata"]
-            one = Target(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
+            one = RequestTarget(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
             await self._delete_one(one, options, {**asked, "preconditions": {}})
         return reply(_SUCCESS)
 
-    async def _delete_one(self, target: Target, options: Options, asked: Obj) -> Obj:
+    async def _delete_one(self, target: RequestTarget, options: Options, asked: Obj) -> Obj:
         """Gives back the object as it was. A pod begins anew, but for one that nobody owns."""
         if target.kind == POD:
             target = self._verbs.bare_pod(target) or target
@@ -328,13 +331,13 @@ class Door:
             await self._restarts.replace(live, grace_s=grace_s if isinstance(grace_s, int) and grace_s >= 0 else None)
         return last
 
-    async def _log(self, request: web.Request, target: Target) -> web.StreamResponse:
+    async def _log(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         rights.check_asks(self._caller, target.subresource)
         instance = self._instance(target)
         pieces = logs.open_logs(self._logs, instance, request.query, self._clock)
         return await logs.respond(request, pieces, self._closing, lambda: self._caller.visible(instance))
 
-    def _instance(self, target: Target) -> Obj:
+    def _instance(self, target: RequestTarget) -> Obj:
         """The Instance that is meant, by any of its names. Raises NotFound."""
         self._verbs.read(self._caller, target)
         found = self._verbs.instance_of(target)
@@ -342,13 +345,13 @@ class Door:
             raise NotFound(f"{target.name} is on no node yet", hint="`veil why` says what it waits for")
         return found
 
-    def _known_instance(self, target: Target) -> Obj | None:
+    def _known_instance(self, target: RequestTarget) -> Obj | None:
         try:
             return self._instance(target)
         except NotFound:
             return None
 
-    async def _speak(self, request: web.Request, target: Target) -> web.StreamResponse:
+    async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
         rights.check_asks(self._caller, target.subresource)
         instance = self._instance(target)
         if target.subresource == "restart":
@@ -366,12 +369,12 @@ class Door:
     async def _list_rounds(self, request: web.Request) -> web.Response:
         assert self._rounds is not None
         namespace, name = request.match_info["namespace"], request.match_info["name"]
-        self._verbs.read(self._caller, Target(kind=WORKLOAD, namespace=namespace, name=name))
+        self._verbs.read(self._caller, RequestTarget(kind=WORKLOAD, namespace=namespace, name=name))
         return reply(await rounds.listed(self._rounds, namespace, name))
 
     async def _list_scheduled(self, request: web.Request) -> web.Response:
         assert self._schedule is not None
-        return reply(await scheduled.listed(self._schedule))
+        return reply(await timelock_queue.listed(self._schedule))
 
     async def _draft(self, request: web.Request) -> web.Response:
         assert self._drafts is not None
@@ -384,11 +387,11 @@ class Door:
         """What Instances use; by name or by labels, as Pods are chosen."""
         assert self._use is not None
         name = request.match_info.get("name", "")
-        target = Target(kind=INSTANCE, namespace=request.match_info.get("namespace", ""), name=name)
+        target = RequestTarget(kind=INSTANCE, namespace=request.match_info.get("namespace", ""), name=name)
         instances = self._verbs.select(self._caller, target, request.query)
         return reply(await use.pod_metrics(self._use, instances, name=name, now_s=self._clock.now_s()))
 
-    async def _audit(self, request: web.Request, target: Target) -> web.Response:
+    async def _audit(self, request: web.Request, target: RequestTarget) -> web.Response:
         """By name alone: a placement that is too old to be listed can still be audited."""
         rights.check_asks(self._caller, target.subresource)
         if request.method != "GET":
@@ -397,20 +400,20 @@ class Door:
             return reply(await self._auditor.transcript(target.name))
         return reply(await self._auditor.audit(target.name, ask_contract=is_true(request.query.get("contract", ""))))
 
-    async def _preview(self, request: web.Request, target: Target) -> web.Response:
+    async def _preview(self, request: web.Request, target: RequestTarget) -> web.Response:
         rights.check_asks(self._caller, target.subresource)
         if request.method != "GET":
             raise Rejected(405, "MethodNotAllowed", "the server does not allow this method on the requested resource")
         self._verbs.read(self._caller, target)
         return reply(await self._previewer.preview(target.namespace, target.name))
 
-    def _drain(self, request: web.Request, target: Target) -> web.Response:
+    def _drain(self, request: web.Request, target: RequestTarget) -> web.Response:
         rights.check_asks(self._caller, target.subresource)
         if request.method != "POST":
             raise Rejected(405, "MethodNotAllowed", "the server does not allow this method on the requested resource")
         return reply(self._drainer.drain(self._verbs.read(self._caller, target)))
 
-    def _evict(self, request: web.Request, target: Target) -> web.Response:
+    def _evict(self, request: web.Request, target: RequestTarget) -> web.Response:
         """By name alone: a node also runs what it does not show, and what is deleted."""
         rights.check_asks(self._caller, target.subresource)
         if request.method != "POST":
@@ -418,7 +421,7 @@ class Door:
         at_once = is_true(request.query.get("now", ""))
         return reply(self._drainer.evict(target.namespace, target.name, at_once=at_once))
 
-    async def _scale(self, request: web.Request, target: Target) -> web.Response:
+    async def _scale(self, request: web.Request, target: RequestTarget) -> web.Response:
         live = self._verbs.read(self._caller, target)
         shown = scale_of(live)
         if request.method == "GET":

@@ -5,7 +5,7 @@ from typing import Any
 import msgspec
 from aiohttp import web
 
-from veil.api import protobuf
+from veil.api.kubernetes import protobuf
 from veil.errors import InvalidInput
 
 API_BODY_MAX_BYTES = 1024 * 1024

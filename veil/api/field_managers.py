@@ -13,7 +13,7 @@ from typing import Any
 import msgspec
 
 from veil.api.status import Rejected
-from veil.manifest.strategic import MERGE_KEYS
+from veil.manifest.kubernetes.strategic import MERGE_KEYS
 from veil.types import Obj
 
 MANAGERS_MAX = 64

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 
 from veil.client import kinds as names
 from veil.client.kinds import Resource
-from veil.manifest.validate import NEEDLESS
+from veil.manifest.validation.validate import NEEDLESS
 
 
 @dataclass(frozen=True, slots=True)

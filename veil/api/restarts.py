@@ -19,7 +19,7 @@ from veil.types import Clock, Obj, rfc3339
 log = logging.getLogger(__name__)
 
 
-class Restarts:
+class PodRestarts:
     """Those that are under way on behalf of this node's users."""
 
     def __init__(self, store: ObjectStore, execs: ExecSource, clock: Clock) -> None:

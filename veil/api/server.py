@@ -16,18 +16,19 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from veil.access.log import AccessLog
-from veil.api import access, watches
-from veil.api.app import Door
+from veil.api import watches
+from veil.api.access import authentication
+from veil.api.access.access_log import noting
+from veil.api.access.guests import Guest, looking_only
+from veil.api.app import Routes
 from veil.api.discovery import documents
 from veil.api.drafts import DraftSource
-from veil.api.guests import Guest, looking_only
-from veil.api.loop_lag import measure_lag
-from veil.api.noting import noting
+from veil.api.kubernetes.use import UseSource
+from veil.api.metrics.loop_lag import measure_lag
 from veil.api.ports import Auditor, Caller, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
-from veil.api.restarts import Restarts
+from veil.api.restarts import PodRestarts
 from veil.api.rounds import RoundSource
-from veil.api.scheduled import ScheduleSource
-from veil.api.use import UseSource
+from veil.api.timelock_queue import ScheduleSource
 from veil.api.verbs import Verbs
 from veil.errors import ConfigInvalid
 from veil.inbound.web_port import KEPT_S, WebPort
@@ -81,11 +82,11 @@ class ApiServer:
         self._lacks = lacks
         self._pids = pids
         self._clock = clock or SystemClock()
-        self._restarts = Restarts(store, execs, self._clock)
+        self._restarts = PodRestarts(store, execs, self._clock)
         self._verbs = Verbs(store, writer, self._clock, random or SystemRandom())
         self._discovery = documents()
         self._closing = watches.Signal()
-        self._controllers: list[Door] = []
+        self._controllers: list[Routes] = []
         self._runners: list[web.AppRunner] = []
         self._ports: list[WebPort] = []
         self._sockets: dict[Path, web.AppRunner | None] = {}
@@ -95,7 +96,7 @@ class ApiServer:
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
         """For people and tools, with a bearer token. Gives back the port (``port`` 0: one that was free)."""
         caller = Caller(name="users")
-        app, at = self._door(caller).application(*self._noted(caller), access.bearer(token)), WebPort(context)
+        app, at = self._door(caller).application(*self._noted(caller), authentication.bearer(token)), WebPort(context)
         at.watch(app)
         runner = await self._run(app)
         self._ports.append(at)
@@ -151,8 +152,8 @@ class ApiServer:
     def _noted(self, caller: Caller, *, by_socket: bool = False) -> Sequence[Middleware]:
         return () if self._access_log is None else (noting(self._access_log, caller, by_socket=by_socket),)
 
-    def _door(self, caller: Caller) -> Door:
-        return Door(
+    def _door(self, caller: Caller) -> Routes:
+        return Routes(
             caller,
             store=self._store,
             verbs=self._verbs,
@@ -173,7 +174,7 @@ class ApiServer:
             schedule_source=self._schedule,
         )
 
-    async def _listen(self, path: Path, door: Door, *middlewares: Middleware) -> None:
+    async def _listen(self, path: Path, door: Routes, *middlewares: Middleware) -> None:
         """Raises ConfigInvalid for the socket of another door: each shows what its own callers may see."""
         if path in self._sockets:
             raise ConfigInvalid(f"{path}: another door of this node is there", hint="give each door a socket of its own")

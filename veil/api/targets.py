@@ -36,7 +36,7 @@ _NOWHERE = Rejected(404, "NotFound", "the server could not find the requested re
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Target:
+class RequestTarget:
     """A collection (empty ``name``), an object or its subresource."""
 
     kind: Kind
@@ -61,7 +61,7 @@ class Options:
     validation: Validation = "Strict"
 
 
-def parse_target(raw_path: str) -> Target:
+def parse_target(raw_path: str) -> RequestTarget:
     """The target of a path such as ``/apis/veil.dev/v1alpha1/namespaces/a/workloads/b``. Raises Rejected (404)."""
     parts = [unquote(part) for part in raw_path.strip("/").split("/")]
     if parts[:1] == ["api"] and len(parts) > 2:
@@ -81,7 +81,7 @@ def parse_target(raw_path: str) -> Target:
     name, subresource = (*rest[1:], "", "")[:2]
     if subresource not in ("", "status", *_subresources(kind)):
         raise _NOWHERE
-    return Target(kind=kind, namespace=namespace, name=name, subresource=subresource)
+    return RequestTarget(kind=kind, namespace=namespace, name=name, subresource=subresource)
 
 
 def _subresources(kind: Kind) -> tuple[str, ...]:

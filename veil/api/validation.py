@@ -1,26 +1,26 @@
 """What a write to a chain-held object must pass before anything of it leaves this node.
 
-The kinds' schemas decide (:mod:`veil.manifest.validate`). Unknown fields are errors, unless the client asked to be warned
-(then they are dropped, and it is told) or to have them ignored.
+The kinds' schemas decide (:mod:`veil.manifest.validation.validate`). Unknown fields are errors, unless the client asked to be
+warned (then they are dropped, and it is told) or to have them ignored.
 """
 
 from typing import Any
 
 from veil.api.targets import Validation
 from veil.errors import Forbidden
-from veil.manifest.forms import Form, unheard
+from veil.manifest.kubernetes.forms import KubernetesForm, unheard
 from veil.manifest.parse import Located, Path, as_is, path_text
 from veil.manifest.records import record_of
-from veil.manifest.rules import remarks
 from veil.manifest.schemas import Schema, schema
-from veil.manifest.validate import validate
+from veil.manifest.validation.rules import remarks
+from veil.manifest.validation.validate import validate
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
 from veil.types import Obj
 
 
 def admissible(
-    new: Obj, live: Obj | None, validation: Validation, *, form: Form | None = None
+    new: Obj, live: Obj | None, validation: Validation, *, form: KubernetesForm | None = None
 ) -> tuple[Admitted, tuple[str, ...]]:
     """What is to be anchored of ``new``; warnings for the client, who wrote it in ``form``. What ``live`` asked for in vain
     already is no news.

@@ -10,28 +10,30 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from veil.api import pod_names, rights
+from veil.api.access import rights
 from veil.api.field_managers import apply as apply_fields
 from veil.api.field_managers import noted
 from veil.api.fields import check_fields
 from veil.api.kinds import BARE_POD, KINDS, POD, Kind
+from veil.api.kubernetes import pod_names
+from veil.api.kubernetes.as_written import as_written
+from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
-from veil.api.targets import Options, Target
+from veil.api.targets import Options, RequestTarget
 from veil.api.validation import admissible
-from veil.api.views import also_about, identity_of, is_shown, served, stored, written_as
-from veil.api.written import as_written
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
 from veil.gitops.finalizer import terminating, with_finalizer
-from veil.manifest import earlier_releases, patches
+from veil.manifest import earlier_releases
 from veil.manifest.git_sources import unmasked
-from veil.manifest.node_ports import with_node_ports
+from veil.manifest.kubernetes.strategic import strategic as strategic_merge
+from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
-from veil.manifest.selectors import Match, lasting, selector
-from veil.manifest.strategic import strategic as strategic_merge
+from veil.manifest.values import patches
+from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects import claims
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
@@ -70,18 +72,18 @@ class Verbs:
 
     # reading
 
-    def read(self, caller: Caller, target: Target) -> Obj:
+    def read(self, caller: Caller, target: RequestTarget) -> Obj:
         """Raises NotFound."""
         if target.kind == POD and (meant := self.bare_pod(target)) and not self.instance_of(target):
             return self._shown(caller, BARE_POD, self._live(caller, meant))
         return self._shown(caller, target.kind, self._live(caller, target))
 
-    def instance_of(self, target: Target) -> Obj | None:
+    def instance_of(self, target: RequestTarget) -> Obj | None:
         """The Instance that a pod shows, by any of its names."""
         found = self._store.find("Instance", target.namespace, target.name)
         return found or pod_names.called(self._store, target.namespace, target.name)
 
-    def bare_pod(self, target: Target) -> Target | None:
+    def bare_pod(self, target: RequestTarget) -> RequestTarget | None:
         """``target``, a pod, as what people have written, if nobody owns it."""
         found = self._store.find(BARE_POD.stored, target.namespace, target.name)
         return replace(target, kind=BARE_POD) if found is not None and is_shown(BARE_POD, found) else None
@@ -92,7 +94,7 @@ class Verbs:
         is_ours = kind.anchored and kind.resource.group == GROUP and kind.stored != "GitSource"
         return as_written(shown) if is_ours and not caller.controllers else shown
 
-    def select(self, caller: Caller, target: Target, query: Mapping[str, str]) -> list[Obj]:
+    def select(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
         """The objects of a collection that the query's selectors match. Raises InvalidInput."""
         match, kind = self.matcher(caller, target, query), target.kind
         listed = self._store.list(kind.stored, target.namespace or None)
@@ -104,7 +106,7 @@ class Verbs:
         asked = _BY_NAME.search(query.get("fieldSelector", "")) if kind.resource == PODS else None
         return _renamed(shown, asked[1]) if asked else shown
 
-    def matcher(self, caller: Caller, target: Target, query: Mapping[str, str]) -> Match:
+    def matcher(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> Match:
         """Whether a stored object belongs to a list or watch. Fields are those that its reader sees, and labels
         of a view, too."""
         labels, fields = query.get("labelSelector", ""), query.get("fieldSelector", "")
@@ -123,7 +125,7 @@ class Verbs:
             return lambda obj: matches(obj) and self._is_called(caller, target.kind, obj, of_served)
         return lambda obj: matches(obj) and of_served(served(caller, target.kind, obj, self._store))
 
-    def concerned(self, target: Target, query: Mapping[str, str]) -> Match:
+    def concerned(self, target: RequestTarget, query: Mapping[str, str]) -> Match:
         """Whether a stored object that a list or watch has not seen can ever have belonged to it, whatever has changed since."""
         match = selector(namespace=target.namespace, name=target.name, fields=lasting(query.get("fieldSelector", "")))
         if target.kind.resource == PODS:
@@ -136,7 +138,7 @@ class Verbs:
         names = (instance["metadata"]["name"], *pod_names.others(self._store, instance))
         return any(match(_renamed(shown, name)) for name in names)
 
-    def _live(self, caller: Caller, target: Target) -> Obj:
+    def _live(self, caller: Caller, target: RequestTarget) -> Obj:
         found = self._store.find(target.kind.stored, target.namespace, target.name)
         if found is None and target.kind == POD:
             found = pod_names.called(self._store, target.namespace, target.name)
@@ -146,7 +148,7 @@ class Verbs:
 
     # writing
 
-    async def create(self, caller: Caller, target: Target, body: Obj, options: Options) -> Written:
+    async def create(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
         """Raises AlreadyExists besides what every write raises."""
         kind = target.kind
         rights.check_create(caller, kind)
@@ -160,14 +162,14 @@ class Verbs:
         obj.pop("status", None)
         return await self._write(caller, kind, None, obj, options)
 
-    async def update(self, caller: Caller, target: Target, body: Obj, options: Options) -> Written:
+    async def update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
         """Replace the object; with a status subresource only its status."""
         live = self._live(caller, target)
         if target.kind == BARE_POD and (instance := self.instance_of(target)) is not None:
             body = _without_node(body, served(caller, POD, instance, self._store))
         return await self._replace(caller, target, live, _object(target.kind, stored(target.kind, body)), options)
 
-    async def patch(self, caller: Caller, target: Target, form: str, change: object, options: Options) -> Written:
+    async def patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
         """Change the object by a patch of media type ``form``; a server-side apply creates it when it is missing."""
         kind = target.kind
         if form == APPLY:
@@ -176,7 +178,7 @@ class Verbs:
         changed = patched(form, self._shown(caller, kind, live), change, strategic=kind.resource.group != GROUP)
         return await self._replace(caller, target, live, _object(kind, stored(kind, changed)), options)
 
-    async def _apply(self, caller: Caller, target: Target, change: object, options: Options) -> Written:
+    async def _apply(self, caller: Caller, target: RequestTarget, change: object, options: Options) -> Written:
         kind = target.kind
         if not options.manager:
             raise InvalidInput("fieldManager: Required value: is required for apply patch")
@@ -201,7 +203,7 @@ class Verbs:
         rights.check_visible(caller, new)
         return await self._write(caller, kind, None, new, options)
 
-    def deletable(self, caller: Caller, target: Target, preconditions: Mapping[str, str]) -> Obj:
+    def deletable(self, caller: Caller, target: RequestTarget, preconditions: Mapping[str, str]) -> Obj:
         """The stored object, if ``caller`` may delete it and it is the one that is meant.
 
         Raises NotFound, Forbidden, Rejected, Conflict.
@@ -214,7 +216,7 @@ class Verbs:
                 raise Conflict(f"the precondition failed: {key} is {known}, not {preconditions[key]}")
         return live
 
-    async def delete(self, caller: Caller, target: Target, options: Options, preconditions: Mapping[str, str]) -> Obj:
+    async def delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         """Gives back the object as it was. An object with finalizers stays until they are gone."""
         kind, live = target.kind, self.deletable(caller, target, preconditions)
         if options.dry_run:
@@ -239,7 +241,7 @@ class Verbs:
     # one object
 
     async def _replace(
-        self, caller: Caller, target: Target, live: Obj, new: Obj, options: Options, *, applies: bool = False
+        self, caller: Caller, target: RequestTarget, live: Obj, new: Obj, options: Options, *, applies: bool = False
     ) -> Written:
         kind, status_only = target.kind, target.subresource == "status"
         rights.check_update(caller, kind, status=status_only)
@@ -340,7 +342,7 @@ class Verbs:
             return self._store.delete(*key) or obj
         return self._store.put(obj)
 
-    def _named(self, target: Target, obj: Obj) -> Obj:
+    def _named(self, target: RequestTarget, obj: Obj) -> Obj:
         """``obj`` with its name (made from generateName when it has none) and the namespace of the path."""
         kind, metadata = target.kind, dict(obj["metadata"])
         if kind.resource.namespaced:

@@ -14,11 +14,11 @@ import msgspec
 from aiohttp import web
 
 from veil.api.kinds import POD, Kind
-from veil.api.sockets import PatientSocket
 from veil.api.status import status_of
+from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
 from veil.errors import InvalidInput, VeilError
-from veil.manifest.selectors import Match
+from veil.manifest.values.selectors import Match
 from veil.store.objects import Gone, ObjectStore, WatchEvent
 from veil.types import Obj
 

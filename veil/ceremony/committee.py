@@ -14,7 +14,7 @@ from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid, Untruste
 from veil.fhe.probe import Reachable
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.manifest.parse import Located, load
-from veil.manifest.validate import validate
+from veil.manifest.validation.validate import validate
 from veil.types import ClusterId, Digest, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import ClassReport

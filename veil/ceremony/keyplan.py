@@ -12,8 +12,8 @@ from veil.fhe.circuits.spec import CircuitSpec, epoch_circuits
 from veil.fhe.encoding import Encoding, Name, default_encoding, parse_encoding, sized
 from veil.fhe.material import Parameters, Profile
 from veil.manifest.parse import load
-from veil.manifest.quantity import parse_bytes, parse_count, parse_cpu
-from veil.manifest.validate import default, validate
+from veil.manifest.validation.validate import default, validate
+from veil.manifest.values.quantity import parse_bytes, parse_count, parse_cpu
 
 Mode = Literal["threshold", "designated"]
 

@@ -185,7 +185,7 @@ def _ready(source: dict[str, Any]) -> dict[str, Any]:
 
 
 def _row(source: dict[str, Any]) -> list[Any]:
-    from veil.api.tables import age
+    from veil.api.kubernetes.tables import age
 
     spec, status, ready = source.get("spec") or {}, source.get("status") or {}, _ready(source)
     synced, at_rest = status.get("lastSyncTime"), spec.get("suspend") and not source["metadata"].get("deletionTimestamp")

@@ -10,7 +10,7 @@ from veil.console.guards import refusal
 from veil.console.upstream import FAILURES, Upstream
 from veil.errors import ManifestInvalid
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
 from veil.types import Obj
 
 MANAGER = "veil"

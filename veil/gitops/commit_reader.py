@@ -16,7 +16,7 @@ from veil.gitops.plan import DescribedObject, whole
 from veil.gitops.status import digest_of, inventory_of, named
 from veil.manifest.git_sources import masked
 from veil.manifest.schemas import is_namespaced
-from veil.manifest.validate import identity_of
+from veil.manifest.validation.validate import identity_of
 from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"

@@ -1,6 +1,6 @@
 """GitSources that are themselves described in Git: what of them is a person's to say, and how their credentials are compared."""
 
-from veil.manifest.explain import MASK
+from veil.manifest.validation.explain import MASK
 from veil.types import Obj
 
 PERSONAL = ("request", "suspend")

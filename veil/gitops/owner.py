@@ -13,7 +13,7 @@ OWNER = "veil.dev/gitsource"
 MARK_DIGITS = 32
 
 Identity = tuple[str, str, str]
-"""Kind, namespace (empty for kinds that have none) and name; see :func:`veil.manifest.validate.identity_of`."""
+"""Kind, namespace (empty for kinds that have none) and name; see :func:`veil.manifest.validation.validate.identity_of`."""
 
 
 def mark(source_uid: str, identity: Identity) -> str:

@@ -26,7 +26,7 @@ from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contes
 from veil.gitops.reports import SHORT_DIGITS, Synced, Telling
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
 from veil.manifest.schemas import APPLIED_TOGETHER
-from veil.manifest.validate import identity_of, validate_object
+from veil.manifest.validation.validate import identity_of, validate_object
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 

@@ -12,7 +12,7 @@ import yaml
 from yaml.events import ScalarEvent
 
 from veil.manifest.parse import LOADER, Path, documents
-from veil.manifest.scalars import WORDS
+from veil.manifest.values.scalars import WORDS
 
 _NUMBER = re.compile(r"[-+]?(?:0[0-9_]+|0b[01_]+|[0-9][0-9_]*_[0-9_]*)\Z", re.ASCII)
 

@@ -13,7 +13,7 @@ RECORD = "ended"
 """The field of a Workload's status that has it."""
 
 
-class Ended(NamedTuple):
+class WorkOutcome(NamedTuple):
     """``generation`` is that of the template; ``reason`` a condition's."""
 
     generation: int
@@ -41,11 +41,11 @@ def is_to_end(spec: Obj) -> bool:
     return ends(spec["template"]) if spec.get("template") else "parallelism" in spec
 
 
-def ended(workload: Obj) -> Ended | None:
+def ended(workload: Obj) -> WorkOutcome | None:
     """What its status says of how it ended."""
     record: Any = (workload.get("status") or {}).get(RECORD)
     try:
         at_s = int(datetime.fromisoformat(record["at"]).timestamp())
-        return Ended(int(record["generation"]), int(record["replicas"]), str(record["reason"]), at_s)
+        return WorkOutcome(int(record["generation"]), int(record["replicas"]), str(record["reason"]), at_s)
     except (KeyError, TypeError, ValueError):
         return None

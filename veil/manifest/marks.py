@@ -6,7 +6,7 @@ A change of anything else there makes another template, whose replicas replace t
 
 from collections.abc import Iterable, Mapping
 
-from veil.manifest.ending import RECORD, Ended, ended
+from veil.manifest.ending import RECORD, WorkOutcome, ended
 from veil.types import Obj
 
 PAUSED, EVERY_NODE, ORDERED = "veil.dev/paused", "veil.dev/every-node", "veil.dev/ordered"
@@ -39,11 +39,11 @@ APART = "apart"
 
 _NOWHERE = "0"
 
-WIDEST_RECORD = Ended(2**32, 1000, "BackoffLimitExceeded", 2**33)
+WIDEST_RECORD = WorkOutcome(2**32, 1000, "BackoffLimitExceeded", 2**33)
 """Room is kept for it: work that has ended must not need another label less."""
 
 
-def marks_of(spec: Obj, record: Ended | None = None, places: Places = ()) -> dict[str, str]:
+def marks_of(spec: Obj, record: WorkOutcome | None = None, places: Places = ()) -> dict[str, str]:
     """The labels that say what ``spec``, ``record`` and ``places`` do."""
     marks = {label: "true" for label, name in _FLAGS.items() if spec.get(name)}
     marks |= {label: str(spec[name]) for label, name in _NUMBERS.items() if name in spec}
@@ -110,12 +110,12 @@ def marked_spec(labels: Mapping[str, str]) -> Obj:
     return spec | {name: int(labels[label]) for label, name in _NUMBERS.items() if _is_number(labels.get(label, ""))}
 
 
-def marked_record(labels: Mapping[str, str]) -> Ended | None:
+def marked_record(labels: Mapping[str, str]) -> WorkOutcome | None:
     """How it ended, if anybody has written that."""
     parts = labels.get(ENDED, "").split(".")
-    if len(parts) != len(Ended._fields) or not all(map(_is_number, (parts[0], parts[1], parts[3]))):
+    if len(parts) != len(WorkOutcome._fields) or not all(map(_is_number, (parts[0], parts[1], parts[3]))):
         return None
-    return Ended(int(parts[0]), int(parts[1]), parts[2], int(parts[3]))
+    return WorkOutcome(int(parts[0]), int(parts[1]), parts[2], int(parts[3]))
 
 
 def _is_number(text: str) -> bool:

@@ -2,7 +2,7 @@
 
 Built from parser events and not from PyYAML's constructors: nothing but JSON's types can come out, keys are unique, size,
 depth and expansion are bounded, and every field remembers the line that it stands on. What plain scalars stand for is in
-:mod:`veil.manifest.scalars`.
+:mod:`veil.manifest.values.scalars`.
 """
 
 import json
@@ -24,7 +24,7 @@ from yaml.events import (
 )
 
 from veil.errors import FieldError, ManifestInvalid
-from veil.manifest.scalars import Unquoted, plain
+from veil.manifest.values.scalars import Unquoted, plain
 
 SUFFIXES = (".yaml", ".yml", ".json")
 """How the files of manifests end."""

@@ -1,7 +1,7 @@
 """Labels that Kubernetes gives each pod besides those of its template. Programs read them, and people select by them."""
 
 from veil.manifest.ending import ends
-from veil.manifest.pods import NUMBER, OWN_NAME
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
 from veil.types import Obj
 
 JOB_NAME = "batch.kubernetes.io/job-name"

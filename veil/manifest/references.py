@@ -8,15 +8,15 @@ import base64
 from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
-from veil.manifest.volume_claims import KIND as CLAIM
-from veil.manifest.volume_claims import begins_with_image, size_of
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.kubernetes.volume_claims import begins_with_image, size_of
 from veil.types import Obj
 
 LOGIN_KEY = ".dockerconfigjson"
 """Of a Secret that imagePullSecrets names: what docker login writes."""
 
 
-class Reference(NamedTuple):
+class ObjectReference(NamedTuple):
     """An object of the workload's namespace, by kind and name."""
 
     kind: str
@@ -31,7 +31,7 @@ Objects = dict[str, dict[str, Obj]]
 """By kind and name: ``texts``, and ``binary`` in base64; of a PersistentVolumeClaim its ``size`` and ``uid``."""
 
 
-def references(template: Obj) -> Iterator[Reference]:
+def references(template: Obj) -> Iterator[ObjectReference]:
     """Everything that a valid template names, maybe twice."""
     for volume in template.get("volumes") or ():
         yield from _of_volume(volume)
@@ -41,25 +41,25 @@ def references(template: Obj) -> Iterator[Reference]:
         for source in container.get("envFrom") or ():
             for field, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):
                 if field in source:
-                    yield Reference(kind, source[field]["name"], source[field].get("optional", False))
+                    yield ObjectReference(kind, source[field]["name"], source[field].get("optional", False))
         for entry in container.get("env") or ():
             for field, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
                 if found := (entry.get("valueFrom") or {}).get(field):
-                    yield Reference(kind, found["name"], found.get("optional", False))
+                    yield ObjectReference(kind, found["name"], found.get("optional", False))
     volumes = {volume["name"] for volume in template.get("volumes") or ()}
     for named in template.get("imagePullSecrets") or ():
         if named["name"] not in volumes:
-            yield Reference("Secret", named["name"])
+            yield ObjectReference("Secret", named["name"])
 
 
-def _of_volume(source: Obj) -> Iterator[Reference]:
+def _of_volume(source: Obj) -> Iterator[ObjectReference]:
     if "persistentVolumeClaim" in source:
-        yield Reference(CLAIM, source["persistentVolumeClaim"]["claimName"])
+        yield ObjectReference(CLAIM, source["persistentVolumeClaim"]["claimName"])
     if "configMap" in source:
-        yield Reference("ConfigMap", source["configMap"]["name"], source["configMap"].get("optional", False))
+        yield ObjectReference("ConfigMap", source["configMap"]["name"], source["configMap"].get("optional", False))
     secret = source.get("secret") or {}
     if name := secret.get("secretName") or secret.get("name"):
-        yield Reference("Secret", name, secret.get("optional", False))
+        yield ObjectReference("Secret", name, secret.get("optional", False))
 
 
 def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
@@ -72,16 +72,16 @@ def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
     return objects
 
 
-def missing(template: Obj, objects: Objects) -> list[Reference]:
+def missing(template: Obj, objects: Objects) -> list[ObjectReference]:
     """What has to be there and is not."""
     wanted = dict.fromkeys(one for one in references(template) if not one.optional)
     return [one for one in wanted if one.name not in objects.get(one.kind, {})]
 
 
-def replaced(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[Reference]:
+def replaced(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[ObjectReference]:
     """The claims that were deleted and made anew since ``objects`` were gathered."""
     then, now = objects.get(CLAIM, {}), gathered(template, find).get(CLAIM, {})
-    return [Reference(CLAIM, name) for name in then.keys() & now.keys() if then[name]["uid"] != now[name]["uid"]]
+    return [ObjectReference(CLAIM, name) for name in then.keys() & now.keys() if then[name]["uid"] != now[name]["uid"]]
 
 
 def _contents(kind: str, obj: Obj) -> Obj:

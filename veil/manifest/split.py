@@ -10,13 +10,13 @@ from dataclasses import dataclass, field, replace
 from veil.manifest.ending import ended
 from veil.manifest.machine_needs import with_needs
 from veil.manifest.marks import mark_of, marked_spec, marks_of, places_of
-from veil.manifest.quantity import format_bytes, format_cpu, parse_bytes
 from veil.manifest.records import record_of
-from veil.manifest.rules import PARSERS, asked
 from veil.manifest.runtime_class import selecting
 from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS
 from veil.manifest.sidecars import lasting
-from veil.manifest.validate import default, identity_of
+from veil.manifest.validation.rules import PARSERS, asked
+from veil.manifest.validation.validate import default, identity_of
+from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes
 from veil.types import Obj, ObjectId
 from veil.wire.objects import Body, ContainerResources, Envelope, ObjectKind, Resources, object_id
 
@@ -32,7 +32,7 @@ _DATA = ""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Parts:
+class ObjectParts:
     """An object's parts. The writer (:mod:`veil.objects.writer`) adds what only it has: the uid, keys, digests."""
 
     kind: ObjectKind
@@ -62,7 +62,7 @@ class Parts:
     """Of a GitSource: what was applied from it, to be sealed as its spec is. None as long as nothing was."""
 
 
-def split(obj: Obj) -> Parts:
+def split(obj: Obj) -> ObjectParts:
     """The parts of a valid object of the chain (defaults are filled in first). A spec without a template is public as a whole."""
     obj = default(obj)
     _, namespace, name = identity_of(obj)
@@ -70,7 +70,7 @@ def split(obj: Obj) -> Parts:
     labels = obj["metadata"].get("labels", {})
     spec = obj["spec"]
     if kind in HOMES_KINDS:
-        parts = Parts(
+        parts = ObjectParts(
             kind=kind, namespace=namespace, name=name, object_id=object_id(namespace, name), labels=labels, template=spec
         )
         if kind == "PersistentVolumeClaim":
@@ -79,12 +79,12 @@ def split(obj: Obj) -> Parts:
     if "template" not in spec:
         where = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
         body = Body(spec=spec) if spec else None
-        return Parts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body)
+        return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body)
     template, resources = _without_figures(spec["template"])
     public = {} if spec["confidential"] else {"template": template}
     if spec["strategy"] != DEFAULT_STRATEGY:
         public["strategy"] = spec["strategy"]
-    return Parts(
+    return ObjectParts(
         kind=kind,
         namespace=namespace,
         name=name,

@@ -6,9 +6,9 @@ was typed stays.
 
 from typing import Any
 
-from veil.manifest.forms import form_of
-from veil.manifest.scalars import Unquoted
+from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.schemas import API_VERSION, FILE_KINDS, KINDS, Schema, schema
+from veil.manifest.values.scalars import Unquoted
 from veil.types import Obj
 
 

@@ -5,7 +5,7 @@ import ssl
 from collections.abc import Callable
 
 from veil.access.log import AccessLog
-from veil.api.tls import server_context
+from veil.api.access.tls import server_context
 from veil.config import NodeSettings
 from veil.console.server import Console
 from veil.console.signing_texts import SigningTexts

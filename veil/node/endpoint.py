@@ -3,8 +3,8 @@
 import json
 import re
 
-from veil.api.access import ensure_token
-from veil.api.tls import Certificates, ensure_certificates
+from veil.api.access.authentication import ensure_token
+from veil.api.access.tls import ApiCertificates, ensure_certificates
 from veil.client.kubeconfig import KubeConfig, write
 from veil.config import NodeSettings
 from veil.errors import ConfigInvalid, StorageUnavailable
@@ -47,7 +47,7 @@ class Endpoint:
         """The bearer token; made at the first start."""
         return ensure_token(self.directory / "token")
 
-    def certificates(self) -> Certificates:
+    def certificates(self) -> ApiCertificates:
         """A CA of the node's own and its certificate, which is the console's too."""
         return ensure_certificates(self.directory, [*self.names(self.host), *self._console_names, "localhost"], SystemClock())
 
@@ -57,7 +57,7 @@ class Endpoint:
         here = [str(one) for one in machine_addresses()] if host in EVERYWHERE else [host]
         return [*self._names, *here] or ["127.0.0.1"]
 
-    def announce(self, port: int, certificates: Certificates) -> str:
+    def announce(self, port: int, certificates: ApiCertificates) -> str:
         """Write the port and the kubeconfig; gives back the URL."""
         host = self.names(self.host)[0]
         server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"

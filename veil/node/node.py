@@ -17,7 +17,7 @@ from veil.agent.own_use import PERIOD_S as OWN_USE_S
 from veil.agent.own_use import OwnUse
 from veil.agent.pressure import PERIOD_S as PRESSURE_S
 from veil.agent.volumes import claims_name
-from veil.api.tls import server_context
+from veil.api.access.tls import server_context
 from veil.config import NodeSettings
 from veil.errors import ConfigInvalid
 from veil.identity import peer_id_text

@@ -16,7 +16,7 @@ KEPT_S = 30.0
 
 
 class Schedule:
-    """Implements :class:`veil.api.scheduled.ScheduleSource`."""
+    """Implements :class:`veil.api.timelock_queue.ScheduleSource`."""
 
     def __init__(self, chain: RegistryChain, projection: Projection, clock: Clock) -> None:
         self._chain = chain

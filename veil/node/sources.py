@@ -14,7 +14,7 @@ from veil.access.access import Access
 from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.manifest.git_sources import RECORDED
-from veil.manifest.schema_errors import schema_errors
+from veil.manifest.validation.schema_errors import schema_errors
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.source_events import EventsOfSources

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from veil.manifest.schemas import Schema, schema
-from veil.manifest.split import Parts, join, split
+from veil.manifest.split import ObjectParts, join, split
 from veil.types import Obj
 from veil.wire.objects import Envelope
 
@@ -17,7 +17,7 @@ from veil.wire.objects import Envelope
 class Admitted:
     """What a write needs of a valid object: taken apart once, and put together again once."""
 
-    parts: Parts
+    parts: ObjectParts
     spec: Obj
     """As it will be shown once the object is anchored."""
 
@@ -49,7 +49,9 @@ def _plain(value: Any, part: Schema, *, inside: bool) -> Any:
     return kept
 
 
-def make_envelope(parts: Parts, *, uid: bytes, body: bytes = b"", resources: bytes = b"", template: bytes = b"") -> Envelope:
+def make_envelope(
+    parts: ObjectParts, *, uid: bytes, body: bytes = b"", resources: bytes = b"", template: bytes = b""
+) -> Envelope:
     """The public part of an object: its own fields, and the digests of the rest."""
     return Envelope(
         kind=parts.kind,

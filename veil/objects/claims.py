@@ -6,11 +6,11 @@ The latter are objects of this node alone, made of what the Workload says, and t
 from functools import lru_cache
 
 from veil.identity import parse_peer_id
+from veil.manifest.kubernetes.statefulsets import claim_name
+from veil.manifest.kubernetes.volume_claims import KIND, LOCAL, asked_of, named_claims, size_of
 from veil.manifest.marks import PLACES, common_place, place_of, places_of
-from veil.manifest.quantity import parse_bytes
-from veil.manifest.split import Parts
-from veil.manifest.statefulsets import claim_name
-from veil.manifest.volume_claims import KIND, LOCAL, asked_of, named_claims, size_of
+from veil.manifest.split import ObjectParts
+from veil.manifest.values.quantity import parse_bytes
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
 
@@ -66,7 +66,7 @@ def placed(workload: Obj, store: ObjectStore) -> Obj:
     return {**workload, "status": {PLACES: [place]}} if place else workload
 
 
-def room_bytes(workload: Parts, store: ObjectStore) -> int:
+def room_bytes(workload: ObjectParts, store: ObjectStore) -> int:
     """What its node has to have free for the claims that it names and that are on none yet.
 
     Several replicas would each ask for it, and end up on one node all the same: they ask for nothing.

@@ -16,7 +16,7 @@ from veil.fhe.ports import Encryptor
 from veil.fhe.sharing import split_secret
 from veil.identity import seal
 from veil.manifest.references import Objects
-from veil.manifest.split import Parts
+from veil.manifest.split import ObjectParts
 from veil.objects.padded import DemandPads, make_padded
 from veil.types import Digest, Epoch, ObjectId, PeerId, Secret
 from veil.wire.codec import encode, sha256
@@ -64,7 +64,7 @@ class Sealed:
         return sha256(self.template) if self.template is not None else Digest(b"")
 
 
-async def seal_parts(parts: Parts, keys: EpochKeys, homes: Sequence[PeerId], objects: Objects | None = None) -> Sealed:
+async def seal_parts(parts: ObjectParts, keys: EpochKeys, homes: Sequence[PeerId], objects: Objects | None = None) -> Sealed:
     """Seal and encrypt a Workload's parts; ``objects`` are the contents that its template names.
 
     Raises LimitExceeded for what is too large or a demand that cannot be encoded, FheUnavailable.
@@ -136,7 +136,7 @@ class ForHomes:
         return [self.spec, *([self.record] if self.record is not None else [])]
 
 
-def seal_for_homes(parts: Parts, homes: Sequence[PeerId]) -> ForHomes:
+def seal_for_homes(parts: ObjectParts, homes: Sequence[PeerId]) -> ForHomes:
     """Seal the spec of one of HOMES_KINDS, and a GitSource's record. Raises LimitExceeded for a record with too many objects."""
     assert parts.template is not None
     spec = _to_homes(Body(spec={"template": parts.template}), "template", parts.object_id, homes)

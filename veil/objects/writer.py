@@ -17,12 +17,12 @@ from veil.channel.remarks import remark
 from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotFound, Refused, Unavailable, VeilError
 from veil.gitops import finalizer
 from veil.identity import Identity, parse_peer_id, peer_id_text
+from veil.manifest.network.services import OPEN, UNLISTED
 from veil.manifest.references import Objects as Contents
 from veil.manifest.references import gathered
 from veil.manifest.schemas import HOMES_KINDS
-from veil.manifest.services import OPEN, UNLISTED
 from veil.manifest.sidecars import lasting
-from veil.manifest.split import Parts, with_room
+from veil.manifest.split import ObjectParts, with_room
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects import claims
@@ -217,7 +217,7 @@ class ChainWriter:
         row = self._projection.node(peer)
         return row is not None and row.status == wanted
 
-    def _row(self, parts: Parts, live: Obj | None) -> ObjectRow | None:
+    def _row(self, parts: ObjectParts, live: Obj | None) -> ObjectRow | None:
         """The object as the chain has it. Raises Conflict when the caller decided on another state than that."""
         row = self._projection.object(KINDS[parts.kind], parts.object_id)
         what = f"{parts.kind} {_named(parts.namespace, parts.name)}"
@@ -244,7 +244,7 @@ class ChainWriter:
         parts = replace(wanted.parts, resources=with_room(wanted.parts.resources, claims.room_bytes(wanted.parts, self._store)))
         return await seal_parts(parts, keys, homes, self._contents(parts))
 
-    def _contents(self, parts: Parts) -> Contents:
+    def _contents(self, parts: ObjectParts) -> Contents:
         """Of the objects that a sealed template names."""
         return gathered(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
 
@@ -286,7 +286,7 @@ class ChainWriter:
             )
         return same
 
-    def _envelope(self, parts: Parts, before: Envelope | None, sealed: Sealed | ForHomes | None, body: bytes) -> Envelope:
+    def _envelope(self, parts: ObjectParts, before: Envelope | None, sealed: Sealed | ForHomes | None, body: bytes) -> Envelope:
         uid = before.uid if before else uuid.UUID(bytes=self._random.bytes(16), version=4).bytes
         digest = sha256(body) if body else b""
         resources, template = Digest(before.resources if before else b""), Digest(before.template if before else b"")

@@ -7,7 +7,7 @@ had to wait, or was missed while no home node was alive, begins late, and of sev
 from collections.abc import Collection
 from typing import NamedTuple
 
-from veil.manifest.schedules import Schedule
+from veil.manifest.values.cron import CronSchedule
 from veil.types import Obj, rfc3339
 
 MINUTE_S = 60
@@ -61,7 +61,7 @@ def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> S
         *_over(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
     ]
     last_s = max([since_s, *(run.due_s for run in runs)])
-    due_s = None if spec.get("suspend") else Schedule(spec["schedule"], spec.get("timeZone", "")).latest(last_s, now_s)
+    due_s = None if spec.get("suspend") else CronSchedule(spec["schedule"], spec.get("timeZone", "")).latest(last_s, now_s)
     if due_s is None or now_s - due_s > spec.get("startingDeadlineSeconds", float("inf")):
         return Step(remove=tuple(forgotten))
     active, policy = [run for run in runs if not run.has_ended], spec.get("concurrencyPolicy", "Allow")

@@ -32,8 +32,8 @@ from tests.integration.agent.company import (
 from veil.agent.network_spec import Network
 from veil.agent.networks import Networks, networks_in
 from veil.errors import NotFound
-from veil.manifest.network_policies import read_policies
-from veil.manifest.validate import read
+from veil.manifest.network.network_policies import read_policies
+from veil.manifest.validation.validate import read
 from veil.mesh.interfaces import machine_addresses
 from veil.runtime.ports import PortMapping
 from veil.services.addresses import NAMES_PORT

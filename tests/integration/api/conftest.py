@@ -10,8 +10,8 @@ from typing import NamedTuple
 import pytest
 
 from tests.doubles.api import FakeNode
-from veil.api.access import ensure_token
-from veil.api.tls import ensure_certificates, server_context
+from veil.api.access.authentication import ensure_token
+from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kubeconfig import KubeConfig, write
 from veil.types import SystemClock
 

@@ -12,7 +12,7 @@ import yaml
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
 from veil.identity import Identity, peer_id_text
-from veil.manifest.cronjobs import workload_for
+from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.marks import place_of
 from veil.node.instances.events import InstanceEvents
 from veil.objects import claims, revisions

@@ -12,7 +12,7 @@ from aiohttp import web
 
 from tests.doubles.api import FakeNode
 from tests.integration.gitops.git_servers import Work
-from veil.api.tls import ensure_certificates, server_context
+from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kinds import GITSOURCES
 from veil.client.kubeconfig import KubeConfig, write
 from veil.types import Secret, SystemClock

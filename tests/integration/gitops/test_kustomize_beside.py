@@ -10,7 +10,7 @@ import pytest
 from tests.integration.gitops.kustomize_folders import FOLDERS
 from veil.gitops.build.working_tree import build_folder
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validate import identity_of, read
+from veil.manifest.validation.validate import identity_of, read
 
 INSTALLED = Path(__file__).resolve().parents[3] / ".setup" / "kustomize" / "bin" / "kustomize"
 

@@ -13,7 +13,7 @@ from veil.agent.reconcile import Verb, decide
 from veil.agent.spec import GRACE_MAX_S, InstancePlan, LogPaths, plan_instance
 from veil.agent.status import instance_status
 from veil.errors import InvalidInput
-from veil.manifest.rules import CONTAINERS_MAX
+from veil.manifest.validation.rules import CONTAINERS_MAX
 from veil.runtime.ids import check_id
 from veil.runtime.ports import Container, ContainerState
 from veil.types import Generation, ObjectId, ReplicaKey

@@ -9,8 +9,8 @@ import pytest
 
 from tests.doubles.api import FakeNode
 from tests.unit.console.tab import Tab
-from veil.api.access import ensure_token
-from veil.api.tls import ensure_certificates, server_context
+from veil.api.access.authentication import ensure_token
+from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kinds import WORKLOADS
 from veil.console.guards import KEY_HEADER
 from veil.console.server import Console

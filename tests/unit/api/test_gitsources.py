@@ -6,7 +6,7 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource
 from veil.api.kinds import GITSOURCE
-from veil.api.tables import table
+from veil.api.kubernetes.tables import table
 from veil.client.kinds import GITSOURCES
 from veil.errors import Forbidden, InvalidInput
 from veil.gitops.finalizer import FINALIZER

@@ -12,14 +12,14 @@ import pytest
 from cryptography import x509
 
 from tests.doubles.api import FakeNode, a_node, an_instance
-from veil.api import logs as api_logs
-from veil.api.access import ensure_token, review, rules
+from veil.api.access.authentication import ensure_token, review, rules
+from veil.api.access.rights import allowed, check_cordon, check_create, check_update
+from veil.api.access.tls import SERVER_DAYS, ensure_certificates, server_context
 from veil.api.kinds import INSTANCE, NODE, POD
 from veil.api.ports import Caller
-from veil.api.rights import allowed, check_cordon, check_create, check_update
 from veil.api.server import bind_private
 from veil.api.status import Rejected
-from veil.api.tls import SERVER_DAYS, ensure_certificates, server_context
+from veil.api.streams import logs as api_logs
 from veil.client import requests
 from veil.client.api import ApiClient
 from veil.client.blocking import BlockingClient, token_config

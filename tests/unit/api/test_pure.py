@@ -8,12 +8,13 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from tests.doubles.api import a_workload, an_instance
-from veil.api import discovery, openapi, protobuf
+from veil.api import discovery
 from veil.api.field_managers import apply, noted
 from veil.api.kinds import INSTANCE, NODE, POD, WORKLOAD, Column
-from veil.api.pods import pod
+from veil.api.kubernetes import openapi, protobuf
+from veil.api.kubernetes.pods import pod
+from veil.api.kubernetes.tables import age, cell, table
 from veil.api.status import Rejected, status_of
-from veil.api.tables import age, cell, table
 from veil.api.targets import parse_options, parse_target
 from veil.api.validation import admissible
 from veil.client.answers import error_of_status, warning_header, warning_of
@@ -27,12 +28,12 @@ from veil.errors import (
     NotFound,
     VeilError,
 )
-from veil.manifest import patches
 from veil.manifest.schemas import KINDS as SCHEMA_KINDS
 from veil.manifest.schemas import schema
-from veil.manifest.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels
 from veil.manifest.split import split
-from veil.manifest.validate import default
+from veil.manifest.validation.validate import default
+from veil.manifest.values import patches
+from veil.manifest.values.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels
 from veil.objects.assemble import assemble
 from veil.objects.canonical import make_envelope
 from veil.objects.placements import placements

@@ -7,12 +7,12 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
-from veil.api.defaults import with_defaults
 from veil.api.fields import check_fields
 from veil.api.kinds import KINDS, find_kind
-from veil.api.pods import BEGUN_ANEW
+from veil.api.kubernetes.defaults import with_defaults
+from veil.api.kubernetes.pods import BEGUN_ANEW
+from veil.api.kubernetes.views import served as served_as
 from veil.api.ports import Caller
-from veil.api.views import served as served_as
 from veil.client.kinds import DEPLOYMENTS, EVENTS, INSTANCES, PODS, WORKLOADS, Resource
 from veil.errors import InvalidInput
 from veil.node.instances.events import InstanceEvents

@@ -7,7 +7,7 @@ import aiohttp
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.api import sockets
+from veil.api.streams import websockets
 from veil.client.kinds import PODS
 
 EXEC = PODS.path("default", "hello-1-0", "exec") + "?command=cat&stdin=1&stdout=1"
@@ -23,7 +23,7 @@ async def session(served: FakeNode) -> AsyncIterator[aiohttp.ClientSession]:
 async def test_a_client_that_answers_no_ping_keeps_its_command(
     session: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sockets, "PING_PERIOD_S", 0.01)
+    monkeypatch.setattr(websockets, "PING_PERIOD_S", 0.01)
     async with asyncio.timeout(5), session.ws_connect(EXEC, protocols=["v4.channel.k8s.io"], autoping=False) as socket:
         for _ in range(10):
             assert (await socket.receive()).type is aiohttp.WSMsgType.PING
@@ -36,8 +36,8 @@ async def test_a_client_that_answers_no_ping_keeps_its_command(
 async def test_a_client_whose_machine_is_gone_loses_its_command(
     served: FakeNode, session: aiohttp.ClientSession, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(sockets, "PING_PERIOD_S", 0.01)
-    monkeypatch.setattr(sockets, "unconfirmed_s", lambda transport: sockets.UNCONFIRMED_MAX_S + 1)
+    monkeypatch.setattr(websockets, "PING_PERIOD_S", 0.01)
+    monkeypatch.setattr(websockets, "unconfirmed_s", lambda transport: websockets.UNCONFIRMED_MAX_S + 1)
     async with asyncio.timeout(5), session.ws_connect(EXEC, protocols=["v4.channel.k8s.io"]) as socket:
         assert (await socket.receive()).type in (aiohttp.WSMsgType.CLOSED, aiohttp.WSMsgType.ERROR)
 
@@ -49,7 +49,7 @@ async def test_tcp_says_since_when_the_other_side_confirms_nothing() -> None:
     other = await accepted.get()
     client.write(b"x")
     await client.drain()
-    assert 0 <= sockets.unconfirmed_s(client.transport) < 5
+    assert 0 <= websockets.unconfirmed_s(client.transport) < 5
     for writer in (client, other):
         writer.close()
         await writer.wait_closed()

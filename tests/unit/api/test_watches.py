@@ -16,7 +16,7 @@ from veil.client.answers import Change
 from veil.client.kinds import DEPLOYMENTS, INSTANCES, STATEFULSETS, WORKLOADS
 from veil.client.requests import Call
 from veil.errors import Conflict, InvalidInput
-from veil.manifest.selectors import lasting, selector
+from veil.manifest.values.selectors import lasting, selector
 
 
 class Listener:

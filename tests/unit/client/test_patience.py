@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload
-from veil.api.access import ensure_token
+from veil.api.access.authentication import ensure_token
+from veil.api.access.tls import ensure_certificates, server_context
 from veil.api.server import bind_private
-from veil.api.tls import ensure_certificates, server_context
 from veil.client import api, blocking
 from veil.client.api import ApiClient
 from veil.client.blocking import BlockingClient, token_config, unix_config

@@ -11,8 +11,8 @@ import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.unit.console.tab import Tab
-from veil.api.access import ensure_token
-from veil.api.tls import ensure_certificates, server_context
+from veil.api.access.authentication import ensure_token
+from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.blocking import token_config, unix_config
 from veil.client.kinds import INSTANCES, PODS, WORKLOADS
 from veil.client.kubeconfig import write

@@ -11,7 +11,7 @@ from typing import Any, NamedTuple
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
 from veil.manifest.git_sources import masked, unmasked
-from veil.manifest.validate import default, validate_object
+from veil.manifest.validation.validate import default, validate_object
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 

@@ -7,7 +7,7 @@ from pathlib import Path
 import yaml
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
-from veil.api.metrics import Metrics
+from veil.api.metrics.exposition import Metrics
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "reference" / "metrics.md").read_text()

@@ -10,7 +10,7 @@ from veil.agent.expansion import environment
 from veil.agent.references import MISSING, in_place
 from veil.errors import ManifestInvalid
 from veil.manifest.references import gathered, missing, references
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
 from veil.types import Obj
 
 TEMPLATE = """

@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from veil.errors import ManifestInvalid
-from veil.manifest.quantity import format_bytes, format_cpu
-from veil.manifest.split import Parts, join, split
-from veil.manifest.validate import default, read, validate_object
+from veil.manifest.split import ObjectParts, join, split
+from veil.manifest.validation.validate import default, read, validate_object
+from veil.manifest.values.quantity import format_bytes, format_cpu
 from veil.types import Figures
 from veil.wire.codec import encode
 from veil.wire.objects import ContainerResources, Envelope, Resources, object_id
@@ -25,7 +25,7 @@ def example(name: str) -> dict[str, Any]:
     return obj
 
 
-def envelope(parts: Parts) -> Envelope:
+def envelope(parts: ObjectParts) -> Envelope:
     """As admission makes it, with digests that stand for the real ones."""
     return Envelope(
         kind=parts.kind,  # type: ignore[arg-type]
@@ -188,7 +188,7 @@ def test_figures_are_exact_and_in_no_public_part(figures: dict[str, ContainerRes
     parts = split(obj)
     assert parts.resources == Resources(containers=figures)
     bare = split({**obj, "spec": {**spec, "template": {"containers": [{"name": name, "image": "x"} for name in figures]}}})
-    for part in (field.name for field in fields(Parts) if field.name != "resources"):
+    for part in (field.name for field in fields(ObjectParts) if field.name != "resources"):
         assert getattr(parts, part) == getattr(bare, part), "public parts are the same whatever is asked for"
     again = join(envelope(parts), parts.body, parts.resources, parts.template)
     assert split({**obj, "spec": again}) == parts

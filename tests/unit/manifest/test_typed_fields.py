@@ -6,11 +6,11 @@ import pytest
 
 from veil.errors import ManifestInvalid
 from veil.manifest.dialects import read_otherwise
-from veil.manifest.forms import FORMS
+from veil.manifest.kubernetes.forms import FORMS
 from veil.manifest.parse import documents, load
-from veil.manifest.scalars import Unquoted, plain
 from veil.manifest.schemas import Schema, schema
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
+from veil.manifest.values.scalars import Unquoted, plain
 from veil.types import Obj
 
 JOB = """apiVersion: batch/v1

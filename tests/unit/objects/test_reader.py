@@ -7,7 +7,7 @@ import pytest
 from msgspec import structs
 
 from tests.unit.node.world import FIGURES, HELLO, OPERATOR, TEMPLATE, World
-from veil.api.core_nodes import core_node
+from veil.api.kubernetes.core_nodes import core_node
 from veil.errors import MeshUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.manifest.withheld import withheld_from

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.unit.objects.world import Node, World, cluster, envelope_of, valid
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
 from veil.objects.resealing import Resealing

@@ -4,7 +4,7 @@ from typing import Any
 
 from tests.doubles.api import a_workload
 from tests.unit.objects.world import cluster, valid
-from veil.manifest.volume_claims import KIND
+from veil.manifest.kubernetes.volume_claims import KIND
 from veil.objects.claims import keep, placed, shown
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader

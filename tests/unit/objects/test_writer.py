@@ -34,7 +34,7 @@ from veil.errors import (
 )
 from veil.fhe.sharing import join_secret
 from veil.identity import Identity, peer_id_text
-from veil.manifest.services import UNLISTED
+from veil.manifest.network.services import UNLISTED
 from veil.manifest.split import join, split
 from veil.mesh.ports import PeerState
 from veil.objects import copies, pushes, sealing

@@ -13,7 +13,7 @@ from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.manifest.references import Objects
-from veil.manifest.validate import validate_object
+from veil.manifest.validation.validate import validate_object
 from veil.objects.canonical import Admitted
 from veil.objects.sealing import EpochKeys
 from veil.objects.writer import BuildsOf, ChainWriter

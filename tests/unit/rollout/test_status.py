@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.manifest import deployments, statefulsets
+from veil.manifest.kubernetes import deployments, statefulsets
 from veil.rollout.instance import desired_of, new_instance, observed_of
 from veil.rollout.status import CONDITIONS, withheld_status, workload_status
 from veil.types import Obj

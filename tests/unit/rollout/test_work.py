@@ -6,7 +6,7 @@ import pytest
 
 from tests.unit.rollout.test_plan import seen
 from tests.unit.rollout.test_status import NOW, condition, instance, running, workload
-from veil.manifest.ending import Ended
+from veil.manifest.ending import WorkOutcome
 from veil.rollout.instance import desired_of, observed_of
 from veil.rollout.plan import Desired, Observed, plan
 from veil.rollout.status import withheld_status, workload_status
@@ -32,7 +32,7 @@ def failed(of: Obj, replica: int) -> Obj:
 
 
 def recorded(of: Obj, reason: str = "AllSucceeded", *, replicas: int = 2, generation: int = 3) -> Obj:
-    return {**of, "status": {"ended": Ended(generation, replicas, reason, 1_700_000_000).shown()}}
+    return {**of, "status": {"ended": WorkOutcome(generation, replicas, reason, 1_700_000_000).shown()}}
 
 
 def test_so_many_at_a_time_until_all_are_done() -> None:

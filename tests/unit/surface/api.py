@@ -3,7 +3,7 @@
 from unittest.mock import Mock
 
 from tests.unit.surface.entries import Entries, Name, facts
-from veil.api.app import Door
+from veil.api.app import Routes
 from veil.api.discovery import documents
 from veil.api.ports import Caller
 
@@ -24,7 +24,7 @@ PARTS = (
 
 def api() -> Entries:
     """Routes are not asked anything, so nothing stands behind them."""
-    door = Door(Caller(name="users"), discovery=documents(), **{part: Mock() for part in PARTS})
+    door = Routes(Caller(name="users"), discovery=documents(), **{part: Mock() for part in PARTS})
     routes = [(route.method, route.resource.canonical) for route in door.application().router.routes() if route.resource]
     return {Name("api", "route", f"{method} {path}"): {} for method, path in routes if method != "HEAD"} | _resources()
 

@@ -24,7 +24,7 @@ from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Resource
 from veil.client.kubeconfig import write
 from veil.identity import Identity
-from veil.manifest.ending import Ended
+from veil.manifest.ending import WorkOutcome
 from veil.node.draining import Draining
 from veil.node.epochs.facts import facts_of
 from veil.node.health import Condition, Health, Verdict
@@ -104,7 +104,7 @@ def _ended_job() -> Obj:
     job = a_workload("migrate", replicas=1, parallelism=1)
     job["spec"]["template"]["restartPolicy"] = "Never"
     job["metadata"] |= {"uid": "2", "generation": 1}
-    job["status"] = {"ended": Ended(1, 1, "AllSucceeded", 1_700_000_000).shown()}
+    job["status"] = {"ended": WorkOutcome(1, 1, "AllSucceeded", 1_700_000_000).shown()}
     return {**job, "status": workload_status(job, [], NOW)}
 
 
@@ -185,7 +185,7 @@ async def _previewed(node: FakeNode, directory: Path) -> None:
 
 
 class _Use:
-    """Implements :class:`veil.api.use.UseSource`. What the last one has on the disk is not known yet."""
+    """Implements :class:`veil.api.kubernetes.use.UseSource`. What the last one has on the disk is not known yet."""
 
     async def used(self, instances: Sequence[Obj]) -> dict[tuple[str, str], InstanceUse]:
         containers = (ContainerFigures(name="main", cpu_milli=1, cpu_ms=1, memory_bytes=1 << 20),)

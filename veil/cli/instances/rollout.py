@@ -128,8 +128,8 @@ def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int
     """The templates that a workload had, as Workloads with nothing but them, the oldest first. Raises NotFound."""
     from veil.client.kinds import CONTROLLERREVISIONS, REPLICASETS, WORKLOADS
     from veil.errors import NotFound
-    from veil.manifest import controller_revisions
-    from veil.manifest.deployments import workload_of
+    from veil.manifest.kubernetes import controller_revisions
+    from veil.manifest.kubernetes.deployments import workload_of
 
     live = client.get(WORKLOADS, name, namespace)
     uid = live["metadata"]["uid"]

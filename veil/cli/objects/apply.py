@@ -55,8 +55,8 @@ def apply(
     """Create or change objects from manifests."""
     from veil.client.kinds import of_object
     from veil.errors import Conflict, NotSeenYet
-    from veil.manifest.selectors import selector as matching
-    from veil.manifest.validate import identity_of
+    from veil.manifest.validation.validate import identity_of
+    from veil.manifest.values.selectors import selector as matching
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, which say what may be deleted, and a node to ask.")

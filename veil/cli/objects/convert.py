@@ -12,8 +12,8 @@ import yaml
 from veil.cli.output import print_warning
 
 if TYPE_CHECKING:
-    from veil.manifest.compose import Converted
-    from veil.manifest.compose_draft import Found
+    from veil.manifest.compose.convert import Converted
+    from veil.manifest.compose.draft import Found
 
 USUAL_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-compose.yml")
 
@@ -39,7 +39,7 @@ def convert(file: Path | None) -> None:
 def converted(path: Path) -> "list[Converted]":
     """The manifests of the compose file at ``path``. Raises ConfigInvalid, ManifestInvalid."""
     from veil.errors import ConfigInvalid
-    from veil.manifest.compose import convert as manifests_of
+    from veil.manifest.compose.convert import convert as manifests_of
 
     def look(beside: str) -> "Found":
         there = path.parent / Path(beside).expanduser()
@@ -59,7 +59,7 @@ def converted(path: Path) -> "list[Converted]":
 
 def _variables(path: Path, content: bytes, unset: set[str]) -> dict[str, str]:
     from veil.errors import ConfigInvalid
-    from veil.manifest.compose_variables import variables_of
+    from veil.manifest.compose.variables import variables_of
 
     try:
         return variables_of(content.decode(errors="replace"), os.environ, unset)
@@ -74,7 +74,7 @@ class _Folder(Mapping[str, bytes]):
     """
 
     def __init__(self, path: Path) -> None:
-        from veil.manifest.compose_volumes import FILES_MAX
+        from veil.manifest.compose.volumes import FILES_MAX
 
         self._path = path
         self._errors: list[OSError] = []
@@ -99,8 +99,8 @@ class _Folder(Mapping[str, bytes]):
 
 def _content(path: Path) -> bytes:
     """As much as a manifest can have, and a byte more."""
-    from veil.manifest.compose_draft import Program
-    from veil.manifest.compose_volumes import CONTENT_MAX_BYTES
+    from veil.manifest.compose.draft import Program
+    from veil.manifest.compose.volumes import CONTENT_MAX_BYTES
 
     with path.open("rb") as file:
         content = file.read(CONTENT_MAX_BYTES + 1)

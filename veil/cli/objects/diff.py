@@ -80,7 +80,7 @@ def diff(
     from veil.client.kinds import of_object
     from veil.errors import Conflict, NotFound
     from veil.manifest.git_sources import masked
-    from veil.manifest.validate import default
+    from veil.manifest.validation.validate import default
 
     objects = [in_namespace(obj, connection, namespace) for obj in described(files, kustomize, recursive=recursive)]
     made = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "Namespace"}

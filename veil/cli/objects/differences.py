@@ -6,7 +6,7 @@ from typing import Any
 
 import yaml
 
-from veil.manifest.explain import MASK
+from veil.manifest.validation.explain import MASK
 from veil.types import Obj
 
 CONTEXT_LINES = 3

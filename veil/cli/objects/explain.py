@@ -15,7 +15,7 @@ WIDTH = 100
 def explain(path: str, recursive: bool) -> None:
     """Show the fields of a kind, e.g. `veil explain workload.spec.template`."""
     from veil.client.kinds import find
-    from veil.manifest.forms import FORMS
+    from veil.manifest.kubernetes.forms import FORMS
     from veil.manifest.schemas import FILE_KINDS, KINDS, schema
 
     word, *fields = path.split(".")

@@ -23,7 +23,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[Ob
     """
     from veil.manifest.dialects import read_otherwise
     from veil.manifest.schemas import ANCHORED_KINDS
-    from veil.manifest.validate import read
+    from veil.manifest.validation.validate import read
 
     objects: list[Obj] = []
     errors: list[FieldError] = []
@@ -55,7 +55,7 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
 
 
 def _texts(paths: Sequence[str], recursive: bool) -> list[tuple[str, bytes]]:
-    from veil.manifest.brought import look_up
+    from veil.manifest.bundled import look_up
     from veil.manifest.parse import SUFFIXES
 
     files: list[tuple[str, bytes]] = []

@@ -117,7 +117,7 @@ def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None,
 
     from veil.ceremony.keyplan import KeyPlan, read_plan
     from veil.errors import ConfigInvalid
-    from veil.manifest.brought import look_up_plan
+    from veil.manifest.bundled import look_up_plan
 
     given = {name: value for name, value in (("threshold", threshold), ("parameters", parameters), ("mode", mode)) if value}
     if plan_file is not None:

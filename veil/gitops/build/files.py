@@ -4,8 +4,8 @@ from posixpath import join, normpath
 
 from veil.errors import InvalidInput, LimitExceeded, NotFound
 from veil.gitops.build.tree import EntryKind, Tree
-from veil.manifest.explain import near
 from veil.manifest.parse import Located, documents
+from veil.manifest.validation.explain import near
 
 FILES_MAX = 20_000
 """Files that one commit is built from; a file that several folders name counts for each of them."""

@@ -11,10 +11,10 @@ from veil.gitops.build.files import CommitFiles, below
 from veil.gitops.build.origins import Origin
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind
-from veil.manifest.conforming import conforms
-from veil.manifest.explain import explain
 from veil.manifest.parse import Located, Path
 from veil.manifest.schemas import schema
+from veil.manifest.validation.explain import explain
+from veil.manifest.validation.quick_check import conforms
 
 NAMES = ("kustomization.yaml", "kustomization.yml", "Kustomization")
 
@@ -116,7 +116,7 @@ def _errors(located: Located) -> Iterator[FieldError]:
         if said.pop(field) not in ([], {}):
             yield located.error((field,), f"is not built here: {_ELSEWHERE[field]}")
     if not conforms(said, schema("Kustomization")):
-        from veil.manifest.schema_errors import schema_errors
+        from veil.manifest.validation.schema_errors import schema_errors
 
         checked = replace(located, value=said)
         for error in schema_errors(said, "Kustomization"):

@@ -22,7 +22,7 @@ from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind, Tree
 from veil.manifest.parse import SUFFIXES, Located
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validate import NEEDLESS, identity_of, validate
+from veil.manifest.validation.validate import NEEDLESS, identity_of, validate
 from veil.types import Obj
 
 OBJECTS_MAX = 10_000

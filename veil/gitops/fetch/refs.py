@@ -7,7 +7,7 @@ from collections.abc import Iterable, Mapping
 import msgspec
 
 from veil.errors import ConfigInvalid, RefNotFound
-from veil.manifest.versions import Range, version_of
+from veil.manifest.values.versions import VersionRange, version_of
 
 BRANCHES, TAGS = "refs/heads/", "refs/tags/"
 PEELED = "^{}"
@@ -50,7 +50,7 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         if self.commit and not _COMMIT.fullmatch(self.commit):
             raise ConfigInvalid(f"{self.commit!r} is not a whole commit id", hint="give all 40 digits: git rev-parse COMMIT")
         if self.semver:
-            Range(self.semver)
+            VersionRange(self.semver)
 
     def __str__(self) -> str:
         return next(f"{name} {value}" for name in self.__struct_fields__ if (value := getattr(self, name)))
@@ -80,7 +80,7 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         if not self.semver:
             return False
         before, now = version_of(applied.removeprefix(TAGS)), version_of(resolved.ref.removeprefix(TAGS))
-        return before is not None and now is not None and now < before and before in Range(self.semver)
+        return before is not None and now is not None and now < before and before in VersionRange(self.semver)
 
     def missing(self, refs: Refs) -> RefNotFound:
         """``refs``: those of :attr:`near`, and perhaps others."""
@@ -100,7 +100,7 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         return RefNotFound(f"the repository has {wanted}; {there}", hint=hint)
 
     def _newest(self, refs: Refs) -> str | None:
-        wanted = Range(self.semver)
+        wanted = VersionRange(self.semver)
         names = (name for name in refs if name.startswith(TAGS) and not name.endswith(PEELED))
         versions = {name: version for name in names if (version := version_of(name.removeprefix(TAGS))) and version in wanted}
         return max(versions, key=lambda name: (versions[name], name), default=None)

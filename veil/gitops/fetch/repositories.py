@@ -18,7 +18,7 @@ from veil.gitops.fetch.fetchd import FetchAnswer
 from veil.gitops.fetch.refs import TAGS, Ref, ResolvedRef
 from veil.gitops.fetch.remote import connections, reached, resolve
 from veil.gitops.fetch.signatures import Policy
-from veil.manifest.duration import parse_duration
+from veil.manifest.values.duration import parse_duration
 from veil.outbound.hosts import Hosts
 from veil.types import Obj
 

@@ -9,8 +9,8 @@ different nodes: the node of the second one gives it away.
 from collections.abc import Awaitable, Callable, Iterable
 
 from veil.identity import parse_peer_id
+from veil.manifest.kubernetes.volume_claims import KIND, named_claims
 from veil.manifest.marks import APART, PLACES, Places, common_place, has_data, names_claims, place_of, places_of
-from veil.manifest.volume_claims import KIND, named_claims
 from veil.node.instances.looking import look_at
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import desired_of, observed_of

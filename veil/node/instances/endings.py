@@ -6,7 +6,7 @@ the record is on the chain, work whose node leaves is done again.
 
 from collections.abc import Awaitable, Callable
 
-from veil.manifest.ending import RECORD, Ended, ended, is_to_end
+from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
 from veil.node.instances.looking import look_at
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import desired_of
@@ -66,13 +66,13 @@ class Endings:
         desired, record, now_s = desired_of(workload), ended(workload), int(self._clock.now_s())
         if record is None or not desired.is_over:
             if reason := result(workload, instances):
-                await self._record(workload, Ended(desired.generation, desired.replicas, reason, now_s))
+                await self._record(workload, WorkOutcome(desired.generation, desired.replicas, reason, now_s))
             return
         ttl_s = workload["spec"].get("ttlSecondsAfterFinished")
         if ttl_s is not None and now_s >= record.at_s + ttl_s:
             await self._delete(workload)
 
-    async def _record(self, workload: Obj, record: Ended) -> None:
+    async def _record(self, workload: Obj, record: WorkOutcome) -> None:
         """Nothing where its author's labels leave no room: then it is done again when its node leaves."""
         status = {**(workload.get("status") or {}), RECORD: record.shown()}
         wanted = Admitted.of({**workload, "status": status})

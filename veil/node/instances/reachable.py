@@ -6,7 +6,7 @@ Home nodes know who is ready. Another node knows only whether they have answered
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 
-from veil.manifest.service_faults import Fault
+from veil.manifest.network.service_faults import ServiceFault
 from veil.types import Obj
 
 REACHABLE = "Reachable"
@@ -27,7 +27,7 @@ class Said(NamedTuple):
     message: str
 
 
-def of_name(name: str, ready: int, fault: Fault | None = None) -> Said:
+def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> Said:
     """``ready`` replicas take connections behind it. A fault is told before that: nobody gets ready by waiting for it."""
     if fault is not None:
         return Said(False, fault.reason, fault.message)

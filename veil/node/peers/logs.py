@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from veil.access.access import Access
 from veil.agent.sessions import Sessions
-from veil.api.logs import ENDED
+from veil.api.streams.logs import ENDED
 from veil.errors import NotFound, VeilError
 from veil.identity import Identity
 from veil.mesh.ports import Mesh

@@ -17,10 +17,10 @@ from veil.access.table import Party
 from veil.errors import Forbidden, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.manifest.ending import is_to_end
-from veil.manifest.network_policies import read_policies
-from veil.manifest.node_ports import OPENS
-from veil.manifest.service_faults import Fault, fault_of
-from veil.manifest.services import Listed, listed, node_ports_of, opens_unlisted
+from veil.manifest.network.network_policies import read_policies
+from veil.manifest.network.node_ports import OPENS
+from veil.manifest.network.service_faults import ServiceFault, fault_of
+from veil.manifest.network.services import Listed, listed, node_ports_of, opens_unlisted
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances import reachable
 from veil.node.instances.reports import InstanceReports
@@ -89,7 +89,7 @@ class _Written:
     at_s: float = -math.inf
     name: str = ""
     services: Mapping[str, Listed] = field(default_factory=dict)
-    faults: Mapping[str, Fault | None] = field(default_factory=dict)
+    faults: Mapping[str, ServiceFault | None] = field(default_factory=dict)
     """Of Services."""
     policies: NamespacePolicies | None = None
 

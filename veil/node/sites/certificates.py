@@ -11,7 +11,7 @@ import re
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 
 from veil.errors import VeilError
-from veil.manifest.ingresses import hosts
+from veil.manifest.network.ingresses import hosts
 from veil.manifest.schemas import API_VERSION
 from veil.node.sites.certified import CERTIFICATE, KEY, TLS, names_in, span_of, text_of
 from veil.node.sites.issuing import Issued, Order, issue

@@ -7,9 +7,9 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from typing import NamedTuple
 
 from veil.errors import InvalidInput
-from veil.manifest.conforming import conforms
-from veil.manifest.ingresses import broken, hosts
+from veil.manifest.network.ingresses import broken, hosts
 from veil.manifest.schemas import schema
+from veil.manifest.validation.quick_check import conforms
 from veil.node.sites.certified import end_of, names_in, pem_of
 from veil.services.state import Certificate, Site, SiteRoute
 from veil.types import Obj

@@ -7,13 +7,13 @@ import yaml
 
 from veil.cli.objects.convert import printed
 from veil.errors import ManifestInvalid
-from veil.manifest.compose import Converted, convert
-from veil.manifest.compose_draft import Found, Program
-from veil.manifest.compose_values import ports_of, quantity, seconds
-from veil.manifest.compose_variables import filled
-from veil.manifest.service_faults import fault_of
-from veil.manifest.services import Behind, listed
-from veil.manifest.validate import read
+from veil.manifest.compose.convert import Converted, convert
+from veil.manifest.compose.draft import Found, Program
+from veil.manifest.compose.values import ports_of, quantity, seconds
+from veil.manifest.compose.variables import filled
+from veil.manifest.network.service_faults import fault_of
+from veil.manifest.network.services import WorkloadPorts, listed
+from veil.manifest.validation.validate import read
 from veil.types import Obj
 
 FILES: dict[str, Found] = {
@@ -180,7 +180,7 @@ def test_a_published_port_closes_no_other() -> None:
     assert [(port["port"], port["targetPort"]) for port in service["spec"]["ports"]] == [(8080, 80), (8081, 81)]
     names = {one.name: one for one in listed([workload], [service])}
     assert (names["web"].ports, names["web"].udp_ports) == ((), ()), "any"
-    assert names["web-published"].workloads == (Behind("web", (80, 81)),)
+    assert names["web-published"].workloads == (WorkloadPorts("web", (80, 81)),)
     assert fault_of(service, [workload]) is None
 
 
@@ -190,7 +190,7 @@ def test_a_published_port_closes_no_other() -> None:
 def test_others_find_a_service_by_all_its_names(service: str) -> None:
     found = read(printed(of(service)))
     names = {one.name: one for one in listed(found[1:], found[:1])}
-    assert {name: one.workloads for name, one in names.items()} == dict.fromkeys(("shop", "web"), (Behind("web", ()),))
+    assert {name: one.workloads for name, one in names.items()} == dict.fromkeys(("shop", "web"), (WorkloadPorts("web", ()),))
     assert names["shop"].ports == (), "any"
 
 

@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.manifest.compose_variables import variables_of
+from veil.manifest.compose.variables import variables_of
 
 ENVIRONMENT = {"HOME": "/home/ann", "USER_NAME": "outside"}
 

@@ -6,10 +6,10 @@ import pytest
 import yaml
 
 from veil.errors import ManifestInvalid
-from veil.manifest import deployments, jobs
-from veil.manifest.bare_pods import holds, ignored, pod_of, workload_of
+from veil.manifest.kubernetes import deployments, jobs
+from veil.manifest.kubernetes.bare_pods import holds, ignored, pod_of, workload_of
 from veil.manifest.split import split
-from veil.manifest.validate import read, validate_object
+from veil.manifest.validation.validate import read, validate_object
 
 RUN = """
 apiVersion: v1

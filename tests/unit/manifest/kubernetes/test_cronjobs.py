@@ -7,9 +7,9 @@ import pytest
 import yaml
 
 from veil.errors import InvalidInput, ManifestInvalid
-from veil.manifest.cronjobs import LABEL_CRONJOB, ignored, ours, schema, shown, workload_for
-from veil.manifest.schedules import Schedule
-from veil.manifest.validate import default, read, validate_object
+from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB, ignored, ours, schema, shown, workload_for
+from veil.manifest.validation.validate import default, read, validate_object
+from veil.manifest.values.cron import CronSchedule
 from veil.objects.canonical import Admitted
 
 BACKUP = """
@@ -104,7 +104,7 @@ def test_its_schema_has_the_fields_that_are_read() -> None:
     ],
 )
 def test_when_it_is_due(text: str, zone: str, after: str, due: str) -> None:
-    schedule = Schedule(text, zone)
+    schedule = CronSchedule(text, zone)
     assert schedule.after(at(after)) == at(due)
     assert schedule.latest(at(after), at(due) - 1) is None
     assert schedule.latest(at(after), at(due)) == at(due)
@@ -114,7 +114,7 @@ def test_when_it_is_due(text: str, zone: str, after: str, due: str) -> None:
 @pytest.mark.parametrize("text", ["", "* * * *", "* * * * * *", "@every 5m", "@reboot", "0 0 31 2 *", "x * * * *"])
 def test_what_is_no_schedule(text: str) -> None:
     with pytest.raises(InvalidInput):
-        Schedule(text)
+        CronSchedule(text)
 
 
 def test_a_cronjob_of_any_other_form_is_refused() -> None:
@@ -134,6 +134,6 @@ def test_steps_of_days_name_days_as_in_kubernetes(text: str, days: list[int]) ->
     """January 11, 2026 is a Sunday."""
     due_s, found = datetime(2026, 1, 10, 12, tzinfo=UTC).timestamp(), []
     for _ in days:
-        due_s = Schedule(text).after(due_s) or 0
+        due_s = CronSchedule(text).after(due_s) or 0
         found.append(datetime.fromtimestamp(due_s, UTC).day)
     assert found == days

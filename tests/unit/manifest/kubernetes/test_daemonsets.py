@@ -6,10 +6,10 @@ import pytest
 import yaml
 
 from veil.errors import ManifestInvalid
-from veil.manifest import deployments
-from veil.manifest.daemonsets import daemonset_of, holds, ignored, schema, workload_of
+from veil.manifest.kubernetes import deployments
+from veil.manifest.kubernetes.daemonsets import daemonset_of, holds, ignored, schema, workload_of
 from veil.manifest.split import split
-from veil.manifest.validate import default, read, validate_object
+from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
 
 AGENT = """

@@ -10,10 +10,10 @@ import yaml
 
 from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
-from veil.manifest import pods
-from veil.manifest.deployments import IGNORED, OWNER, deployment_of, ignored, replica_set, schema, workload_of
-from veil.manifest.pod_owners import ANNOTATED
-from veil.manifest.validate import default, read, validate_object
+from veil.manifest.kubernetes import pods
+from veil.manifest.kubernetes.deployments import IGNORED, OWNER, deployment_of, ignored, replica_set, schema, workload_of
+from veil.manifest.kubernetes.pod_owners import ANNOTATED
+from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
 
 WEB = """

@@ -5,9 +5,9 @@ import re
 import pytest
 
 from veil.errors import ManifestInvalid
-from veil.manifest.forms import FORMS, form_of
-from veil.manifest.rules import remarks
-from veil.manifest.validate import default, read
+from veil.manifest.kubernetes.forms import FORMS, form_of
+from veil.manifest.validation.rules import remarks
+from veil.manifest.validation.validate import default, read
 from veil.objects.canonical import Admitted
 from veil.types import Obj
 

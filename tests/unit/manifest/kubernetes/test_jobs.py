@@ -7,10 +7,10 @@ import yaml
 
 from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
-from veil.manifest import deployments, jobs
-from veil.manifest.ending import Ended
-from veil.manifest.jobs import IGNORED, ignored, job_of, schema, workload_of
-from veil.manifest.validate import default, read, validate_object
+from veil.manifest.ending import WorkOutcome
+from veil.manifest.kubernetes import deployments, jobs
+from veil.manifest.kubernetes.jobs import IGNORED, ignored, job_of, schema, workload_of
+from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
 
 MIGRATE = """
@@ -118,7 +118,7 @@ def test_its_status_is_as_kubernetes_has_it() -> None:
     no, yes = ({"type": "Failed", "status": "False"}, {"type": "Complete", "status": "True"})
     running = job_of({**of, "status": {"active": 2, "succeeded": 1, "failed": 0, "conditions": [no]}})["status"]
     assert running == {"active": 2, "succeeded": 1, "failed": 0, "startTime": "2026-01-01T00:00:00Z", "veilStatus": "Running"}
-    record = Ended(1, 4, "AllSucceeded", 1_767_225_700).shown()
+    record = WorkOutcome(1, 4, "AllSucceeded", 1_767_225_700).shown()
     done = job_of({**of, "status": {"active": 0, "succeeded": 4, "conditions": [no, yes], "ended": record}})["status"]
     assert (done["veilStatus"], done["conditions"], done["completionTime"]) == ("Complete", [yes], "2026-01-01T00:01:40Z")
 

@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from veil.errors import ManifestInvalid
-from veil.manifest.validate import validate_object
+from veil.manifest.validation.validate import validate_object
 
 pytestmark = pytest.mark.unit
 

@@ -7,11 +7,11 @@ import yaml
 
 from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
-from veil.manifest import deployments
+from veil.manifest.kubernetes import deployments
+from veil.manifest.kubernetes.statefulsets import IGNORED, holds, ignored, schema, statefulset_of, workload_of
 from veil.manifest.marks import marked_places, place_of, places_of
 from veil.manifest.split import split
-from veil.manifest.statefulsets import IGNORED, holds, ignored, schema, statefulset_of, workload_of
-from veil.manifest.validate import read, validate_object
+from veil.manifest.validation.validate import read, validate_object
 from veil.objects.canonical import Admitted, make_envelope
 from veil.wire.codec import encode
 from veil.wire.objects import same_template

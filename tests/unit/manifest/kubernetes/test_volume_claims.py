@@ -5,11 +5,11 @@ import yaml
 
 from veil.agent.references import in_place
 from veil.errors import ManifestInvalid
-from veil.manifest.forms import form_of, unheard
+from veil.manifest.kubernetes.forms import form_of, unheard
 from veil.manifest.marks import marked_place
 from veil.manifest.references import gathered, missing
 from veil.manifest.split import split
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
 from veil.types import Obj
 
 CLAIM = """

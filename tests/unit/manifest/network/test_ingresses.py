@@ -3,9 +3,9 @@
 import pytest
 
 from veil.errors import ManifestInvalid
-from veil.manifest.forms import form_of
-from veil.manifest.ingresses import NETWORKING_VERSION
-from veil.manifest.validate import default, read
+from veil.manifest.kubernetes.forms import form_of
+from veil.manifest.network.ingresses import NETWORKING_VERSION
+from veil.manifest.validation.validate import default, read
 from veil.objects.canonical import Admitted
 from veil.types import Obj
 

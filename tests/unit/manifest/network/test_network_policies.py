@@ -7,9 +7,9 @@ from typing import Any
 import pytest
 
 from veil.errors import ManifestInvalid
-from veil.manifest.forms import form_of
-from veil.manifest.network_policies import read_policies
-from veil.manifest.validate import default, read
+from veil.manifest.kubernetes.forms import form_of
+from veil.manifest.network.network_policies import read_policies
+from veil.manifest.validation.validate import default, read
 from veil.objects.canonical import Admitted
 from veil.services.policies import SOMEWHERE, ConnectionSource, Policies, passes, resolves
 from veil.types import Obj, PeerId

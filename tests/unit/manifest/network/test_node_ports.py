@@ -5,7 +5,7 @@ from typing import Any
 import pytest
 
 from veil.errors import InvalidInput
-from veil.manifest.node_ports import FIRST, LAST, with_node_ports
+from veil.manifest.network.node_ports import FIRST, LAST, with_node_ports
 from veil.types import Obj
 
 

@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from veil.manifest.service_faults import fault_of
-from veil.manifest.services import Behind, Listed, PortCalled, listed
+from veil.manifest.network.service_faults import fault_of
+from veil.manifest.network.services import Listed, PortCalled, WorkloadPorts, listed
 from veil.types import Obj
 
 
@@ -28,7 +28,7 @@ COPY = workload("copy", {"containerPort": 5433, "name": "sql"}, labels={"app": "
 
 
 CALLED = (PortCalled("sql", "TCP", 5432),)
-OWN = Listed("db", (5432,), (Behind("db", (5432,), (53,)),), udp_ports=(53,), called=CALLED)
+OWN = Listed("db", (5432,), (WorkloadPorts("db", (5432,), (53,)),), udp_ports=(53,), called=CALLED)
 
 
 def test_a_workload_with_ports_has_its_own_name() -> None:
@@ -48,18 +48,22 @@ def test_a_workload_that_says_nothing_of_ports_is_reached_at_any() -> None:
         workload("names", {"containerPort": 53, "protocol": "UDP"}, network="bridge"),
     )
     assert listed([silent, names], []) == [
-        Listed("names", (), (Behind("names", (), (53,)),), udp_ports=(53,)),
-        Listed("silent", (), (Behind("silent", ()),)),
+        Listed("names", (), (WorkloadPorts("names", (), (53,)),), udp_ports=(53,)),
+        Listed("silent", (), (WorkloadPorts("silent", ()),)),
     ]
     named = service("front", {"app": "x"}, {"port": 80, "targetPort": 8080})
     labelled = workload("silent", labels={"app": "x"}, network="bridge")
-    assert bare([labelled], named)[0] == Listed("front", (80,), (Behind("silent", (8080,)),))
-    assert bare([labelled], service("all", {"app": "x"}, clusterIP="None"))[0] == Listed("all", (), (Behind("silent", ()),))
+    assert bare([labelled], named)[0] == Listed("front", (80,), (WorkloadPorts("silent", (8080,)),))
+    assert bare([labelled], service("all", {"app": "x"}, clusterIP="None"))[0] == Listed(
+        "all", (), (WorkloadPorts("silent", ()),)
+    )
 
 
 def test_a_service_leads_to_all_that_it_selects_each_by_its_own_port() -> None:
     named = service("sql", {"app": "db"}, {"port": 1000, "targetPort": "sql"}, {"port": 2000, "targetPort": 22})
-    assert Listed("sql", (1000, 2000), (Behind("copy", (5433, 22)), Behind("db", (5432, 22)))) in bare([DB, COPY], named)
+    assert Listed("sql", (1000, 2000), (WorkloadPorts("copy", (5433, 22)), WorkloadPorts("db", (5432, 22)))) in bare(
+        [DB, COPY], named
+    )
 
 
 def test_a_service_has_ports_for_udp_of_their_own() -> None:
@@ -71,7 +75,7 @@ def test_a_service_has_ports_for_udp_of_their_own() -> None:
     assert found == Listed(
         "s",
         (53,),
-        (Behind("db", (1053,), (53,)),),
+        (WorkloadPorts("db", (1053,), (53,)),),
         udp_ports=(53,),
         called=(PortCalled("tcp", "TCP", 53), PortCalled("q", "UDP", 53)),
         selected=("db",),
@@ -80,16 +84,16 @@ def test_a_service_has_ports_for_udp_of_their_own() -> None:
 
 def test_a_service_takes_the_place_of_a_workloads_name() -> None:
     found = bare([DB, COPY], service("db", {"app": "db", "veil.dev/workload": "db"}, {"port": 80, "targetPort": "sql"}))
-    assert found[1] == Listed("db", (80,), (Behind("db", (5432,)),))
+    assert found[1] == Listed("db", (80,), (WorkloadPorts("db", (5432,)),))
 
 
 def test_a_headless_service_leads_to_the_replicas_own_ports() -> None:
     """Kubernetes only tells their addresses: what is connected to there is a container's port, whatever the Service lists."""
     headless = service("all", {"app": "db"}, {"port": 80, "targetPort": "sql"}, clusterIP="None", publishNotReadyAddresses=True)
-    behind = (Behind("copy", (5433, 5432, 5433), (53,)), Behind("db", (5432, 5432, 5433), (53,)))
+    behind = (WorkloadPorts("copy", (5433, 5432, 5433), (53,)), WorkloadPorts("db", (5432, 5432, 5433), (53,)))
     assert Listed("all", (80, 5432, 5433), behind, unready=True, udp_ports=(53,)) in bare([DB, COPY], headless)
     (found,) = (one for one in listed([DB, COPY], [service("all", {"app": "db"}, clusterIP="None")]) if one.name == "all")
-    assert found.workloads == (Behind("copy", (5432, 5433), (53,)), Behind("db", (5432, 5433), (53,)))
+    assert found.workloads == (WorkloadPorts("copy", (5432, 5433), (53,)), WorkloadPorts("db", (5432, 5433), (53,)))
     assert found.called == (PortCalled("sql", "TCP", 5432), PortCalled("sql", "TCP", 5433))
 
 

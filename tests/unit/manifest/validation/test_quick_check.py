@@ -7,9 +7,9 @@ import pytest
 from hypothesis import assume, given, settings
 from hypothesis import strategies as st
 
-from veil.manifest.conforming import conforms
-from veil.manifest.schema_errors import schema_errors
 from veil.manifest.schemas import FILE_KINDS, KINDS, schema
+from veil.manifest.validation.quick_check import conforms
+from veil.manifest.validation.schema_errors import schema_errors
 
 ODD = st.sampled_from(
     [None, True, False, 0, 1, -1, 1.0, 1.5, 2**70, "", "x", "a\n", "-a", "1", "100m", "64Mi", "é" * 300, [], {}]

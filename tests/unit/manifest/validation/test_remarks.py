@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from veil.manifest.rules import remarks
-from veil.manifest.validate import validate_object
+from veil.manifest.validation.rules import remarks
+from veil.manifest.validation.validate import validate_object
 from veil.types import Obj
 
 LISTENS = {"name": "main", "image": "busybox", "ports": [{"containerPort": 80}]}

@@ -3,7 +3,7 @@
 import pytest
 
 from veil.errors import ManifestInvalid
-from veil.manifest.validate import read
+from veil.manifest.validation.validate import read
 
 TOKEN = "ghp_16C7e42F292c6912E7710c838347Ae178B4a"
 GIT_SOURCE = """\

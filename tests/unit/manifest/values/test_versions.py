@@ -1,7 +1,7 @@
 import pytest
 
 from veil.errors import InvalidInput
-from veil.manifest.versions import Range, version_of
+from veil.manifest.values.versions import VersionRange, version_of
 
 VERSIONS = [
     "0.2.3",
@@ -20,7 +20,7 @@ VERSIONS = [
 
 
 def matching(text: str) -> str:
-    wanted = Range(text)
+    wanted = VersionRange(text)
     return " ".join(name for name in VERSIONS if (version := version_of(name)) and version in wanted)
 
 
@@ -57,7 +57,7 @@ def test_what_a_range_holds(text: str, expected: str) -> None:
 @pytest.mark.parametrize("text", ["", "main", "1.2.3.4", "^", ">=1.2 and <2", "1.2-rc", "1 ||"])
 def test_what_is_no_range(text: str) -> None:
     with pytest.raises(InvalidInput, match="not a range"):
-        Range(text)
+        VersionRange(text)
 
 
 def test_tags_that_are_versions() -> None:

@@ -13,7 +13,7 @@ from eth_account.signers.local import LocalAccount
 from tests.unit.console.tab import Tab
 from tests.unit.node.access.console_listener import OTHER, SPACE, Door, opened
 from tests.unit.node.world import OPERATOR
-from veil.api import logs as api_logs
+from veil.api.streams import logs as api_logs
 from veil.chain.records import Right
 from veil.client.kinds import INSTANCES, WORKLOADS
 from veil.errors import Forbidden

@@ -10,8 +10,8 @@ from tests.unit.node.instances.test_reports import binding
 from tests.unit.node.world import World
 from veil.errors import Conflict
 from veil.identity import Identity, peer_id_text
+from veil.manifest.kubernetes.volume_claims import KIND, asked_of
 from veil.manifest.marks import APART, marked_places, place_of
-from veil.manifest.volume_claims import KIND, asked_of
 from veil.node.instances.claim_places import ClaimPlaces
 from veil.node.instances.desired import desired_instances
 from veil.store.objects import ObjectStore

@@ -9,8 +9,8 @@ import pytest
 
 from tests.unit.node.world import FIGURES, HELLO, TEMPLATE, LoopClock, World
 from veil.api.kinds import WORKLOAD
-from veil.api.pods import identity
-from veil.api.tables import cell
+from veil.api.kubernetes.pods import identity
+from veil.api.kubernetes.tables import cell
 from veil.identity import Identity
 from veil.manifest.schemas import schema
 from veil.node.instances import reports

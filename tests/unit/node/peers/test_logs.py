@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from tests.unit.node.world import HELLO, OPERATOR, SeededRandom, World
-from veil.api.logs import ENDED
+from veil.api.streams.logs import ENDED
 from veil.chain.records import Right, role_address, role_id
 from veil.errors import AlreadyExists, Forbidden, InvalidInput, LimitExceeded, MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text

@@ -12,7 +12,7 @@ from tests.unit.placement.simulator.doubles import CLUSTER, GIB, MemoryJournal, 
 from tests.unit.placement.simulator.table import NODE, SMALL, Asked, body_of
 from veil.errors import StorageUnavailable
 from veil.fhe.encoding import default_encoding
-from veil.manifest.split import Parts
+from veil.manifest.split import ObjectParts
 from veil.objects.sealing import EpochKeys, seal_parts
 from veil.placement import reasons
 from veil.placement.effects import AskRenewal, Fetch, Send
@@ -276,7 +276,7 @@ async def test_the_winner_takes_exactly_what_was_encrypted(table):
         "idle": ContainerResources(),
     }
     resources = Resources(containers=containers)
-    parts = Parts(kind="Workload", namespace="team", name="web", object_id=table.workload.id, resources=resources)
+    parts = ObjectParts(kind="Workload", namespace="team", name="web", object_id=table.workload.id, resources=resources)
     keys = EpochKeys(epoch=1, committee=tuple(table.peers[:3]), threshold=2, encryptor=Recorder(1))
     sealed = await seal_parts(parts, keys, homes=())
     table.workload.resources = sealed.resources_digest

@@ -1,0 +1,83 @@
+"""What requests are noted in the access log: those that change something, open a way into a container, or are refused."""
+
+from aiohttp import web
+from aiohttp.typedefs import Handler, Middleware
+
+from veil.access.log import SOURCE_HEADER, AccessLog
+from veil.api.ports import Caller
+from veil.api.status import Rejected, code_and_reason
+from veil.api.targets import SPOKEN, RequestTarget, parse_target
+from veil.errors import VeilError
+
+_VERBS = {"POST": "create", "PUT": "update", "PATCH": "patch", "DELETE": "delete"}
+_ASKED_AGAIN = ("drain", "evict", "eviction")
+"""Subresources that commands ask for once a second until it is done."""
+
+
+def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
+    """Around what lets callers in, so that it hears of refusals, too."""
+
+    @web.middleware
+    async def note(request: web.Request, handler: Handler) -> web.StreamResponse:
+        if (target := _target(request)) is not None and target.subresource in SPOKEN:
+            _note(request, None)  # it may go on for hours
+        try:
+            response = await handler(request)
+        except VeilError as error:
+            code, _ = code_and_reason(error)
+            if code == 401:
+                log.refused(request.method.lower(), path=request.path, source=_source(request, by_socket), agent=_agent(request))
+            else:
+                _note(request, code)
+            raise
+        except web.HTTPException as error:
+            _note(request, error.status)
+            raise
+        _note(request, response.status)
+        return response
+
+    def _note(request: web.Request, code: int | None) -> None:
+        target = _target(request)
+        is_spoken = target is not None and target.subresource in SPOKEN
+        if request.method not in _VERBS and not is_spoken:
+            return
+        log.note(
+            _VERBS.get(request.method, "create"),
+            user=caller.username,
+            code=code,
+            path=request.path,
+            source=_source(request, by_socket),
+            agent=_agent(request),
+            on=_object_ref(target) if target is not None else None,
+            again=target is None or target.subresource not in _ASKED_AGAIN,
+        )
+
+    return note
+
+
+def _target(request: web.Request) -> RequestTarget | None:
+    try:
+        return parse_target(request.url.raw_path)
+    except Rejected:
+        return None
+
+
+def _object_ref(target: RequestTarget) -> dict[str, str]:
+    resource = target.kind.resource
+    found = {
+        "resource": resource.plural,
+        "namespace": target.namespace,
+        "name": target.name,
+        "apiGroup": resource.group,
+        "apiVersion": resource.api_version.rpartition("/")[2],
+        "subresource": target.subresource,
+    }
+    return {name: value for name, value in found.items() if value}
+
+
+def _source(request: web.Request, by_socket: bool) -> str:
+    return request.headers.get(SOURCE_HEADER, "") if by_socket else request.remote or ""
+
+
+def _agent(request: web.Request) -> str:
+    return request.headers.get("User-Agent", "")

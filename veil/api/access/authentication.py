@@ -1,0 +1,99 @@
+"""Who may talk to the API: over TLS whoever has the node's bearer token, over a unix socket whoever may open it."""
+
+import hmac
+import os
+import secrets
+from pathlib import Path
+
+from aiohttp import web
+from aiohttp.typedefs import Handler, Middleware
+
+from veil.api.access import rights
+from veil.api.discovery import entries_of
+from veil.api.kinds import KINDS, find_kind
+from veil.api.ports import Caller
+from veil.api.status import Rejected
+from veil.errors import ConfigInvalid
+from veil.inbound.web_port import recognised
+from veil.types import Obj, Secret
+
+TOKEN_BYTES = 32
+
+OPEN_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
+"""What answers without a token."""
+
+
+def ensure_token(path: Path) -> Secret:
+    """The node's bearer token; made when there is none, readable by its owner only. Raises ConfigInvalid."""
+    try:
+        descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+    except FileExistsError:
+        token = path.read_text().strip()
+        if len(token) < TOKEN_BYTES:
+            raise ConfigInvalid(f"{path}: the token is too short", hint="delete the file: a new one is made") from None
+        return Secret(token.encode())
+    token = secrets.token_hex(TOKEN_BYTES)
+    with os.fdopen(descriptor, "w") as file:
+        file.write(token + "\n")
+    return Secret(token.encode())
+
+
+def bearer(token: Secret) -> Middleware:
+    """Lets nobody in without ``token``."""
+    expected = b"Bearer " + token.reveal()
+
+    @web.middleware
+    async def check(request: web.Request, handler: Handler) -> web.StreamResponse:
+        given = request.headers.get("Authorization", "").encode(errors="surrogateescape")
+        if request.path not in OPEN_PATHS and not hmac.compare_digest(given, expected):
+            raise Rejected(401, "Unauthorized", "Unauthorized", hint="use the token of the kubeconfig that the node wrote")
+        if request.path not in OPEN_PATHS:
+            recognised(request)
+        return await handler(request)
+
+    return check
+
+
+def rules(caller: Caller, asked: Obj) -> Obj:
+    """The answer to a SelfSubjectRulesReview: the same in every namespace, as far as this node knows."""
+    found = []
+    for kind in KINDS:
+        for entry in entries_of(kind):
+            _, _, subresource = entry["name"].partition("/")
+            if verbs := [verb for verb in entry["verbs"] if rights.allowed(caller, kind, verb, subresource)]:
+                found.append({"verbs": verbs, "apiGroups": [kind.resource.group], "resources": [entry["name"]]})
+    return {
+        "kind": "SelfSubjectRulesReview",
+        "apiVersion": "authorization.k8s.io/v1",
+        "metadata": {},
+        "spec": asked.get("spec") or {},
+        "status": {
+            "resourceRules": found,
+            "nonResourceRules": [{"verbs": ["get"], "nonResourceURLs": sorted(OPEN_PATHS)}],
+            "incomplete": False,
+        },
+    }
+
+
+def myself(caller: Caller) -> Obj:
+    """The answer to a SelfSubjectReview: by which door somebody came."""
+    status = {"userInfo": {"username": caller.name, "groups": ["system:authenticated"]}}
+    return {"kind": "SelfSubjectReview", "apiVersion": "authentication.k8s.io/v1", "metadata": {}, "status": status}
+
+
+def review(caller: Caller, asked: Obj) -> Obj:
+    """The answer to a SelfSubjectAccessReview."""
+    spec = asked.get("spec") or {}
+    wanted = spec.get("resourceAttributes") or {}
+    group, plural, verb = wanted.get("group", ""), wanted.get("resource", ""), wanted.get("verb", "")
+    kind = next((kind for version in ("v1alpha1", "v1") if (kind := find_kind(group, version, plural))), None)
+    everything = "*" in (plural, verb)
+    answer = bool(kind and rights.allowed(caller, kind, verb, wanted.get("subresource", ""))) and not everything
+    reason = "" if answer else "see the rights of each kind in the reference"
+    return {
+        "kind": "SelfSubjectAccessReview",
+        "apiVersion": "authorization.k8s.io/v1",
+        "metadata": {},
+        "spec": spec,
+        "status": {"allowed": answer, "reason": reason},
+    }

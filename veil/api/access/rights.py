@@ -1,0 +1,136 @@
+"""Who may write what through which door. The contract decides about chain-held objects; this is about everything else.
+
+Replicas are made and removed by this node's controllers alone, over their own socket; projections and views by nobody.
+"""
+
+from veil.access.table import SUBRESOURCES, Content, Party, reads
+from veil.api.access.guests import check_no_guest
+from veil.api.kinds import BARE_POD, POD, Kind
+from veil.api.ports import Caller
+from veil.api.status import Rejected
+from veil.client.kinds import ENDPOINTS, ENDPOINTSLICES, PODS
+from veil.errors import Forbidden
+from veil.objects.claims import belongs_to_a_workload
+from veil.types import LABEL_WORKLOAD, Obj
+
+_FOR_PEOPLE = frozenset({Content.COMMANDS, Content.TRANSCRIPTS, Content.NODE})
+_WORKLOAD_HINT = "change the Workload: its controller makes and removes replicas"
+_REGISTRY_HINT = "a Node shows the registry and what the node says of itself: of its spec only `unschedulable` can be changed"
+_VIEW_HINT = "they are there to be read: change the Workload"
+_VIEW_HINTS = {
+    PODS: "it belongs to a workload: change that one; delete a pod to have it begin anew; `veil node drain` empties a node",
+    **dict.fromkeys((ENDPOINTS, ENDPOINTSLICES), "they show who is behind a Service: write that one, with a selector"),
+}
+"""The way out for those who write what is only shown."""
+
+
+def check_create(caller: Caller, kind: Kind) -> None:
+    """Raises Rejected (405), Forbidden."""
+    if kind.needless or (kind.controllers_note and caller.controllers):
+        return
+    _writable(kind)
+    if kind.controllers_create and not caller.controllers:
+        raise Forbidden(f"{kind.resource.plural} are made by this node's controllers", hint=_WORKLOAD_HINT)
+    if not kind.anchored and not kind.controllers_create:
+        raise Rejected(
+            405,
+            "MethodNotAllowed",
+            f"{kind.resource.plural} are a projection of the chain and cannot be created",
+            hint=_hint(kind),
+        )
+
+
+def check_delete(caller: Caller, kind: Kind) -> None:
+    """Raises Rejected (405), Forbidden."""
+    if kind.restarts:
+        check_asks(caller, "restart")
+    if kind.restarts or kind.needless:
+        return
+    _writable(kind)
+    if kind.controllers_create and not caller.controllers:
+        raise Forbidden(f"{kind.resource.plural} are removed by this node's controllers", hint=_WORKLOAD_HINT)
+    if not kind.anchored and not kind.controllers_create:
+        raise Rejected(
+            405,
+            "MethodNotAllowed",
+            f"{kind.resource.plural} are a projection of the chain and cannot be deleted",
+            hint=_hint(kind),
+        )
+
+
+def check_update(caller: Caller, kind: Kind, *, status: bool) -> None:
+    """Raises Rejected (405), Forbidden."""
+    if kind.needless or (kind.cordons and not status and not caller.controllers):
+        return
+    _writable(kind)
+    if caller.controllers or (kind.anchored and not status):
+        return
+    what = f"the status of {kind.resource.plural}" if status else kind.resource.plural
+    raise Forbidden(f"{what} can be written by this node's controllers only", hint="" if status else _hint(kind))
+
+
+def check_visible(caller: Caller, obj: Obj) -> None:
+    """Raises Forbidden when a controller writes an object that another node's controllers are in charge of."""
+    if not caller.visible(obj):
+        raise Forbidden(
+            f"{obj['kind']} {obj['metadata']['name']} is not in this node's charge", hint="leave it to its coordinator"
+        )
+
+
+def check_free_standing(obj: Obj) -> None:
+    """Raises Forbidden for a claim that is nothing but a part of a Workload."""
+    if belongs_to_a_workload(obj):
+        raise Forbidden(
+            f"{obj['metadata']['name']} belongs to {obj['metadata']['labels'][LABEL_WORKLOAD]}, whose replica has its data there",
+            hint="it goes when that is deleted",
+        )
+
+
+def check_cordon(before: Obj, after: Obj) -> None:
+    """Raises Forbidden when a Node is changed in more than ``spec.unschedulable``."""
+    specs = [{**(obj.get("spec") or {}), "unschedulable": None} for obj in (before, after)]
+    labels = [obj["metadata"].get("labels") or {} for obj in (before, after)]
+    if specs[0] != specs[1] or labels[0] != labels[1]:
+        raise Forbidden("labels and taints of a node are its operator's", hint=f"{_REGISTRY_HINT}; labels are in its settings")
+
+
+def check_asks(caller: Caller, subresource: str) -> None:
+    """Raises Forbidden. Guests ask for what viewers read, controllers for nothing that only people need."""
+    content = SUBRESOURCES[subresource]
+    if not reads((Party.VIEWER,), content):
+        check_no_guest(caller, subresource)
+    if caller.controllers and content in _FOR_PEOPLE:
+        raise Forbidden(f"{subresource} is not for controllers", hint="use the node's own API")
+
+
+def allowed(caller: Caller, kind: Kind, verb: str, subresource: str) -> bool:
+    """The answer to a SelfSubjectAccessReview."""
+    if kind == POD and verb in ("create", "update", "patch") and not subresource:
+        kind = BARE_POD
+    checks = {"create": check_create, "delete": check_delete, "deletecollection": check_delete}
+    try:
+        if subresource in SUBRESOURCES:
+            check_asks(caller, subresource)
+        elif verb in checks:
+            checks[verb](caller, kind)
+        elif verb in ("update", "patch"):
+            check_update(caller, kind, status=subresource == "status")
+    except (Forbidden, Rejected):
+        return False
+    return True
+
+
+def _hint(kind: Kind) -> str:
+    if kind.controllers_create:
+        return _WORKLOAD_HINT
+    return _REGISTRY_HINT if kind.resource.kind == "Node" else ""
+
+
+def _writable(kind: Kind) -> None:
+    if kind.view:
+        raise Rejected(
+            405,
+            "MethodNotAllowed",
+            f"{kind.resource.plural} are made by this node and cannot be written",
+            hint=_VIEW_HINTS.get(kind.resource, _VIEW_HINT),
+        )

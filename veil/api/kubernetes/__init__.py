@@ -1,0 +1,1 @@
+"""Shows Veil's objects in the forms that Kubernetes' clients expect: Pods, tables, discovery, OpenAPI."""

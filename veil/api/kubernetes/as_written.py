@@ -1,0 +1,48 @@
+"""Lists as their author wrote them, where they mean the same as those that are anchored.
+
+`kubectl apply` compares lists of kinds that it does not know as a whole. What is anchored has quantities in their shortest form
+and no defaults inside of lists, so that it would call each apply a change. It keeps what was applied last in an annotation: that
+is shown again. Lists of many objects have the anchored form.
+"""
+
+from functools import lru_cache
+from typing import Any
+
+import msgspec
+
+from veil.errors import VeilError
+from veil.manifest.validation.validate import validate_object
+from veil.objects.canonical import Admitted
+from veil.types import Obj
+
+LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
+
+
+def as_written(obj: Obj) -> Obj:
+    """``obj``, of one of our kinds and with all that this node may read of it."""
+    text = (obj["metadata"].get("annotations") or {}).get(LAST_APPLIED)
+    if not text or not obj.get("spec"):
+        return obj
+    written, anchored = _read(text, obj["kind"])
+    return {**obj, "spec": _as_written(obj["spec"], anchored, written)} if written else obj
+
+
+@lru_cache(maxsize=64)
+def _read(text: str, kind: str) -> tuple[Any, Any]:
+    """The spec in ``text``, and what would be anchored of it. Nothing of what users can write by hand is sure to be right."""
+    try:
+        written = msgspec.json.decode(text)
+        if written["kind"] == kind:
+            return written["spec"], Admitted.of(validate_object(written, kinds=(kind,))).spec
+    except (msgspec.DecodeError, VeilError, KeyError, TypeError):
+        pass
+    return None, None
+
+
+def _as_written(shown: Any, anchored: Any, written: Any) -> Any:
+    if isinstance(shown, dict) and isinstance(anchored, dict) and isinstance(written, dict):
+        common = anchored.keys() & written.keys()
+        return {
+            name: _as_written(value, anchored[name], written[name]) if name in common else value for name, value in shown.items()
+        }
+    return written if isinstance(shown, list) and shown == anchored else shown

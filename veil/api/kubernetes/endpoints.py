@@ -1,0 +1,98 @@
+"""Which pods are behind a Service: Kubernetes' Endpoints and EndpointSlices, made of Services and Instances.
+
+Each address is one by which Instances on this node reach that replica, at the Service's own ports. A watch of either reports
+changes of the Service alone: clients that need to know who is ready watch pods.
+"""
+
+import uuid
+from collections.abc import Iterator
+
+from veil.manifest.network.services import Listed, listed
+from veil.services.addresses import usual
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+
+DISCOVERY_VERSION = "discovery.k8s.io/v1"
+SERVICE_NAME = "kubernetes.io/service-name"
+"""The label of an EndpointSlice by which `kubectl describe service` finds it."""
+
+
+def endpoints(service: Obj, store: ObjectStore) -> Obj:
+    """The ready pods behind ``service``, and those that are not ready."""
+    behind = _listed(service, store)
+    found: dict[bool, list[Obj]] = {True: [], False: []}
+    for address, instance in _replicas(service, behind, store):
+        node = {"nodeName": name} if (name := (instance.get("status") or {}).get("node")) else {}
+        found[_is_ready(instance)].append({"ip": address, **node, "targetRef": _reference(instance)})
+    named = {"addresses": found[True], "notReadyAddresses": found[False]}
+    subset = {name: addresses for name, addresses in named.items() if addresses}
+    subsets = [{**subset, "ports": _ports(behind)}] if subset else []
+    return {"apiVersion": "v1", "kind": "Endpoints", "metadata": _metadata(service, "Endpoints"), "subsets": subsets}
+
+
+def endpoint_slice(service: Obj, store: ObjectStore) -> Obj:
+    """The same in the newer form: one for each Service."""
+    behind, metadata = _listed(service, store), _metadata(service, "EndpointSlice")
+    places = [
+        {
+            "addresses": [address],
+            "conditions": {"ready": ready, "serving": ready, "terminating": False},
+            "nodeName": (instance.get("status") or {}).get("node", ""),
+            "targetRef": _reference(instance),
+        }
+        for address, instance in _replicas(service, behind, store)
+        for ready in [_is_ready(instance)]
+    ]
+    labels = {**(metadata.get("labels") or {}), SERVICE_NAME: metadata["name"]}
+    return {
+        "apiVersion": DISCOVERY_VERSION,
+        "kind": "EndpointSlice",
+        "metadata": {**metadata, "labels": labels},
+        "addressType": "IPv4",
+        "endpoints": places,
+        "ports": _ports(behind),
+    }
+
+
+def _listed(service: Obj, store: ObjectStore) -> Listed:
+    namespace, name = service["metadata"]["namespace"], service["metadata"]["name"]
+    found = listed(store.list("Workload", namespace), [service])
+    return next((one for one in found if one.name == name), Listed(name, (), ()))
+
+
+def _replicas(service: Obj, behind: Listed, store: ObjectStore) -> Iterator[tuple[str, Obj]]:
+    """The newest Instance of each replica, and its address."""
+    metadata, workloads = service["metadata"], {one.workload for one in behind.workloads}
+    newest: dict[str, Obj] = {}
+    for instance in store.list("Instance", metadata["namespace"]) if workloads else ():
+        spec, phase = instance["spec"], (instance.get("status") or {}).get("phase")
+        if spec["workload"] in workloads and phase not in ("Terminating", "Succeeded", "Failed"):
+            replica = f"{spec['workload']}-{spec['replica']}"
+            if replica not in newest or newest[replica]["spec"]["generation"] < spec["generation"]:
+                newest[replica] = instance
+    for replica, instance in sorted(newest.items()):
+        yield usual(f"{metadata['namespace']}/{metadata['name']}/{replica}"), instance
+
+
+def _is_ready(instance: Obj) -> bool:
+    return bool((instance.get("status") or {}).get("ready"))
+
+
+def _ports(behind: Listed) -> list[Obj]:
+    names: dict[tuple[str, int], str] = {(one.protocol, one.port): one.name for one in behind.called}
+    known = [("TCP", port) for port in behind.ports] + [("UDP", port) for port in behind.udp_ports]
+    return [{"name": names.get((protocol, port), ""), "port": port, "protocol": protocol} for protocol, port in known]
+
+
+def _reference(instance: Obj) -> Obj:
+    metadata = instance["metadata"]
+    return {"kind": "Pod", "namespace": metadata["namespace"], "name": metadata["name"], "uid": metadata.get("uid", "")}
+
+
+def _metadata(service: Obj, kind: str) -> Obj:
+    """Without annotations: those are the Service's."""
+    metadata = service["metadata"]
+    kept = {
+        key: metadata[key] for key in ("name", "namespace", "labels", "creationTimestamp", "resourceVersion") if key in metadata
+    }
+    return {**kept, "uid": str(uuid.uuid5(uuid.NAMESPACE_OID, f"{metadata.get('uid', '')}/{kind}"))}

@@ -1,0 +1,34 @@
+"""By which names a pod is found: that of its Instance, and the one by which its programs know themselves.
+
+Replicas of a StatefulSet have a number, as db-0. A Pod that nobody owns has its own name, as web.
+"""
+
+from veil.manifest.kubernetes.pods import is_bare
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+
+
+def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
+    """The Instance whose programs know themselves by ``name``, the newest."""
+    workload, replica = store.find("Workload", namespace, name), "0"
+    if workload is None or not is_bare(workload["spec"]):
+        before, _, replica = name.rpartition("-")
+        workload = store.find("Workload", namespace, before)
+        if workload is None or not workload["spec"].get("ordered") or not replica.isdecimal():
+            return None
+    wanted = workload["metadata"]["name"], int(replica)
+    mine = [one for one in store.list("Instance", namespace) if (one["spec"]["workload"], one["spec"]["replica"]) == wanted]
+    return max(mine, key=lambda one: int(one["spec"]["generation"]), default=None)
+
+
+def possible(instance: Obj) -> tuple[str, str]:
+    """The names that it may have besides that of its Instance."""
+    spec = instance["spec"]
+    return f"{spec['workload']}-{spec['replica']}", str(spec["workload"])
+
+
+def others(store: ObjectStore, instance: Obj) -> list[str]:
+    """Those by which :func:`called` finds it."""
+    metadata = instance["metadata"]
+    found = {name: called(store, metadata["namespace"], name) for name in possible(instance)}
+    return [name for name, one in found.items() if one is not None and one["metadata"]["name"] == metadata["name"]]

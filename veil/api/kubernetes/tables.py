@@ -1,0 +1,132 @@
+"""Objects as tables (``Accept: application/json;as=Table``): what kubectl prints comes from here.
+
+https://kubernetes.io/docs/reference/using-api/api-concepts/#receiving-resources-as-tables
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from datetime import UTC, datetime
+from typing import Any
+
+from veil.api.kinds import Column, Kind
+from veil.manifest.values.selectors import dig
+from veil.types import Obj
+
+_NAME = Column("Name", "metadata.name", description="unique within its namespace")
+_SHORT_CHARS = 17
+COMMIT_CHARS = 7
+
+
+def table(kind: Kind, objects: Sequence[Obj], metadata: Obj, *, now_s: float, include: str = "Metadata") -> Obj:
+    """A Table of ``objects``. ``include`` (None, Metadata, Object) is what each row carries besides its cells."""
+    columns = (_NAME, *kind.columns)
+    return {
+        "kind": "Table",
+        "apiVersion": "meta.k8s.io/v1",
+        "metadata": metadata,
+        "columnDefinitions": [
+            {
+                "name": column.name,
+                "type": column.type if column.type != "date" else "string",
+                "format": "name" if column is _NAME else "",
+                "description": column.description,
+                "priority": column.priority,
+            }
+            for column in columns
+        ],
+        "rows": [{"cells": [cell(obj, column, now_s) for column in columns]} | _carried(obj, include) for obj in objects],
+    }
+
+
+def _carried(obj: Obj, include: str) -> Obj:
+    if include == "None":
+        return {}
+    if include == "Object":
+        return {"object": obj}
+    partial = {"kind": "PartialObjectMetadata", "apiVersion": "meta.k8s.io/v1", "metadata": obj["metadata"]}
+    return {"object": partial}
+
+
+def cell(obj: Obj, column: Column, now_s: float) -> Any:
+    """The value of one column, as it is printed."""
+    form, _, path = column.path.rpartition(":")
+    if form in ("condition", "reason"):
+        return _condition(obj, path).get("status" if form == "condition" else "reason", "Unknown" if form == "condition" else "")
+    if form == "ratio":
+        one, other = (dig(obj, part.split(".")) for part in path.split(","))
+        unknown = "?" if obj.get("status") else 0
+        return f"{unknown if one is None else one}/{other or 0}"
+    if form == "took":
+        since, until = (dig(obj, part.split(".")) for part in path.split(","))
+        return age(str(since), _seconds(str(until), now_s)) if since else ""
+    value = dig(obj, path.split("."))
+    if form == "ports":
+        return ",".join(map(_port, value or ())) or "<none>"
+    if form == "addresses":
+        return ",".join(str(one.get("ip") or one.get("hostname")) for one in value or ()) or "<none>"
+    if form == "subsets":
+        return ",".join(_reached(value or ())) or "<none>"
+    if form == "endpoints":
+        return ",".join(address for one in value or () for address in one["addresses"]) or "<none>"
+    if form == "hosts":
+        return ",".join(dict.fromkeys(str(rule.get("host", "*")) for rule in value or [{}]))
+    if form == "count":
+        return len(value or ())
+    if form == "values":
+        return ", ".join(map(str, (value or {}).values()))
+    if form == "commit":
+        return str(value or "")[:COMMIT_CHARS]
+    if form == "short":
+        return shorten(str(value or ""))
+    if column.type == "date":
+        return age(str(value), now_s) if value else "<unknown>"
+    if column.type == "boolean":
+        return bool(value)
+    if value is None:
+        return 0 if column.type == "integer" else ""
+    return value
+
+
+def _reached(subsets: Iterable[Obj]) -> Iterator[str]:
+    """Address and port of each ready pod."""
+    for subset in subsets:
+        for one in subset.get("addresses", ()):
+            yield from (f"{one['ip']}:{port['port']}" for port in subset["ports"] or [{"port": "*"}])
+
+
+def _port(port: Obj) -> str:
+    """As kubectl prints it."""
+    outside = f":{port['nodePort']}" if "nodePort" in port else ""
+    return f"{port['port']}{outside}/{port.get('protocol', 'TCP')}"
+
+
+def _condition(obj: Obj, kind: str) -> Obj:
+    found: Obj = next((item for item in dig(obj, ["status", "conditions"]) or [] if item.get("type") == kind), {})
+    return found
+
+
+def shorten(text: str) -> str:
+    """An identifier by its first and last characters."""
+    return text if len(text) <= _SHORT_CHARS else f"{text[:8]}…{text[-8:]}"
+
+
+def _seconds(timestamp: str, otherwise: float) -> float:
+    """Unix seconds; ``otherwise`` for what is no time."""
+    try:
+        return datetime.fromisoformat(timestamp).astimezone(UTC).timestamp()
+    except ValueError:
+        return otherwise
+
+
+def age(timestamp: str, now_s: float) -> str:
+    """How long ago, in the coarse units that kubectl uses."""
+    then = _seconds(timestamp, float("nan"))
+    if then != then:
+        return "<invalid>"
+    seconds = max(0, int(now_s - then))
+    if seconds < 120:
+        return f"{seconds}s"
+    if seconds < 10 * 60:
+        return f"{seconds // 60}m{seconds % 60}s" if seconds % 60 else f"{seconds // 60}m"
+    if seconds < 3 * 3600:
+        return f"{seconds // 60}m"
+    return f"{seconds // 3600}h" if seconds < 48 * 3600 else f"{seconds // 86400}d"

@@ -1,0 +1,148 @@
+"""From stored objects to served ones and back: Namespaces and Nodes under two groups, Instances as Pods."""
+
+import msgspec
+
+from veil.api.access.guests import as_seen
+from veil.api.kinds import KINDS, POD, Kind
+from veil.api.kubernetes import pod_names
+from veil.api.kubernetes.as_written import LAST_APPLIED
+from veil.api.kubernetes.core_nodes import core_node
+from veil.api.kubernetes.defaults import with_defaults
+from veil.api.kubernetes.endpoints import endpoint_slice, endpoints
+from veil.api.kubernetes.pods import identity, pod
+from veil.api.ports import Caller
+from veil.client.kinds import CONTROLLERREVISIONS, CORE_NODES, ENDPOINTS, ENDPOINTSLICES, PODS, REPLICASETS
+from veil.errors import InvalidInput
+from veil.manifest.git_sources import masked
+from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
+from veil.manifest.kubernetes.forms import KubernetesForm, form_of
+from veil.objects import claims
+from veil.rollout import runs
+from veil.rollout.instance import desired_of
+from veil.store.objects import ObjectStore
+from veil.types import LABEL_WORKLOAD, Obj
+
+
+def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
+    """``obj`` as ``kind`` shows it to ``caller``. The stored object is not changed. Credentials are for controllers only."""
+    obj = as_seen(caller, obj)
+    if kind == POD:
+        of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
+        shown = pod(obj, of)
+        if of is not None and bare_pods.holds(of) and of["metadata"]["name"] in pod_names.others(store, obj):
+            shown = bare_pods.running(of, shown)
+        return with_defaults(shown)
+    if kind.resource == CORE_NODES:
+        return core_node(obj)
+    if kind.resource == REPLICASETS:
+        return with_defaults(deployments.replica_set(obj, _present(obj, store)))
+    if kind.resource == CONTROLLERREVISIONS:
+        return controller_revisions.controller_revision(obj)
+    if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
+        return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
+    if kind.stored == volume_claims.KIND:
+        return {**claims.shown(obj, store), "apiVersion": kind.resource.api_version}
+    if kind.stored == "CronJob":
+        obj = {**obj, "status": runs.status(obj, _runs(obj, store))}
+    if kind.stored != "Namespace":
+        form = form_of(kind.resource.api_version, kind.resource.kind)
+        return with_defaults(form.show(obj)) if form else obj if caller.controllers else masked(obj)
+    phase = "Terminating" if obj["metadata"].get("deletionTimestamp") else "Active"
+    return {**obj, "apiVersion": kind.resource.api_version, "status": {**(obj.get("status") or {}), "phase": phase}}
+
+
+def _present(revision: Obj, store: ObjectStore) -> Obj | None:
+    """The Workload, if ``revision`` stands for its present template: of several with that template the oldest does, as in
+    Kubernetes. After a rollback Helm looks there. Until the newest template was looked at, the Workload has no counts."""
+    metadata = revision["metadata"]
+    namespace, name = metadata["namespace"], metadata["labels"][LABEL_WORKLOAD]
+    workload = store.find("Workload", namespace, name)
+    if workload is None or not _has_template(revision, workload):
+        return None
+    numbers = range(1, revision["spec"]["revision"])
+    older = (store.find(revision["kind"], namespace, f"{name}-{number}") for number in numbers)
+    if any(one is not None and _has_template(one, workload) for one in older):
+        return None
+    is_observed = (workload.get("status") or {}).get("observedGeneration", 0) >= desired_of(workload).generation
+    return workload if is_observed else {**workload, "status": {}}
+
+
+def _has_template(revision: Obj, workload: Obj) -> bool:
+    """As clients compare them, who see more than the stored template. Most differ there already."""
+    both = revision["spec"]["workload"], workload
+    if both[0]["spec"].get("template") != both[1]["spec"].get("template"):
+        return False
+    was, now = (deployments.deployment_of(one)["spec"].get("template") for one in both)
+    return bool(was == now)
+
+
+def _runs(cronjob: Obj, store: ObjectStore) -> list[Obj]:
+    """The Workloads that it has begun."""
+    metadata = cronjob["metadata"]
+    of = store.list("Workload", metadata.get("namespace"))
+    return [one for one in of if (one["metadata"].get("labels") or {}).get(runs.LABEL_CRONJOB) == metadata["name"]]
+
+
+def stored(kind: Kind, obj: Obj) -> Obj:
+    """A body sent to ``kind`` in the form in which it is validated and kept. Raises InvalidInput for one of another kind."""
+    if kind.stored == "GitSource":
+        return _without_copies(obj)
+    wanted = (kind.resource.api_version, kind.resource.kind)
+    form = form_of(*(("v1", "Namespace") if kind.stored == "Namespace" else wanted))
+    if form is None or kind.view:
+        return obj
+    for key, value in zip(("apiVersion", "kind"), wanted, strict=True):
+        if kind.stored != "Namespace" and obj.get(key, value) != value:
+            raise InvalidInput(f"the {key} in the data ({obj[key]}) does not match the expected ({value})")
+    return form.read(obj)
+
+
+def is_shown(kind: Kind, obj: Obj) -> bool:
+    """Whether a stored object is one of ``kind``: several kinds share the Workloads out."""
+    if kind.resource == REPLICASETS:
+        return deployments.holds(obj["spec"]["workload"])
+    if kind.resource == CONTROLLERREVISIONS:
+        return controller_revisions.holds(obj["spec"]["workload"])
+    form = None if kind.view else form_of(kind.resource.api_version, kind.resource.kind)
+    return form is None or form.holds(obj)
+
+
+def also_about(event: Obj, store: ObjectStore) -> list[Obj]:
+    """An event of an Instance as one of its pod and of what owns that: clients look for it there."""
+    about = event["involvedObject"]
+    instance = store.find("Instance", about["namespace"], about["name"]) if about.get("kind") == "Instance" else None
+    if instance is None:
+        return []
+    pod_of = {**about, "apiVersion": "v1", "kind": "Pod", "uid": identity(instance)}
+    found = [pod_of, *({**pod_of, "name": name} for name in pod_names.others(store, instance))]
+    owner = store.find("Workload", about["namespace"], instance["spec"]["workload"])
+    if owner is not None:
+        metadata = owner["metadata"]
+        owners = [kind.resource for kind in KINDS if kind.stored == "Workload" and is_shown(kind, owner)]
+        named = {"namespace": metadata["namespace"], "name": metadata["name"], "uid": metadata["uid"]}
+        found += [{"apiVersion": resource.api_version, "kind": resource.kind, **named} for resource in owners]
+    return [{**event, "involvedObject": one} for one in found]
+
+
+def identity_of(kind: Kind, obj: Obj) -> str:
+    """Its uid, as it is served."""
+    return identity(obj) if kind.resource == PODS else str(obj["metadata"].get("uid", ""))
+
+
+def written_as(kind: Kind) -> KubernetesForm | None:
+    """The form in which clients of ``kind`` write; None where that is the stored one."""
+    return form_of(kind.resource.api_version, kind.resource.kind)
+
+
+def _without_copies(obj: Obj) -> Obj:
+    """Without the credentials in the copy of the manifest that ``kubectl apply`` puts among the annotations."""
+    metadata = obj.get("metadata")
+    annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
+    if not isinstance(metadata, dict) or not isinstance(annotations, dict) or LAST_APPLIED not in annotations:
+        return obj
+    try:
+        copy = msgspec.json.decode(str(annotations[LAST_APPLIED]))
+    except msgspec.DecodeError:
+        copy = None
+    kept = msgspec.json.encode(masked(copy)).decode() if isinstance(copy, dict) else ""
+    return {**obj, "metadata": {**metadata, "annotations": {**annotations, LAST_APPLIED: kept}}}

@@ -1,0 +1,1 @@
+"""Serves a node's metrics in Prometheus' form."""

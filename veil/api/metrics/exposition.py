@@ -1,0 +1,168 @@
+"""What monitoring reads of a node, in Prometheus' form: what its objects say as figures, and what the node counts.
+
+As in every status, there is nothing of anybody's capacity or demand in it. None of it is told by member (:mod:`veil.metrics`).
+What containers use is told of the operator's own Instances alone, wherever they run.
+"""
+
+import asyncio
+import contextlib
+import logging
+from collections import Counter
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from datetime import datetime
+
+from prometheus_client import CollectorRegistry, ProcessCollector, generate_latest
+from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metric
+from prometheus_client.registry import Collector
+
+from veil import metrics
+from veil.api.kubernetes.use import UseSource
+from veil.api.metrics.processes import processes
+from veil.errors import VeilError
+from veil.objects.nodes import SEEN_BY_ALL
+from veil.store.objects import ObjectStore
+from veil.store.rows import MEMBER_STATUSES
+from veil.types import Obj
+from veil.wire.use import InstanceUse
+
+log = logging.getLogger(__name__)
+
+USE_WAIT_S = 6.0
+"""For members that say what Instances use there. Prometheus gives up after ten seconds."""
+
+_STATES = {"True": 1, "False": 0}
+
+
+class Metrics(Collector):
+    """``lacks``: what keeps the node from its work. ``pids``: the node's other processes, by name."""
+
+    def __init__(
+        self,
+        store: ObjectStore,
+        lacks: Callable[[], Sequence[str]],
+        use: UseSource | None = None,
+        pids: Callable[[], Mapping[str, int]] = dict,
+    ) -> None:
+        self._store = store
+        self._lacks = lacks
+        self._use = use
+        self._pids = pids
+        self._used: Mapping[tuple[str, str], InstanceUse] = {}
+        self._registry = CollectorRegistry()
+        self._registry.register(self)
+        ProcessCollector(registry=self._registry)
+
+    async def read(self) -> bytes:
+        """:meth:`text` of now: what containers use has to be asked for."""
+        own = [one for one in self._store.list("Instance") if self._use is not None and self._use.is_own(one)]
+        used: Mapping[tuple[str, str], InstanceUse] = {}
+        if own and self._use is not None:
+            try:
+                used = await asyncio.wait_for(self._use.used(own), USE_WAIT_S)
+            except (VeilError, TimeoutError) as error:
+                log.info("what containers use is not among the metrics: %s", error)
+        self._used = used
+        return self.text()
+
+    def text(self) -> bytes:
+        return generate_latest(self._registry) + generate_latest(metrics.REGISTRY)
+
+    def describe(self) -> Iterable[Metric]:
+        """Asked when it is registered, before there is anything to collect."""
+        return []
+
+    def collect(self) -> Iterator[Metric]:
+        yield GaugeMetricFamily("veil_ready", "Whether the node can do its work, as /readyz says.", value=not self._lacks())
+        yield from self._nodes()
+        yield from self._workloads()
+        yield from self._instances()
+        yield from self._sources()
+        yield from self._containers()
+        yield from processes(self._pids())
+
+    def _nodes(self) -> Iterator[Metric]:
+        conditions = GaugeMetricFamily(
+            "veil_node_condition", "Of this node: 1 for True, 0 for False; none for Unknown.", labels=["node", "condition"]
+        )
+        members = Counter[str]()
+        for node in self._store.list("Node"):
+            status = _status(node)
+            if status.get("phase") in MEMBER_STATUSES:
+                members[status.get("mesh") or "left"] += 1
+            found = {entry["type"]: entry["status"] for entry in status.get("conditions") or []}
+            for kind, value in found.items() if found.keys() - SEEN_BY_ALL else ():
+                if value in _STATES:
+                    conditions.add_metric([node["metadata"]["name"], kind], _STATES[value])
+        yield conditions
+        yield _counts("veil_mesh_members", "Members by what SWIM says of them here.", "state", members)
+
+    def _instances(self) -> Iterator[Metric]:
+        restarts = CounterMetricFamily(
+            "veil_instance_restarts", "Restarts of an instance's containers.", labels=["namespace", "instance"]
+        )
+        phases = Counter[str]()
+        for instance in self._store.list("Instance"):
+            status = _status(instance)
+            phases[status.get("phase") or "Pending"] += 1
+            restarts.add_metric(_names(instance), status.get("restarts") or 0)
+        yield _counts("veil_instances", "Instances that this node shows.", "phase", phases)
+        yield restarts
+
+    def _workloads(self) -> Iterator[Metric]:
+        labels = ["namespace", "workload"]
+        wanted = GaugeMetricFamily("veil_workload_replicas", "Replicas that are asked for.", labels=labels)
+        ready = GaugeMetricFamily(
+            "veil_workload_ready_replicas", "Those that run and are ready; none where this node is not told.", labels=labels
+        )
+        for workload in self._store.list("Workload"):
+            wanted.add_metric(_names(workload), workload["spec"].get("replicas", 1))
+            if (count := _status(workload).get("readyReplicas")) is not None:
+                ready.add_metric(_names(workload), count)
+        yield from (wanted, ready)
+
+    def _containers(self) -> Iterator[Metric]:
+        """By cAdvisor's names, so that dashboards that are there read them."""
+        labels = ["namespace", "pod", "container"]
+        cpu = CounterMetricFamily("container_cpu_usage_seconds", "Processor time of a container.", labels=labels)
+        memory = GaugeMetricFamily("container_memory_working_set_bytes", "Memory of a container.", labels=labels)
+        disk = GaugeMetricFamily(
+            "veil_instance_disk_bytes", "What an instance holds of the disk, with its data.", labels=["namespace", "instance"]
+        )
+        for (namespace, pod), use in sorted(self._used.items()):
+            for one in use.containers:
+                memory.add_metric([namespace, pod, one.name], one.memory_bytes)
+                if one.cpu_ms:
+                    cpu.add_metric([namespace, pod, one.name], one.cpu_ms / 1000)
+            if use.disk_bytes is not None:
+                disk.add_metric([namespace, pod], use.disk_bytes)
+        yield from (cpu, memory, disk)
+
+    def _sources(self) -> Iterator[Metric]:
+        labels = ["namespace", "gitsource"]
+        ready = GaugeMetricFamily("veil_gitsource_ready", "1 while the newest commit is applied.", labels=labels)
+        synced = GaugeMetricFamily(
+            "veil_gitsource_last_sync_timestamp_seconds", "When the objects were last equal to the commit.", labels=labels
+        )
+        for source in self._store.list("GitSource"):
+            status = _status(source)
+            for entry in status.get("conditions") or []:
+                if entry["type"] == "Ready" and entry["status"] in _STATES:
+                    ready.add_metric(_names(source), _STATES[entry["status"]])
+            with contextlib.suppress(ValueError):  # another home node said it
+                synced.add_metric(_names(source), datetime.fromisoformat(status.get("lastSyncTime", "")).timestamp())
+        yield from (ready, synced)
+
+
+def _counts(name: str, text: str, label: str, counts: Counter[str]) -> Metric:
+    family = GaugeMetricFamily(name, text, labels=[label])
+    for value, count in sorted(counts.items()):
+        family.add_metric([value], count)
+    return family
+
+
+def _status(obj: Obj) -> Obj:
+    return obj.get("status") or {}
+
+
+def _names(obj: Obj) -> list[str]:
+    return [obj["metadata"]["namespace"], obj["metadata"]["name"]]

@@ -1,0 +1,1 @@
+"""Serves requests that stay open: logs, commands, attached terminals and forwarded ports."""

@@ -1,0 +1,43 @@
+"""What a container says from now on, spoken with as a command is: for `kubectl attach`."""
+
+from collections.abc import AsyncIterator
+
+from veil.api.ports import LogSource
+from veil.api.streams.execs import Query
+from veil.api.targets import is_true
+from veil.errors import InvalidInput
+from veil.runtime.ports import ExecSession
+from veil.types import LogOptions, Obj
+
+
+async def attach(source: LogSource, instance: Obj, query: Query) -> ExecSession:
+    """Raises InvalidInput: nobody can be heard by a program that was begun without an input."""
+    if is_true(query.get("stdin", "")):
+        raise InvalidInput("its containers have no input", hint="`kubectl exec -it POD -- sh` is a shell beside them")
+    return AttachSession(source.logs(instance, LogOptions(container=query.get("container", ""), follow=True, tail_lines=0)))
+
+
+class AttachSession:
+    """Implements ExecSession. It has ended, with 0, when the container has."""
+
+    def __init__(self, pieces: AsyncIterator[bytes]) -> None:
+        self._pieces = pieces
+
+    async def write(self, data: bytes) -> None:
+        """There is nobody to read it."""
+
+    async def end_input(self) -> None:
+        """It has none."""
+
+    async def read(self) -> tuple[int, bytes] | None:
+        piece = await anext(self._pieces, None)
+        return None if piece is None else (1, piece)
+
+    async def resize(self, columns: int, rows: int) -> None:
+        """It has no terminal."""
+
+    async def wait(self) -> int:
+        return 0
+
+    async def close(self) -> None:
+        await self._pieces.aclose()  # type: ignore[attr-defined]

@@ -1,0 +1,123 @@
+"""Commands in containers, as kubectl speaks with them.
+
+The connection is made before the command is begun, so that an error reaches the person as what it is: on the channel for errors,
+as a Status.
+"""
+
+import asyncio
+import json
+import logging
+from collections.abc import Awaitable, Callable
+
+import msgspec
+from aiohttp import web
+from multidict import MultiMapping
+
+from veil.api.ports import ExecSource
+from veil.api.status import status_of
+from veil.api.streams.channels import ERROR, RESIZE, STDIN, StreamChannels, open_channels
+from veil.api.targets import is_true
+from veil.errors import InvalidInput, VeilError
+from veil.runtime.ports import ExecSession
+from veil.types import Obj
+from veil.wire.execs import COMMAND_MAX_WORDS
+
+log = logging.getLogger(__name__)
+
+Query = MultiMapping[str]
+
+
+async def respond(
+    request: web.Request, begin: Callable[[Query], Awaitable[ExecSession]], closing: asyncio.Event
+) -> web.StreamResponse:
+    """Speak with what ``begin`` makes of the query until it ends, the client goes, or the server closes. Raises Rejected."""
+    channels = await open_channels(request)
+    try:
+        session = await begin(request.query)
+    except VeilError as error:
+        await channels.send(ERROR, msgspec.json.encode(status_of(error)))
+        await channels.close()
+        return channels.response
+    try:
+        await _speak(channels, session, wants_input=is_true(request.query.get("stdin", "")), closing=closing)
+    except VeilError as error:
+        await channels.send(ERROR, msgspec.json.encode(status_of(error)))
+    finally:
+        try:
+            await session.close()
+        except VeilError as error:
+            log.info("a command's end was not told: %s", error.message)
+        await channels.close()
+    return channels.response
+
+
+async def run(source: ExecSource, instance: Obj, query: Query) -> ExecSession:
+    """The command that the query asks for. Raises InvalidInput, and what ``source`` does."""
+    command = query.getall("command", [])
+    if not command or len(command) > COMMAND_MAX_WORDS:
+        raise InvalidInput(f"command: 1 to COMMAND_MAX_WORDS={COMMAND_MAX_WORDS} words", hint="name one after --")
+    tty = is_true(query.get("tty", ""))
+    return await source.open_exec(instance, container=query.get("container", ""), command=command, tty=tty)
+
+
+async def _speak(channels: StreamChannels, session: ExecSession, *, wants_input: bool, closing: asyncio.Event) -> None:
+    if not wants_input:
+        await session.end_input()
+    hearing = asyncio.ensure_future(_hear(channels, session))
+    telling = asyncio.ensure_future(_tell(channels, session))
+    ending = asyncio.ensure_future(closing.wait())
+    work = {hearing, telling, ending}
+    try:
+        await asyncio.wait(work, return_when=asyncio.FIRST_COMPLETED)
+        if telling.done():
+            await channels.send(ERROR, _outcome(telling.result()))
+        elif hearing.done():
+            hearing.result()
+    finally:
+        for task in work:
+            task.cancel()
+        await asyncio.gather(*work, return_exceptions=True)
+
+
+async def _hear(channels: StreamChannels, session: ExecSession) -> None:
+    """Input, until the client goes. Raises VeilError."""
+    async for channel, data in channels.hear():
+        if channel == STDIN and data is None:
+            await session.end_input()
+        elif channel == STDIN and data:
+            await session.write(data)
+        elif channel == RESIZE and data:
+            await _resize(session, data)
+
+
+async def _resize(session: ExecSession, text: bytes) -> None:
+    try:
+        size = json.loads(text)
+        columns, rows = int(size["Width"]), int(size["Height"])
+    except (ValueError, KeyError, TypeError):
+        return
+    if 0 < columns <= 10_000 and 0 < rows <= 10_000:
+        await session.resize(columns, rows)
+
+
+async def _tell(channels: StreamChannels, session: ExecSession) -> int:
+    """Output, until the end; the exit code."""
+    while (piece := await session.read()) is not None:
+        await channels.send(*piece)
+    return await session.wait()
+
+
+def _outcome(code: int) -> bytes:
+    if code == 0:
+        return msgspec.json.encode({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success"})
+    return msgspec.json.encode(
+        {
+            "kind": "Status",
+            "apiVersion": "v1",
+            "metadata": {},
+            "status": "Failure",
+            "reason": "NonZeroExitCode",
+            "message": f"command terminated with non-zero exit code: exit status {code}",
+            "details": {"causes": [{"reason": "ExitCode", "message": str(code)}]},
+        }
+    )

@@ -1,0 +1,1 @@
+"""Converts a compose file to manifests."""

@@ -1,0 +1,198 @@
+"""Compose files as manifests: a service is a Deployment, or a Job if others wait for its end; a volume is a claim. One that has a
+hostname is a StatefulSet.
+
+What has no equal is remarked, never left out in silence. Files that a service mounts travel in ConfigMaps and Secrets.
+"""
+
+import base64
+from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Set as AbstractSet
+from contextlib import contextmanager
+from typing import Any, NamedTuple
+
+from veil.errors import FieldError, ManifestInvalid
+from veil.manifest.compose.draft import Found, Project, ServiceDraft
+from veil.manifest.compose.fields import FIELDS, NEEDLESS, ORDER, WITHOUT
+from veil.manifest.compose.networks import policies
+from veil.manifest.compose.ports import published
+from veil.manifest.compose.values import dns_name
+from veil.manifest.compose.variables import filled
+from veil.manifest.compose.volumes import written_folders
+from veil.manifest.parse import Located, Path, load
+from veil.types import Obj
+
+
+class Converted(NamedTuple):
+    """A manifest, and what its author should know of it."""
+
+    manifest: Obj
+    remarks: tuple[str, ...]
+    lines: tuple[int, ...] = ()
+    """Of the compose file, for each remark."""
+
+
+def convert(
+    content: bytes,
+    file: str,
+    *,
+    look: Callable[[str], Found],
+    variables: Mapping[str, str],
+    folder: str = "",
+    unset: AbstractSet[str] = frozenset(),
+) -> list[Converted]:
+    """The manifests of a compose file, those first that others need. ``folder`` is the one that it is in.
+
+    ``unset`` are variables that others name and nobody sets.
+
+    Raises ManifestInvalid, also where data would be lost or a network opened.
+    """
+    located = load(content, file)[0]
+    absent = {*unset}
+    document = _ready(located, located.value, (), variables, absent)
+    services = document.get("services") if isinstance(document, dict) else None
+    if not isinstance(services, dict) or not services or not all(isinstance(one, dict) for one in services.values()):
+        raise ManifestInvalid([located.error(("services",), "has to name services")], hint="is this a compose file?")
+    if document.get("include"):
+        raise ManifestInvalid([located.error(("include",), "is not read: convert the file that `docker compose config` prints")])
+    asleep = _asleep(services, variables.get("COMPOSE_PROFILES", ""))
+    services = document["services"] = {name: service for name, service in services.items() if name not in asleep}
+    if not services:
+        raise ManifestInvalid([located.error(("services",), "all have profiles: set COMPOSE_PROFILES to those that are to run")])
+    project = Project(document, look, variables, _awaited(services), folder)
+    for name, service in services.items():
+        with _wrong(located, ("services", name, "volumes")):
+            project.written |= written_folders(service, folder)
+    converted = _services(located, project)
+    with _wrong(located, ("networks",)):
+        narrowed = [Converted(policy, ()) for policy in policies(document)]
+    converted = [*narrowed, *(Converted(obj, ()) for obj in project.shared.values()), *converted]
+    said = [f"{', '.join(sorted(absent))}: not set, and empty here; set them in .env or the environment"] if absent else []
+    said += [f"{name}: left out, as none of its profiles is in COMPOSE_PROFILES" for name in asleep]
+    lines = [1] * bool(absent) + [located.line_of(("services", name)) for name in asleep]
+    first = converted[0]
+    return [first._replace(remarks=(*said, *first.remarks), lines=(*lines, *first.lines)), *converted[1:]]
+
+
+def _asleep(services: Obj, profiles: str) -> list[str]:
+    """Those that Compose does not start, as they are for other occasions."""
+    chosen = {one.strip() for one in profiles.split(",")}
+    return [name for name, one in services.items() if one.get("profiles") and not chosen & {"*", *map(str, one["profiles"])}]
+
+
+def _services(located: Located, project: Project) -> list[Converted]:
+    converted: list[Converted] = []
+    errors: list[FieldError] = []
+    for name, service in project.document["services"].items():
+        try:
+            converted += _service(located, name, service, project)
+        except ManifestInvalid as invalid:
+            errors += invalid.errors
+    if errors:
+        raise ManifestInvalid(errors)
+    return converted
+
+
+@contextmanager
+def _wrong(located: Located, path: Path) -> Iterator[None]:
+    """What is not as compose files are is told with its place."""
+    try:
+        yield
+    except (ValueError, TypeError, KeyError, AttributeError) as error:
+        why = str(error) if isinstance(error, ValueError) else "has a form that compose files do not have"
+        raise ManifestInvalid([located.error(path, why)]) from error
+
+
+def _ready(located: Located, value: Any, path: Path, variables: Mapping[str, str], unset: set[str]) -> Any:
+    """With variables replaced, and numbers of an environment as they were typed."""
+    if isinstance(value, dict):
+        return {name: _ready(located, one, (*path, name), variables, unset) for name, one in value.items()}
+    if isinstance(value, list):
+        return [_ready(located, one, (*path, index), variables, unset) for index, one in enumerate(value)]
+    if "environment" in path and path in located.typed:
+        return located.typed[path]
+    try:
+        return filled(value, variables, unset) if isinstance(value, str) else value
+    except ValueError as error:
+        raise ManifestInvalid([located.error(path, str(error))]) from error
+
+
+def _awaited(services: Obj) -> set[str]:
+    waits = [service["depends_on"] for service in services.values() if isinstance(service.get("depends_on"), dict)]
+    ended = "service_completed_successfully"
+    return {name for one in waits for name, how in one.items() if isinstance(how, dict) and how.get("condition") == ended}
+
+
+def _service(located: Located, name: str, service: Obj, project: Project) -> list[Converted]:
+    own = dns_name(name)
+    draft = ServiceDraft(own, service, project, {"name": own, "image": f"{own}:latest"})
+    if own != name:
+        draft.remarks.append(f"others find it as {own}, not {name}")
+    errors: list[FieldError] = []
+    lines: list[int] = [located.line_of(("services", name))] * len(draft.remarks)
+    for key in sorted(service, key=lambda key: ORDER.get(key, len(ORDER))):
+        if service[key] is None or key in NEEDLESS or key.startswith("x-"):
+            continue
+        for path, value in _parts(("services", name, key), service[key]):
+            try:
+                with _wrong(located, path):
+                    _apply(draft, key, value)
+            except ManifestInvalid as invalid:
+                errors += invalid.errors
+            lines += [located.line_of(path)] * (len(draft.remarks) - len(lines))
+    if errors:
+        raise ManifestInvalid(errors)
+    *files, workload = _finished(draft)
+    return [*files, workload._replace(lines=tuple(lines))]
+
+
+def _parts(path: Path, value: Any) -> list[tuple[Path, Any]]:
+    """Volumes are read one by one, so that each is told by its line."""
+    if path[-1] == "volumes" and isinstance(value, list):
+        return [((*path, index), [one]) for index, one in enumerate(value)]
+    return [(path, value)]
+
+
+def _apply(draft: ServiceDraft, key: str, value: Any) -> None:
+    if key in FIELDS:
+        FIELDS[key](draft, value)
+    else:
+        draft.remarks.append(f"{key}: {WITHOUT.get(key, 'nothing here is like it')}")
+
+
+def _finished(draft: ServiceDraft) -> list[Converted]:
+    name, labels = draft.name, {"app": draft.name}
+    files = []
+    if draft.files:
+        texts, binary = {}, {}
+        for key, content in draft.files.items():
+            try:
+                texts[key] = content.decode()
+            except UnicodeDecodeError:
+                binary[key] = base64.b64encode(content).decode()
+        data = {key: value for key, value in (("data", texts), ("binaryData", binary)) if value}
+        files.append(Converted({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"name": f"{name}-files"}, **data}, ()))
+    if draft.open_ports:
+        files.append(Converted(published(name, draft.open_ports), ()))
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [draft.container], **draft.pod}}
+    kind, spec = "Deployment", {"selector": {"matchLabels": labels}, **draft.spec}
+    if name in {dns_name(one) for one in draft.project.awaited}:
+        kind, spec = "Job", {}
+        template["spec"]["restartPolicy"] = "OnFailure"
+    elif draft.has_name_that_stays:
+        kind, spec = "StatefulSet", {"serviceName": name, **spec}
+    elif _has_what_one_alone_can_have(draft):
+        spec["strategy"] = {"type": "Recreate"}
+    version = "batch/v1" if kind == "Job" else "apps/v1"
+    manifest = {
+        "apiVersion": version,
+        "kind": kind,
+        "metadata": {"name": name, "labels": labels, **({"annotations": draft.notes} if draft.notes else {})},
+        "spec": {**spec, "template": template},
+    }
+    return [*files, Converted(manifest, tuple(draft.remarks))]
+
+
+def _has_what_one_alone_can_have(draft: ServiceDraft) -> bool:
+    """A port of its node, or files that two versions of a program would spoil together."""
+    ports, volumes = draft.container.get("ports", ()), draft.pod.get("volumes", ())
+    return any("hostPort" in port for port in ports) or any("persistentVolumeClaim" in volume for volume in volumes)

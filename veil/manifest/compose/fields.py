@@ -1,0 +1,293 @@
+"""What each field of a compose file's service stands for. What has no equal is remarked."""
+
+import base64
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from veil.manifest.compose.draft import ServiceDraft
+from veil.manifest.compose.networks import container_name, links, network_mode, networks
+from veil.manifest.compose.ports import ports
+from veil.manifest.compose.values import as_it_is, dns_name, dns_options, extra_hosts, pairs, quantity, seconds, text, words
+from veil.manifest.compose.variables import variables_of
+from veil.manifest.compose.volumes import check_size, tmpfs, volumes, volumes_from
+from veil.types import Obj
+
+
+def _environment(draft: ServiceDraft, value: Any) -> None:
+    known = {one["name"]: one for one in draft.container.get("env", ())}
+    for name, given in pairs(value):
+        found = draft.project.variables.get(name) if given is None else given
+        if found is None:
+            draft.remarks.append(f"environment: {name} is not set here, and left out")
+        else:
+            known[name] = {"name": name, "value": as_it_is(found)}
+    draft.container["env"] = list(known.values())
+
+
+def _env_file(draft: ServiceDraft, value: Any) -> None:
+    for one in value if isinstance(value, list) else [value]:
+        path = text(one["path"] if isinstance(one, dict) else one)
+        content = draft.project.look(path)
+        if not isinstance(content, bytes):
+            draft.remarks.append(f"env_file: there is no {path}")
+            continue
+        if isinstance(one, dict) and one.get("format") == "raw":
+            lines = (line for line in content.decode(errors="replace").splitlines() if line and not line.startswith("#"))
+            _environment(draft, list(lines))
+            continue
+        unset: set[str] = set()
+        try:
+            _environment(draft, variables_of(content.decode(errors="replace"), draft.project.variables, unset))
+        except ValueError as error:
+            raise ValueError(f"{path}: {error}") from error
+        if unset:
+            draft.remarks.append(
+                f"env_file: {path} names {', '.join(sorted(unset))}, which is not set and empty here: $$ is a dollar"
+            )
+
+
+def _restart(draft: ServiceDraft, value: Any) -> None:
+    """What ends is started again, as by ``always``."""
+    if text(value).partition(":")[0] in ("no", "false", "on-failure") and draft.name not in map(dns_name, draft.project.awaited):
+        draft.remarks.append("restart: it is started again whenever it ends; make a Job of it if it is to run once")
+
+
+def _entrypoint(draft: ServiceDraft, value: Any) -> None:
+    """An empty one takes the image's away. Raises ValueError where nothing is left to run."""
+    command = words(draft.service.get("command") or ())
+    if not value and not command:
+        raise ValueError("is empty, and there is no command: name what is to run, as the image's own command is not known here")
+    draft.container["command"] = _escaped(value or command)
+
+
+def _command(draft: ServiceDraft, value: Any) -> None:
+    if draft.service.get("entrypoint") in ("", []):
+        return  # it is what runs
+    if value:
+        draft.container["args"] = _escaped(value)
+    elif "entrypoint" not in draft.service:
+        draft.remarks.append("command: the image's own stays; an entrypoint takes its place")
+
+
+def _kept(kind: str, folder: str) -> Callable[[ServiceDraft, Any], None]:
+    """Secrets or configs of the whole file, which a service names."""
+
+    def apply(draft: ServiceDraft, value: Any) -> None:
+        plural = f"{kind.lower().replace('map', '')}s"
+        for one in value:
+            source = text(one["source"] if isinstance(one, dict) else one)
+            target = text(one.get("target")) if isinstance(one, dict) else ""
+            name, said = dns_name(source), (draft.project.document.get(plural) or {}).get(source) or {}
+            content = _content(draft, said)
+            if content is None:
+                draft.remarks.append(f"{plural}: make the {kind} {name} with the key {source} first")
+            else:
+                check_size(source, content)
+                data = {source: base64.b64encode(content).decode() if kind == "Secret" else content.decode()}
+                made = {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "data": data}
+                draft.project.shared[f"{kind}/{name}"] = made
+            path = target if target.startswith("/") else folder + (target or source)
+            volume = {"secret": {"secretName": name}} if kind == "Secret" else {"configMap": {"name": name}}
+            draft.mount({"name": f"{kind.lower()}-{name}"[:63], **volume}, path, subPath=source, readOnly=True)
+
+    return apply
+
+
+def _content(draft: ServiceDraft, said: Obj) -> bytes | None:
+    if "content" in said:
+        return text(said["content"]).encode()
+    if "environment" in said:
+        found = draft.project.variables.get(text(said["environment"]))
+        return None if found is None else found.encode()
+    content = draft.project.look(text(said["file"])) if "file" in said else None
+    return content if isinstance(content, bytes) else None
+
+
+def _shm_size(draft: ServiceDraft, value: Any) -> None:
+    draft.mount({"name": "shm", "emptyDir": {"medium": "Memory", "sizeLimit": quantity(value)}}, "/dev/shm")  # noqa: S108
+
+
+def _healthcheck(draft: ServiceDraft, value: Obj) -> None:
+    """``start_period`` has no equal and needs none: failures stop nothing, and the first success counts."""
+    test = value.get("test")
+    command = ["CMD-SHELL", test] if isinstance(test, str) else [text(one) for one in test or ()]
+    if value.get("disable") or not command or command[0] == "NONE":
+        return
+    asked = command[1:] if command[0] == "CMD" else ["/bin/sh", "-c", *command[1:]]
+    probe: Obj = {"exec": {"command": asked}}
+    for key, name in (("interval", "periodSeconds"), ("timeout", "timeoutSeconds")):
+        said = value.get(key, 0)
+        probe[name] = seconds(said) if text(said) not in ("0", "0s") else HEALTH_DEFAULT_S
+    if "retries" in value:
+        probe["failureThreshold"] = int(value["retries"])
+    draft.container["readinessProbe"] = probe
+
+
+def _deploy(draft: ServiceDraft, value: Obj) -> None:
+    for key, one in value.items():
+        if one in (None, {}, []):  # `docker compose config` writes them out
+            continue
+        if key == "replicas":
+            draft.spec["replicas"] = int(one)
+        elif key == "resources":
+            for kind, figures in (("limits", one.get("limits") or {}), ("requests", one.get("reservations") or {})):
+                _figures(draft, kind, figures)
+        elif key not in ("restart_policy", "update_config", "rollback_config", "labels", "endpoint_mode") and one != "replicated":
+            draft.remarks.append(f"deploy.{key}: {WITHOUT.get(f'deploy.{key}', 'nothing here is like it')}")
+
+
+def _figures(draft: ServiceDraft, kind: str, figures: Obj) -> None:
+    if "cpus" in figures:
+        draft.restrict(kind, {"cpu": text(figures["cpus"])})
+    if "memory" in figures:
+        draft.restrict(kind, {"memory": quantity(figures["memory"])})
+    for device in figures.get("devices") or ():
+        if "gpu" not in device.get("capabilities", ()):
+            draft.remarks.append("deploy: devices other than GPUs are not given to containers")
+            continue
+        count = device.get("count", 1)
+        if count == "all":
+            count = 1
+            draft.remarks.append("deploy: one GPU, where all were asked for; say how many")
+        draft.restrict("limits", {"nvidia.com/gpu": int(count)})
+
+
+def _user(draft: ServiceDraft, value: Any) -> None:
+    numbers = text(value).split(":")
+    if not all(one.isdecimal() for one in numbers):
+        draft.remarks.append(f"user: {text(value)} is left out; write its number as runAsUser")
+        return
+    context = draft.container.setdefault("securityContext", {})
+    context |= dict(zip(("runAsUser", "runAsGroup"), map(int, numbers), strict=False))
+
+
+def _capabilities(kind: str) -> Callable[[ServiceDraft, Any], None]:
+    def apply(draft: ServiceDraft, value: Any) -> None:
+        names = [text(one).removeprefix("CAP_") for one in value]
+        draft.container.setdefault("securityContext", {}).setdefault("capabilities", {})[kind] = names
+
+    return apply
+
+
+def _read_only(draft: ServiceDraft, value: Any) -> None:
+    if value:
+        draft.container.setdefault("securityContext", {})["readOnlyRootFilesystem"] = True
+
+
+def _of_the_machine(field: str, setting: str) -> Callable[[ServiceDraft, Any], None]:
+    def apply(draft: ServiceDraft, value: Any) -> None:
+        name = field.removeprefix("host").lower()
+        if value == "host":
+            draft.pod[field] = True
+            draft.remarks.append(f"{name}: only on nodes whose operator gives it ({setting})")
+        else:
+            draft.remarks.append(f"{name}: nothing here is like {text(value)}")
+
+    return apply
+
+
+def _extra_hosts(draft: ServiceDraft, value: Any) -> None:
+    found = extra_hosts(value)
+    if names := found.pop("host-gateway", []):
+        draft.remarks.append(f"extra_hosts: {', '.join(names)} left out; a container reaches nothing of its machine")
+    if found:
+        draft.pod["hostAliases"] = [{"ip": address, "hostnames": names} for address, names in found.items()]
+
+
+def _dns(name: str, of: Callable[[Any], Any] = words) -> Callable[[ServiceDraft, Any], None]:
+    def apply(draft: ServiceDraft, value: Any) -> None:
+        draft.pod.setdefault("dnsConfig", {})[name] = of(value)
+
+    return apply
+
+
+def _extends(draft: ServiceDraft, value: Any) -> None:
+    """What it stands for may close a network, or keep data."""
+    raise ValueError("is not read: convert the file that `docker compose config` prints")
+
+
+def _build(draft: ServiceDraft, value: Any) -> None:
+    draft.remarks.append("build: build the image, push it to a registry that nodes reach, and name it in `image`")
+
+
+def _depends_on(draft: ServiceDraft, value: Any) -> None:
+    draft.remarks.append(f"depends_on: all begin at once; it has to try again until {', '.join(map(text, value))} can be reached")
+
+
+def _hostname(draft: ServiceDraft, value: Any) -> None:
+    """Programs keep data under it, so that it has to stay."""
+    draft.has_name_that_stays = True
+    draft.remarks.append(f"hostname: {draft.name}-0 instead of {text(value)}, and it stays")
+
+
+def _into(*path: str, of: Callable[[Any], Any] = text) -> Callable[[ServiceDraft, Any], None]:
+    """A field that only has another name."""
+
+    def apply(draft: ServiceDraft, value: Any) -> None:
+        part = getattr(draft, path[0])
+        part[path[1]] = of(value)
+
+    return apply
+
+
+def _escaped(value: Any) -> list[str]:
+    return list(map(as_it_is, words(value)))
+
+
+FIELDS: Mapping[str, Callable[[ServiceDraft, Any], None]] = {
+    "extends": _extends,
+    "restart": _restart,
+    "build": _build,
+    "image": _into("container", "image"),
+    "entrypoint": _entrypoint,
+    "command": _command,
+    "working_dir": _into("container", "workingDir"),
+    "env_file": _env_file,
+    "environment": _environment,
+    "ports": ports,
+    "volumes": volumes,
+    "volumes_from": volumes_from,
+    "secrets": _kept("Secret", "/run/secrets/"),
+    "configs": _kept("ConfigMap", "/"),
+    "tmpfs": tmpfs,
+    "shm_size": _shm_size,
+    "healthcheck": _healthcheck,
+    "deploy": _deploy,
+    "scale": _into("spec", "replicas", of=int),
+    "cpus": lambda draft, value: draft.restrict("limits", {"cpu": text(value)}),
+    "mem_limit": lambda draft, value: draft.restrict("limits", {"memory": quantity(value)}),
+    "mem_reservation": lambda draft, value: draft.restrict("requests", {"memory": quantity(value)}),
+    "user": _user,
+    "cap_add": _capabilities("add"),
+    "cap_drop": _capabilities("drop"),
+    "read_only": _read_only,
+    "network_mode": network_mode,
+    "networks": networks,
+    "pid": _of_the_machine("hostPID", "VEIL_HOST_PID"),
+    "ipc": _of_the_machine("hostIPC", "VEIL_HOST_IPC"),
+    "extra_hosts": _extra_hosts,
+    "dns": _dns("nameservers"),
+    "dns_search": _dns("searches"),
+    "dns_opt": _dns("options", of=dns_options),
+    "stop_grace_period": _into("pod", "terminationGracePeriodSeconds", of=seconds),
+    "depends_on": _depends_on,
+    "container_name": container_name,
+    "links": links,
+    "hostname": _hostname,
+}
+ORDER = {name: place for place, name in enumerate(FIELDS)}
+
+HEALTH_DEFAULT_S = 30
+"""Docker's, of a health check that says no interval or no timeout. A probe's would be 1 s for an answer."""
+
+NEEDLESS = ("profiles", "expose", "init", "tty", "stdin_open", "logging", "platform", "pull_policy")
+"""Fields that ask for what is so anyway, as services find each other at any port, or that the whole file is read for."""
+
+WITHOUT = {
+    "privileged": "no container is; ask for what it needs by capabilities",
+    "devices": "containers get no devices but GPUs",
+    "labels": "nothing reads them here; an Ingress publishes a web site",
+    "deploy.mode": "write a DaemonSet for one on each node, a Job for what ends",
+    "deploy.placement": "choose nodes by nodeSelector",
+}
+"""Fields that have no equal, and the way out."""

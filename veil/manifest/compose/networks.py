@@ -1,0 +1,108 @@
+"""The networks of a compose file, as NetworkPolicies: who is on no common network does not connect, and what is on internal ones
+alone has no way out. A service that has another network than its own is refused where it would get more than that.
+"""
+
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from veil.manifest.compose.draft import ServiceDraft
+from veil.manifest.compose.values import dns_name, is_true, text
+from veil.types import Obj
+
+USUAL = "default"
+"""The network of services that name none."""
+
+DOCKERS_OWN = ""
+"""The network of services with ``network_mode: bridge``, which no network of a compose file is."""
+
+APART = ("host", "none")
+"""Modes of services that policies are not for: one has the machine's network, the other has none."""
+
+_ANYWHERE = {"ipBlock": {"cidr": "0.0.0.0/0"}}
+"""All that is no instance: clients at an entrance, and servers outside."""
+
+
+def network_mode(draft: ServiceDraft, value: Any) -> None:
+    """Raises ValueError for another container's network.
+
+    Containers of one pod share a network as well, but it is the pod's: it stays open while a program that guards it is not there.
+    """
+    mode = text(value)
+    kind, _, of = mode.partition(":")
+    if mode == "host":
+        draft.pod["hostNetwork"] = True
+        draft.remarks.append("network_mode: only on nodes whose operator gives the machine's network")
+    elif mode == "none":
+        draft.notes["veil.dev/network"] = "none"
+    elif kind in ("service", "container"):
+        raise ValueError(
+            f"{draft.name} would get a way out of its own, beside the network of {of}. If it may speak through {of} alone, as "
+            f"through a VPN, leave both in Docker. If it may connect by itself, remove this line: others find it as {draft.name}"
+        )
+    elif mode not in ("", "bridge", "default"):
+        raise ValueError(f"the network {mode} is not in this file, and may be a closed one: name it under `networks`")
+
+
+def networks(draft: ServiceDraft, value: Any) -> None:
+    """What they come to is in :func:`policies`."""
+    known = draft.project.document.get("networks") or {}
+    for joined in value.values() if isinstance(value, dict) else ():
+        for name in (joined or {}).get("aliases") or ():
+            called(draft, draft.name, text(name))
+    for name in map(text, value):
+        if isinstance(known.get(name), dict) and known[name].get("external"):
+            draft.remarks.append(f"networks: {name} is made elsewhere; here it has a way out, and this file's services alone")
+
+
+def links(draft: ServiceDraft, value: Any) -> None:
+    """A link may give the other service a further name."""
+    for one in value:
+        service, _, alias = text(one).partition(":")
+        called(draft, dns_name(service), alias or service)
+
+
+def container_name(draft: ServiceDraft, value: Any) -> None:
+    """By which others find it as well."""
+    called(draft, draft.name, text(value))
+
+
+def called(draft: ServiceDraft, service: str, name: str) -> None:
+    """A Service without ports leads to all of them."""
+    if name == service or name in map(dns_name, draft.project.document["services"]):
+        return
+    if name != dns_name(name):
+        draft.remarks.append(f"others find {service} by that name alone, not as {name}: names have small letters, digits and -")
+        return
+    spec = {"clusterIP": "None", "selector": {"app": service}}
+    draft.project.shared[f"Service/{name}"] = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}
+
+
+def policies(document: Obj) -> Iterator[Obj]:
+    """A NetworkPolicy for each service that does not reach all others, or has no way out. Raises ValueError."""
+    known = document.get("networks") or {}
+    internal = {name for name, one in known.items() if isinstance(one, dict) and is_true(one.get("internal"))}
+    joined = {
+        dns_name(name): _joined(service, known)
+        for name, service in document["services"].items()
+        if service.get("network_mode") not in APART
+    }
+    for name, networks in joined.items():
+        near = sorted(other for other, theirs in joined.items() if networks & theirs)
+        is_closed = networks <= internal
+        if not is_closed and len(near) == len(joined):
+            continue
+        peers: list[Obj] = [{"podSelector": {"matchExpressions": [{"key": "app", "operator": "In", "values": near}]}}]
+        spec: Obj = {"podSelector": {"matchLabels": {"app": name}}, "policyTypes": ["Ingress"]}
+        spec["ingress"] = [{"from": peers if is_closed else [*peers, _ANYWHERE]}]
+        if is_closed:
+            spec |= {"policyTypes": ["Ingress", "Egress"], "egress": [{"to": peers}]}
+        yield {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": {"name": name}, "spec": spec}
+
+
+def _joined(service: Obj, known: Mapping[str, Any]) -> frozenset[str]:
+    if service.get("network_mode"):
+        return frozenset({DOCKERS_OWN})
+    names = frozenset(map(text, service.get("networks") or (USUAL,)))
+    if unknown := sorted(names - {USUAL, *known}):
+        raise ValueError(f"the network {unknown[0]} is not among the file's `networks`")
+    return names

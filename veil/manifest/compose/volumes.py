@@ -1,0 +1,196 @@
+"""What a service of a compose file mounts: claims for what it writes, ConfigMaps for files that travel along.
+
+What would be empty, or gone with the next change, is refused.
+"""
+
+import re
+from posixpath import normpath
+from typing import Any, NamedTuple
+
+from veil.manifest.compose.draft import Program, ServiceDraft
+from veil.manifest.compose.values import dns_name, is_true, text
+from veil.manifest.kubernetes.volume_claims import IMAGE_FILES, asked_of
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.types import Obj
+
+VOLUME_SIZE = "1Gi"
+"""Of volumes: compose files do not say how large they are."""
+
+CONTENT_MAX_BYTES = 200 * 1024
+"""Of one file that is mounted: all that a template names has to fit into it."""
+
+FILES_MAX = 100
+"""In one folder that travels along."""
+
+PROGRAM_MODE = 0o555
+
+_NO_KEY = re.compile(r"[^-._a-zA-Z0-9]")
+"""What names of files have, and keys of ConfigMaps do not."""
+
+_OF_THE_MACHINE = (
+    *("/dev", "/proc", "/sys", "/run", "/var/run", "/tmp/.X11-unix"),  # noqa: S108
+    *("/etc/localtime", "/etc/timezone", "/etc/machine-id"),
+)
+"""Paths that have nobody's data."""
+
+
+class _Mount(NamedTuple):
+    """One entry of ``volumes``."""
+
+    kind: str
+    source: str
+    target: str
+    read_only: bool
+    part: str
+    """A folder of a named volume, instead of the whole."""
+
+
+def _mount_of(one: Any) -> _Mount:
+    if isinstance(one, dict):
+        kind, source, target = text(one.get("type", "volume")), text(one.get("source")), text(one["target"])
+        return _Mount(kind, source, target, is_true(one.get("read_only")), text((one.get("volume") or {}).get("subpath")))
+    source, _, rest = text(one).partition(":")
+    target, _, options = rest.partition(":")
+    if rest and not source:
+        raise ValueError(f"{text(one)} names no volume: is a variable of it not set?")
+    source, target = (source, target) if rest else ("", source)
+    kind = "bind" if source.startswith((".", "/", "~")) else "volume"
+    return _Mount(kind, source, target, "ro" in options.split(","), "")
+
+
+def volumes(draft: ServiceDraft, value: Any) -> None:
+    """Raises ValueError for data that would be lost."""
+    for mount in map(_mount_of, value):
+        if mount.kind == "tmpfs":
+            tmpfs(draft, mount.target)
+        elif mount.kind == "bind":
+            _bind(draft, mount.source, mount.target, read_only=mount.read_only)
+        elif mount.kind == "volume":
+            _volume(draft, mount)
+        else:
+            raise ValueError(f"{mount.target}: there are no volumes of the type {mount.kind}: copy its data into a named volume")
+
+
+def written_folders(service: Obj, folder: str) -> set[str]:
+    """Those beside the compose file that it writes to. Raises ValueError."""
+    mounts = map(_mount_of, service.get("volumes") or ())
+    return {_beside(mount.source, folder) for mount in mounts if mount.kind == "bind" and not mount.read_only}
+
+
+def volumes_from(draft: ServiceDraft, value: Any) -> None:
+    raise ValueError("is not read: name the other service's volumes here as well")
+
+
+def tmpfs(draft: ServiceDraft, value: Any) -> None:
+    for one in value if isinstance(value, list) else [value]:
+        path = text(one).split(":", 1)[0]
+        draft.mount({"name": f"memory-{len(draft.pod.get('volumes', ()))}", "emptyDir": {"medium": "Memory"}}, path)
+
+
+def _volume(draft: ServiceDraft, mount: _Mount) -> None:
+    """A named one, or one that Docker keeps for this service alone."""
+    said = (draft.project.document.get("volumes") or {}).get(mount.source) or {}
+    options = said.get("driver_opts") or {}
+    device, kind = text(options.get("device")), text(options.get("type"))
+    if kind == "tmpfs":
+        tmpfs(draft, mount.target)
+    elif device and kind in ("", "none") and "bind" in text(options.get("o")).split(","):
+        _bind(draft, device, mount.target, read_only=mount.read_only)
+    elif device:
+        raise ValueError(
+            f"{mount.source}: its data is at {device} ({kind}): mount that on a node, and name it in a volume nfs or hostPath"
+        )
+    else:
+        source = mount.source or f"{draft.name}{mount.target}"
+        _claim(draft, source, mount.target, read_only=mount.read_only, part=mount.part, storage_class=IMAGE_FILES)
+
+
+def _claim(
+    draft: ServiceDraft, source: str, target: str, *, read_only: bool = False, part: str = "", storage_class: str = ""
+) -> None:
+    name, shared, claimed = dns_name(source), draft.project.shared, draft.project.claimed
+    if claimed.setdefault(name, source) != source:
+        raise ValueError(f"{source} and {claimed[name]} would both be called {name}: rename one")
+    if f"{CLAIM}/{name}" not in shared:
+        spec = asked_of(VOLUME_SIZE) | ({"storageClassName": storage_class} if storage_class else {})
+        shared[f"{CLAIM}/{name}"] = {"apiVersion": "v1", "kind": CLAIM, "metadata": {"name": name}, "spec": spec}
+        draft.remarks.append(f"{name}: {VOLUME_SIZE}; say in its claim how much data there can be")
+    more = {**({"subPath": part} if part else {}), **({"readOnly": True} if read_only else {})}
+    draft.mount({"name": name, "persistentVolumeClaim": {"claimName": name}}, target, **more)
+
+
+def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> None:
+    source = _beside(source, draft.project.folder)
+    if any(source == one or source.startswith(f"{one}/") for one in _OF_THE_MACHINE):
+        draft.remarks.append(f"{source}: left out, since it is a part of one machine")
+        return
+    found = draft.project.look(source)
+    if isinstance(found, bytes):
+        _file(draft, target, found)
+        if not read_only:
+            draft.remarks.append(f"{source}: {draft.name} can only read it; what it writes has to be in a folder")
+    elif found is None and _is_called_as_a_file(source) and _is_called_as_a_file(target):
+        draft.remarks.append(f"{source}: left out, since it is not there")
+    elif not read_only:
+        _folder(draft, source, target)
+        if found:
+            draft.remarks.append(f"{source}: what is in it is not copied; `veil cp` does that")
+    elif source in draft.project.written:
+        _claim(draft, f"folder-{source}", target, read_only=True)
+    elif found:
+        if len(found) > FILES_MAX:
+            raise ValueError(f"{source} has more than {FILES_MAX} files, and would be missing: copy it into a named volume")
+        for name, content in found.items():
+            _file(draft, f"{target.rstrip('/')}/{name}", content)
+    elif source.startswith(("/", "~")):
+        raise ValueError(
+            f"{source} has no files on this machine that could travel along: copy its data into a named volume, "
+            "or write a hostPath, which the node's operator has to give"
+        )
+    else:
+        draft.remarks.append(f"{source}: left out, since it is not there")
+
+
+def _is_called_as_a_file(path: str) -> bool:
+    """``conf.d`` and ``.data`` are folders."""
+    name = path.rsplit("/", 1)[-1].lstrip(".")
+    return "." in name and not name.endswith(".d")
+
+
+def _beside(source: str, folder: str) -> str:
+    """From the compose file on, where it is below: `docker compose config` writes whole paths."""
+    source = normpath(source)
+    if folder and source.startswith(f"{folder}/"):
+        source = source.removeprefix(f"{folder}/")
+    return source if source.startswith(("/", "~", "..")) or source == "." else f"./{source}"
+
+
+def _folder(draft: ServiceDraft, source: str, target: str) -> None:
+    """What is written there stays."""
+    own = f"folder-{source}"
+    for other in draft.project.claimed.values():
+        if other.startswith(f"{own}/") or own.startswith(f"{other}/"):
+            draft.remarks.append(
+                f"{source}: one volume here, and {other.removeprefix('folder-')} another; neither shows the other's files"
+            )
+    _claim(draft, own, target)
+
+
+def _file(draft: ServiceDraft, path: str, content: bytes) -> None:
+    check_size(path, content)
+    name = _NO_KEY.sub("-", path.rsplit("/", 1)[-1])
+    key = name
+    while key in draft.files:
+        key = f"{len(draft.files)}-{key}"
+    draft.files[key] = content
+    volume: dict[str, Any] = {"name": "files", "configMap": {"name": f"{draft.name}-files"}}
+    if isinstance(content, Program):
+        volume = {"name": "programs", "configMap": {"name": f"{draft.name}-files", "defaultMode": PROGRAM_MODE}}
+    draft.mount(volume, path, subPath=key, readOnly=True)
+
+
+def check_size(path: str, content: bytes) -> None:
+    """Raises ValueError for what no manifest can have."""
+    if len(content) > CONTENT_MAX_BYTES:
+        limit = f"{CONTENT_MAX_BYTES // 1024} KiB"
+        raise ValueError(f"{path} is over {limit}, and would be missing: put it into the image, or copy it into a named volume")

@@ -1,0 +1,1 @@
+"""Translates Kubernetes' kinds (Deployment, Job, Pod …) to Veil's, and back."""

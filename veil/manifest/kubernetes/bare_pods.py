@@ -1,0 +1,116 @@
+"""A Pod that nobody owns, as `kubectl run` makes one, is a Workload with one replica, which has the workload's own name."""
+
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from veil.manifest import schemas
+from veil.manifest.ending import ends
+from veil.manifest.kubernetes import pod_owners
+from veil.manifest.kubernetes.pod_owners import PodOwner
+from veil.manifest.kubernetes.pods import OWN_NAME, described, is_bare, template_schema
+from veil.manifest.parse import Path
+from veil.manifest.schemas import Schema
+from veil.types import Obj
+
+VERSION = "v1"
+KIND = "Pod"
+
+OWNER = PodOwner(VERSION, KIND, ignored={}, kept=())
+
+_ANNOTATION = re.compile(r"metadata\.annotations\['(.+)'\]")
+
+
+def holds(workload: Obj) -> bool:
+    """Whether it is shown as a Pod that nobody owns."""
+    return is_bare(workload.get("spec") or {})
+
+
+def workload_of(pod: Obj) -> Obj:
+    """The Workload that such a Pod stands for."""
+    if not isinstance(pod.get("spec"), dict):
+        return OWNER.workload_of(pod, _ours)
+    metadata = pod.get("metadata")
+    return OWNER.workload_of({**pod, "spec": {"template": {"metadata": _of_template(metadata, pod), "spec": pod["spec"]}}}, _ours)
+
+
+def _of_template(metadata: object, pod: Obj) -> Obj:
+    """What its programs can ask for: its labels, and the annotations that it names."""
+    if not isinstance(metadata, dict):
+        return {}
+    notes = metadata.get("annotations") or {}
+    asked = {found[1] for path in _field_paths(pod["spec"]) if (found := _ANNOTATION.fullmatch(path))}
+    told = {name: note for name, note in notes.items() if name in asked} if isinstance(notes, dict) else {}
+    return {name: value for name, value in (("labels", metadata.get("labels")), ("annotations", told)) if value}
+
+
+def _field_paths(part: Any) -> Iterator[str]:
+    if isinstance(part, list):
+        for item in part:
+            yield from _field_paths(item)
+    elif isinstance(part, dict):
+        for name, value in part.items():
+            if name == "fieldPath" and isinstance(value, str):
+                yield value
+            yield from _field_paths(value)
+
+
+def _ours(spec: Obj) -> None:
+    template = spec.get("template")
+    if isinstance(template, dict):
+        template["identity"] = OWN_NAME
+        if ends(template):
+            spec["parallelism"] = 1
+
+
+def pod_of(workload: Obj) -> Obj:
+    """A valid Workload as such a Pod: the inverse of :func:`workload_of`. Its status says that nothing is known of it yet."""
+    shown = OWNER.shown(workload, lambda spec, labels, kept: None)
+    template = shown["spec"].get("template") or {"spec": {}}
+    spec = {name: value for name, value in template["spec"].items() if name != "identity"}
+    return {**shown, "spec": spec, "status": {"phase": "Pending"}}
+
+
+def running(workload: Obj, pod: Obj) -> Obj:
+    """The ``pod`` that shows the Instance of ``workload``, with what its author wrote."""
+    written = pod_of(workload)
+    own = {name: written["metadata"][name] for name in ("name", "uid", "annotations") if name in written["metadata"]}
+    return {
+        **pod,
+        "metadata": {**pod["metadata"], **own},
+        "spec": {**written["spec"], "nodeName": pod["spec"]["nodeName"]},
+    }
+
+
+def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
+    """Where the Pod that ``workload`` was written as asks for something, and why nothing comes of it."""
+    for path, why in OWNER.unheard(workload):
+        yield _of_pod(path), why
+
+
+def schema() -> Schema:
+    """The fields of such a Pod, made of the Workload's: for those who ask what there is."""
+    whole = OWNER.schema({})
+    spec = template_schema(schemas.schema("Workload"))["properties"]["spec"]
+    status = described("What its only replica does.", {})
+    return {
+        **whole,
+        "description": "A Workload of one replica.",
+        "properties": {**whole["properties"], "spec": spec, "status": status},
+    }
+
+
+def written_at(path: Path) -> Path:
+    """Where such a Pod has what a Workload has at ``path``."""
+    return _of_pod(pod_owners.written_at(path))
+
+
+def _of_pod(path: Path) -> Path:
+    match path:
+        case ("spec", "template", "metadata", *rest):
+            return ("metadata", *rest)
+        case ("spec", "template", "spec", *rest):
+            return ("spec", *rest)
+        case ("spec", "template"):
+            return ("spec",)
+    return path

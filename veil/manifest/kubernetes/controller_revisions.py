@@ -1,0 +1,53 @@
+"""The templates that DaemonSets and StatefulSets had, as `kubectl rollout history` and `undo` look for them.
+
+Each has the patch that brings its template back. Here, that is all in which a Workload's template differs: also annotations, and
+volumeClaimTemplates.
+"""
+
+from veil.manifest.kubernetes import daemonsets, statefulsets
+from veil.manifest.kubernetes.deployments import APPS_VERSION, REVISION
+from veil.manifest.kubernetes.forms import form_of
+from veil.manifest.kubernetes.pod_owners import ANNOTATED
+from veil.types import Obj
+
+
+def holds(workload: Obj) -> bool:
+    """Whether its templates are shown in this form."""
+    return daemonsets.holds(workload) or statefulsets.holds(workload)
+
+
+def controller_revision(revision: Obj) -> Obj:
+    """Of an object of :mod:`veil.objects.revisions`."""
+    workload, number = revision["spec"]["workload"], revision["spec"]["revision"]
+    was = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
+    spec, notes = was["spec"], was["metadata"].get("annotations") or {}
+    claims = {name: spec[name] for name in (statefulsets.TEMPLATES,) if name in spec}
+    owner = {"apiVersion": APPS_VERSION, "kind": was["kind"], "name": was["metadata"]["name"], "uid": was["metadata"]["uid"]}
+    return {
+        "apiVersion": APPS_VERSION,
+        "kind": "ControllerRevision",
+        "metadata": {
+            **revision["metadata"],
+            "labels": spec["template"]["metadata"]["labels"],
+            "annotations": {REVISION: str(number)},
+            "ownerReferences": [{**owner, "controller": True}],
+        },
+        "revision": number,
+        "data": {
+            "metadata": {"annotations": {name: notes.get(name) for name in ANNOTATED}},
+            "spec": {"template": {**spec["template"], "$patch": "replace"}, **claims},
+        },
+    }
+
+
+def workload_of(shown: Obj) -> Obj:
+    """The Workload with nothing but what ``shown`` brings back."""
+    metadata, data = shown["metadata"], shown["data"]
+    form = form_of(APPS_VERSION, metadata["ownerReferences"][0]["kind"])
+    assert form is not None
+    notes = {name: note for name, note in data["metadata"]["annotations"].items() if note is not None}
+    spec = form.read({"metadata": {**metadata, "annotations": notes}, "spec": data["spec"]})["spec"]
+    return {
+        "metadata": metadata,
+        "spec": {name: spec[name] for name in ("template", "placement", "confidential") if name in spec},
+    }

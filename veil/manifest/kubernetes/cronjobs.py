@@ -1,0 +1,104 @@
+"""A CronJob as Kubernetes writes it: ours has the Workload of each run where that one has a Job's template."""
+
+from collections.abc import Iterator
+
+from veil.manifest import schemas
+from veil.manifest.ending import ends
+from veil.manifest.kubernetes import jobs
+from veil.manifest.kubernetes.pods import described
+from veil.manifest.parse import Path
+from veil.manifest.schemas import API_VERSION, Schema
+from veil.types import Obj
+
+KIND = "CronJob"
+
+LABEL_CRONJOB = "veil.dev/cronjob"
+"""The label of each run that names its CronJob."""
+
+_OF_NO_RUN = ("name", "namespace", "creationTimestamp")
+"""What kubectl writes into a template's metadata, and each run has for itself."""
+
+NAME_MAX_CHARS = 52
+"""As in Kubernetes: the names of its runs have eleven more."""
+
+
+def ours(cronjob: Obj) -> Obj:
+    """What has another form than it should is left to the schema."""
+    new: Obj = {**cronjob, "apiVersion": API_VERSION, "kind": KIND}
+    new.pop("status", None)
+    spec = cronjob.get("spec")
+    if not isinstance(spec, dict) or not isinstance(template := spec.get("jobTemplate"), dict):
+        return new
+    metadata = template.get("metadata")
+    rest = {name: value for name, value in spec.items() if name != "jobTemplate"}
+    run = jobs.workload_of({"metadata": metadata if isinstance(metadata, dict) else {}, "spec": template.get("spec")})
+    described_by = {name: value for name, value in run["metadata"].items() if value and name not in _OF_NO_RUN}
+    own = {"metadata": described_by} if described_by else {}
+    return {**new, "spec": {**rest, "workload": {**own, "spec": run["spec"]}}}
+
+
+def shown(cronjob: Obj) -> Obj:
+    """The inverse of :func:`ours`, for a valid one."""
+    spec = dict(cronjob.get("spec") or {})
+    if workload := spec.pop("workload", None):
+        named = {"name": cronjob["metadata"]["name"], **workload.get("metadata", {})}
+        run = jobs.job_of({"metadata": named, "spec": workload["spec"]})
+        metadata = {name: value for name, value in run["metadata"].items() if name != "name"}
+        fields = {name: value for name, value in run["spec"].items() if name != "selector"}
+        spec["jobTemplate"] = {"metadata": metadata, "spec": fields}
+    return {**cronjob, "apiVersion": jobs.BATCH_VERSION, "spec": spec}
+
+
+def written_at(path: Path) -> Path:
+    """Where Kubernetes' form has what ours has at ``path``."""
+    match path:
+        case ("spec", "workload", "spec", *rest):
+            return ("spec", "jobTemplate", *jobs.written_at(("spec", *rest)))
+        case ("spec", "workload", *rest):
+            return ("spec", "jobTemplate", *rest)
+    return path
+
+
+def ignored(cronjob: Obj) -> Iterator[tuple[Path, str]]:
+    """Where its Job's template asks for something, and why nothing comes of it."""
+    run = (cronjob.get("spec") or {}).get("workload") or {}
+    for path, why in jobs.ignored({"metadata": run.get("metadata", {})}):
+        yield ("spec", "jobTemplate", *path), why
+
+
+def broken(cronjob: Obj) -> Iterator[tuple[Path, str]]:
+    """What a CronJob, which its schema allows, must keep to; but for what its Workload must."""
+    spec = cronjob["spec"]
+    if len(cronjob["metadata"]["name"]) > NAME_MAX_CHARS:
+        yield ("metadata", "name"), f"has over {NAME_MAX_CHARS} characters: its runs are named after it"
+    if not ends(spec["workload"]["spec"]["template"]):
+        where = ("spec", "workload", "spec", "template", "restartPolicy")
+        yield where, "must be OnFailure or Never: a run has to end"
+
+
+def workload_for(cronjob: Obj, name: str) -> Obj:
+    """The Workload ``name`` that is one run of it."""
+    workload, namespace = cronjob["spec"]["workload"], cronjob["metadata"].get("namespace", "default")
+    metadata = workload.get("metadata", {})
+    labels = {**metadata.get("labels", {}), LABEL_CRONJOB: cronjob["metadata"]["name"]}
+    return {
+        "apiVersion": API_VERSION,
+        "kind": "Workload",
+        "metadata": {**metadata, "name": name, "namespace": namespace, "labels": labels},
+        "spec": workload["spec"],
+    }
+
+
+def schema() -> Schema:
+    """The fields of Kubernetes' form: for those who ask what there is."""
+    whole, job = schemas.schema(KIND), jobs.schema()["properties"]["spec"]
+    spec = whole["properties"]["spec"]
+    fields = {name: field for name, field in spec["properties"].items() if name != "workload"}
+    metadata = spec["properties"]["workload"]["properties"]["metadata"]
+    template = described("The Job that each run is.", {"metadata": metadata, "spec": job})
+    properties = {
+        **whole["properties"],
+        "apiVersion": {"type": "string", "description": jobs.BATCH_VERSION},
+        "spec": {**spec, "properties": fields | {"jobTemplate": template}, "required": ["schedule", "jobTemplate"]},
+    }
+    return {**whole, "properties": properties}

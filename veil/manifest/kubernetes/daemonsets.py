@@ -1,0 +1,104 @@
+"""A DaemonSet is a Workload with a replica on each node that may run it, seen through Kubernetes' schema."""
+
+from collections.abc import Iterator
+
+from veil.manifest import schemas
+from veil.manifest.ending import is_to_end
+from veil.manifest.kubernetes import pod_owners
+from veil.manifest.kubernetes.deployments import APPS_VERSION, available_of, flat_strategy, nested_strategy
+from veil.manifest.kubernetes.pod_owners import PodOwner
+from veil.manifest.kubernetes.pod_placement import selects
+from veil.manifest.kubernetes.pods import described
+from veil.manifest.parse import Path
+from veil.manifest.schemas import Schema
+from veil.types import Obj
+
+KIND = "DaemonSet"
+
+IGNORED = {
+    "revisionHistoryLimit": "",
+}
+"""Fields of a DaemonSet that change nothing here, and what their author should know."""
+
+OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector",))
+
+_ROLLING = {"type": "RollingUpdate", "maxUnavailable": 1, "maxSurge": 0}
+"""Kubernetes' own: on each node the old one ends first."""
+
+
+def holds(workload: Obj) -> bool:
+    """Whether it is shown as a DaemonSet."""
+    spec = workload.get("spec") or {}
+    return bool(spec.get("everyNode")) and not spec.get("ordered") and not is_to_end(spec)
+
+
+def workload_of(daemonset: Obj) -> Obj:
+    """The Workload that a DaemonSet stands for. Its replicas are counted, by :mod:`veil.node.instances.everywhere`."""
+
+    def change(spec: Obj) -> None:
+        strategy = spec.pop("updateStrategy", {})
+        spec["strategy"] = _ROLLING | flat_strategy(strategy) if isinstance(strategy, dict) else strategy
+        spec["everyNode"] = True
+
+    return OWNER.workload_of(daemonset, change)
+
+
+def daemonset_of(workload: Obj) -> Obj:
+    """A valid Workload as a DaemonSet: the inverse of :func:`workload_of`."""
+
+    def change(spec: Obj, labels: Obj, kept: Obj) -> None:
+        for name in ("replicas", "everyNode"):
+            spec.pop(name, None)
+        spec["updateStrategy"] = nested_strategy(spec.pop("strategy", _ROLLING))
+        if labels:
+            selector = kept.pop("selector", None)
+            spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
+
+    shown = OWNER.shown(workload, change)
+    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+
+
+def status_of(workload: Obj) -> Obj:
+    """What `kubectl get daemonsets` and `kubectl rollout status` look at."""
+    status, wanted = workload["status"] or {}, int((workload.get("spec") or {}).get("replicas", 1))
+    available = available_of(status)
+    counts = {
+        "desiredNumberScheduled": wanted,
+        "currentNumberScheduled": int(status.get("replicas", 0)),
+        "updatedNumberScheduled": int(status.get("updatedReplicas", 0)),
+        "numberReady": int(status.get("readyReplicas", 0)),
+        "numberAvailable": available,
+        "numberUnavailable": max(0, wanted - available),
+        "numberMisscheduled": 0,
+    }
+    return {name: status[name] for name in ("observedGeneration", "conditions") if name in status} | counts
+
+
+def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
+    """Where the DaemonSet that ``workload`` was written as asks for something, and why nothing comes of it."""
+    return OWNER.unheard(workload)
+
+
+def schema() -> Schema:
+    """The fields of a DaemonSet, made of the Workload's: for those who ask what there is."""
+    fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
+    strategy = fields["strategy"]
+    figures = {name: strategy["properties"][name] for name in ("maxSurge", "maxUnavailable")}
+    rolling = {"type": {"enum": ["RollingUpdate"]}, "rollingUpdate": described("How far it may go at once.", figures)}
+    return OWNER.schema(
+        {
+            "minReadySeconds": fields["minReadySeconds"],
+            "selector": described("Which pods are its own: always those of its template.", {}),
+            "updateStrategy": described(strategy["description"], rolling),
+        }
+    )
+
+
+def written_at(path: Path) -> Path:
+    """Where a DaemonSet has what a Workload has at ``path``."""
+    match path:
+        case ("spec", "strategy", name) if name != "type":
+            return ("spec", "updateStrategy", "rollingUpdate", name)
+        case ("spec", "strategy", *rest):
+            return ("spec", "updateStrategy", *rest)
+    return pod_owners.written_at(path)

@@ -1,0 +1,179 @@
+"""A Deployment is a Workload seen through Kubernetes' schema: one object, read and written under both kinds."""
+
+from collections.abc import Iterator
+
+from veil.manifest import schemas
+from veil.manifest.ending import is_to_end
+from veil.manifest.kubernetes import pod_owners
+from veil.manifest.kubernetes.pod_owners import PodOwner
+from veil.manifest.kubernetes.pod_placement import selects
+from veil.manifest.kubernetes.pods import described, is_bare
+from veil.manifest.parse import Path
+from veil.manifest.schemas import Schema
+from veil.types import Obj
+
+APPS_VERSION = "apps/v1"
+KIND = "Deployment"
+
+REVISION = "deployment.kubernetes.io/revision"
+"""The annotation by which kubectl counts templates: here, the generation in which each was new."""
+
+IGNORED = {
+    "revisionHistoryLimit": "",
+    "progressDeadlineSeconds": "a rollout waits as long as it takes",
+}
+"""Fields of a Deployment that change nothing here, and what their author should know."""
+
+OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector",))
+
+REASONS = {
+    ("Progressing", "Complete"): "NewReplicaSetAvailable",
+    ("Progressing", "RollingOut"): "ReplicaSetUpdated",
+    ("Progressing", "Paused"): "DeploymentPaused",
+}
+"""What Kubernetes calls the reasons of a Workload. Helm, Flux and others go by them.
+Source: "Deployments" in Kubernetes' documentation, "Deployment status"."""
+
+
+def holds(workload: Obj) -> bool:
+    """Whether it is shown as a Deployment: what is to end is a Job, what is on every node a DaemonSet, and so on."""
+    spec = workload.get("spec") or {}
+    return not is_to_end(spec) and not is_bare(spec) and not spec.get("everyNode") and not spec.get("ordered")
+
+
+def workload_of(deployment: Obj) -> Obj:
+    """The Workload that a Deployment stands for."""
+
+    def change(spec: Obj) -> None:
+        if isinstance(spec.get("strategy"), dict):
+            spec["strategy"] = flat_strategy(spec["strategy"])
+
+    metadata = deployment.get("metadata")
+    notes = metadata.get("annotations") if isinstance(metadata, dict) else None
+    if isinstance(metadata, dict) and isinstance(notes, dict):
+        rest = {name: note for name, note in notes.items() if name != REVISION}
+        deployment = {**deployment, "metadata": {**metadata, "annotations": rest}}
+    return OWNER.workload_of(deployment, change)
+
+
+def deployment_of(workload: Obj) -> Obj:
+    """A valid Workload as a Deployment: the inverse of :func:`workload_of`."""
+
+    def change(spec: Obj, labels: Obj, kept: Obj) -> None:
+        if strategy := spec.get("strategy"):
+            spec["strategy"] = nested_strategy(strategy)
+        if labels:
+            selector = kept.pop("selector", None)
+            spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
+
+    shown = OWNER.shown(workload, change)
+    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+
+
+def replica_set(revision: Obj, workload: Obj | None = None) -> Obj:
+    """A template of a Workload, as the ReplicaSet that a Deployment would have of it.
+
+    ``workload``: the one whose present template it is, with its counts; None for a template that it had before.
+    """
+    was = deployment_of(revision["spec"]["workload"])
+    owner = {"apiVersion": APPS_VERSION, "kind": KIND, "name": was["metadata"]["name"], "uid": was["metadata"]["uid"]}
+    metadata = {
+        **revision["metadata"],
+        "labels": was["spec"]["template"]["metadata"]["labels"],
+        "annotations": {**was["metadata"].get("annotations", {}), REVISION: str(revision["spec"]["revision"])},
+        "ownerReferences": [{**owner, "controller": True}],
+    }
+    wanted = int(workload["spec"].get("replicas", 1)) if workload else 0
+    spec = {"replicas": wanted, "selector": was["spec"]["selector"], "template": was["spec"]["template"]}
+    counts = _counts_of_newest(workload.get("status") or {}) if workload else {"replicas": 0}
+    shown = {**counts, "veilRevision": revision["spec"]["revision"]}
+    return {"apiVersion": APPS_VERSION, "kind": "ReplicaSet", "metadata": metadata, "spec": spec, "status": shown}
+
+
+def _counts_of_newest(status: Obj) -> Obj:
+    """The pods of the newest template, as far as a Workload's ``status`` tells them from older ones.
+
+    While there are older ones they count as ready before any of the newest: a client that waits for the newest never stops
+    too early.
+    """
+    updated = int(status.get("updatedReplicas", 0))
+    older = max(0, int(status.get("replicas", 0)) - updated)
+    ready, available = int(status.get("readyReplicas", 0)), available_of(status)
+    return {
+        "replicas": updated,
+        "fullyLabeledReplicas": updated,
+        "readyReplicas": max(0, ready - older),
+        "availableReplicas": max(0, available - older),
+    }
+
+
+def status_of(workload: Obj) -> Obj:
+    """What `kubectl rollout status` and others look at."""
+    status = workload["status"] or {}
+    wanted, available = int((workload.get("spec") or {}).get("replicas", 1)), available_of(status)
+    counts = {"availableReplicas": available, "unavailableReplicas": max(0, wanted - available)}
+    if conditions := status.get("conditions"):
+        status = {**status, "conditions": [{**one, "reason": _reason_of(one)} for one in conditions]}
+    return {**status, **{name: count for name, count in counts.items() if count and "readyReplicas" in status}}
+
+
+def _reason_of(condition: Obj) -> str:
+    """Kubernetes' reason; the Workload's own where Kubernetes has none."""
+    match condition["type"], condition["status"]:
+        case "Available", "True":
+            return "MinimumReplicasAvailable"
+        case "Available", "False":
+            return "MinimumReplicasUnavailable"
+    reason = str(condition.get("reason", ""))
+    return REASONS.get((condition["type"], reason), reason)
+
+
+def available_of(status: Obj) -> int:
+    """Those that serve: all that are ready, unless they have to be so for a while."""
+    return int(status["availableReplicas"] if "availableReplicas" in status else status.get("readyReplicas", 0))
+
+
+def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
+    """Where the Deployment that ``workload`` was written as asks for something, and why nothing comes of it."""
+    return OWNER.unheard(workload)
+
+
+def schema() -> Schema:
+    """The fields of a Deployment, made of the Workload's: for those who ask what there is."""
+    fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
+    figures = {name: fields["strategy"]["properties"][name] for name in ("maxSurge", "maxUnavailable")}
+    rolling = {
+        "type": fields["strategy"]["properties"]["type"],
+        "rollingUpdate": described("How far it may go at once.", figures),
+    }
+    return OWNER.schema(
+        {
+            "replicas": fields["replicas"],
+            "paused": fields["paused"],
+            "minReadySeconds": fields["minReadySeconds"],
+            "selector": described("Which pods are its own: always those of its template.", {}),
+            "strategy": described(fields["strategy"]["description"], rolling),
+        }
+    )
+
+
+def written_at(path: Path) -> Path:
+    """Where a Deployment has what a Workload has at ``path``."""
+    match path:
+        case ("spec", "strategy", name) if name != "type":
+            return ("spec", "strategy", "rollingUpdate", name)
+    return pod_owners.written_at(path)
+
+
+def flat_strategy(strategy: Obj) -> Obj:
+    """A Workload's, of Kubernetes'."""
+    new = {key: value for key, value in strategy.items() if key != "rollingUpdate"}
+    return new | (strategy.get("rollingUpdate") or {})
+
+
+def nested_strategy(strategy: Obj) -> Obj:
+    """Kubernetes', of a Workload's."""
+    if strategy.get("type") == "Recreate":
+        return {"type": "Recreate"}
+    figures = {key: value for key, value in strategy.items() if key != "type"}
+    return {"type": strategy.get("type", "RollingUpdate"), **({"rollingUpdate": figures} if figures else {})}

@@ -1,0 +1,237 @@
+"""Kinds of Kubernetes that are another form of one of ours: how each is read, and how it is shown.
+
+People and their tools write these forms. They are turned into ours before anything looks at them, and errors name the fields
+that were written.
+"""
+
+import base64
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from typing import NamedTuple
+
+from veil.manifest import schemas
+from veil.manifest.kubernetes import bare_pods, cronjobs, daemonsets, deployments, jobs, statefulsets, volume_claims
+from veil.manifest.network import ingresses
+from veil.manifest.network.network_policies import types_of
+from veil.manifest.network.service_addresses import is_shown_alone
+from veil.manifest.parse import Located, Path, as_is
+from veil.manifest.schemas import API_VERSION, Schema
+from veil.types import Obj
+
+POLICIES_VERSION = "networking.k8s.io/v1"
+
+
+class KubernetesForm(NamedTuple):
+    """``stored`` is our kind. ``read`` takes what anybody may have written, ``show`` a valid object."""
+
+    api_version: str
+    kind: str
+    stored: str
+    read: Callable[[Obj], Obj]
+    show: Callable[[Obj], Obj]
+    written_at: Callable[[Path], Path]
+    """Where the form has what ours has at a path."""
+    schema: Callable[[], Schema]
+    holds: Callable[[Obj], bool] = lambda obj: True
+    """Which of ours are shown in this form."""
+    ignored: Callable[[Obj], Iterable[tuple[Path, str]]] = lambda obj: ()
+    """Where one that was written in this form asks for something, and why nothing comes of it."""
+
+
+def form_of(api_version: object, kind: object) -> KubernetesForm | None:
+    """None for our own kinds, and for what nobody knows."""
+    return next((form for form in FORMS if (form.api_version, form.kind) == (api_version, kind)), None)
+
+
+def unheard(obj: Obj) -> list[tuple[Path, str]]:
+    """What ``obj`` was written to ask for, where that was written, and why nothing comes of it."""
+    return [one for form in FORMS if form.stored == obj["kind"] for one in form.ignored(obj)]
+
+
+def in_our_form(located: Located) -> Located:
+    """``located`` as ours, if it is written in one of these forms."""
+    value = located.value
+    form = form_of(value.get("apiVersion"), value.get("kind")) if isinstance(value, dict) else None
+    if form is None:
+        return located
+    return replace(located, value=form.read(value), written_at=form.written_at, fields=form.schema)
+
+
+def _flat(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> KubernetesForm:
+    """A kind of ``v1`` whose fields stand beside its metadata, and below ``spec`` in ours."""
+
+    def ours(obj: Obj) -> Obj:
+        obj = read(obj)
+        spec = {name: value for name, value in obj.items() if name not in ("apiVersion", "kind", "metadata", "status")}
+        metadata = {"metadata": obj["metadata"]} if "metadata" in obj else {}
+        return {"apiVersion": API_VERSION, "kind": kind, **metadata, "spec": spec}
+
+    def shown(obj: Obj) -> Obj:
+        return {"apiVersion": "v1", "kind": kind, "metadata": obj["metadata"], **(obj.get("spec") or {})}
+
+    def schema() -> Schema:
+        whole = schemas.schema(kind)
+        fields = whole["properties"]["spec"]["properties"]
+        named = {"apiVersion": {"type": "string", "description": "v1"}, "kind": whole["properties"]["kind"]}
+        return {**whole, "properties": {**named, "metadata": whole["properties"]["metadata"], **fields}}
+
+    return KubernetesForm("v1", kind, kind, ours, shown, lambda path: path[1:] if path[:1] == ("spec",) else path, schema)
+
+
+def _with_texts(secret: Obj) -> Obj:
+    """``stringData`` is for writing: Kubernetes shows it as a part of ``data``, too."""
+    texts, data = secret.get("stringData") or {}, secret.get("data") or {}
+    if not isinstance(texts, dict) or not isinstance(data, dict) or not all(isinstance(text, str) for text in texts.values()):
+        return secret
+    rest = {name: value for name, value in secret.items() if name != "stringData"}
+    return rest | {"data": data | {name: base64.b64encode(text.encode()).decode() for name, text in texts.items()}}
+
+
+def _service(obj: Obj) -> Obj:
+    """Its status and its address are the node's word. A port that leads to the same one need not say so."""
+    new = {**{name: value for name, value in obj.items() if name != "status"}, "apiVersion": API_VERSION}
+    spec = new.get("spec")
+    if isinstance(spec, dict) and is_shown_alone(spec.get("clusterIP")):
+        spec = new["spec"] = {name: value for name, value in spec.items() if name != "clusterIP"}
+    ports = spec.get("ports") if isinstance(spec, dict) else None
+    if not isinstance(ports, list) or not all(isinstance(port, dict) for port in ports):
+        return new
+    plain = [{name: value for name, value in port.items() if (name, value) != ("targetPort", port.get("port"))} for port in ports]
+    return {**new, "spec": {**new["spec"], "ports": plain}}
+
+
+def _shown_service(obj: Obj) -> Obj:
+    return {**obj, "apiVersion": "v1", "status": obj.get("status") or {"loadBalancer": {}}}
+
+
+def _policy(obj: Obj) -> Obj:
+    return {**{name: value for name, value in obj.items() if name != "status"}, "apiVersion": API_VERSION}
+
+
+def _shown_policy(obj: Obj) -> Obj:
+    """Kubernetes' tools take what is not named for not narrowed."""
+    spec = obj.get("spec")
+    named = {"spec": {**spec, "policyTypes": [*types_of(spec)]}} if spec else {}
+    return {**obj, "apiVersion": POLICIES_VERSION, **named}
+
+
+def _namespace(obj: Obj) -> Obj:
+    """Its finalizers are Kubernetes' own affair."""
+    spec = obj.get("spec")
+    if isinstance(spec, dict):
+        spec = {name: value for name, value in spec.items() if name != "finalizers"}
+    rest = {name: value for name, value in obj.items() if name not in ("spec", "status")}
+    return {**rest, "apiVersion": API_VERSION, "spec": spec or {}}
+
+
+def _shown_namespace(obj: Obj) -> Obj:
+    return {**obj, "apiVersion": "v1"}
+
+
+FORMS = (
+    KubernetesForm(
+        deployments.APPS_VERSION,
+        deployments.KIND,
+        "Workload",
+        deployments.workload_of,
+        deployments.deployment_of,
+        deployments.written_at,
+        deployments.schema,
+        deployments.holds,
+        deployments.ignored,
+    ),
+    KubernetesForm(
+        deployments.APPS_VERSION,
+        daemonsets.KIND,
+        "Workload",
+        daemonsets.workload_of,
+        daemonsets.daemonset_of,
+        daemonsets.written_at,
+        daemonsets.schema,
+        daemonsets.holds,
+        daemonsets.ignored,
+    ),
+    KubernetesForm(
+        deployments.APPS_VERSION,
+        statefulsets.KIND,
+        "Workload",
+        statefulsets.workload_of,
+        statefulsets.statefulset_of,
+        statefulsets.written_at,
+        statefulsets.schema,
+        statefulsets.holds,
+        statefulsets.ignored,
+    ),
+    KubernetesForm(
+        jobs.BATCH_VERSION,
+        jobs.KIND,
+        "Workload",
+        jobs.workload_of,
+        jobs.job_of,
+        jobs.written_at,
+        jobs.schema,
+        jobs.holds,
+        jobs.ignored,
+    ),
+    KubernetesForm(
+        bare_pods.VERSION,
+        bare_pods.KIND,
+        "Workload",
+        bare_pods.workload_of,
+        bare_pods.pod_of,
+        bare_pods.written_at,
+        bare_pods.schema,
+        bare_pods.holds,
+        bare_pods.ignored,
+    ),
+    KubernetesForm(
+        jobs.BATCH_VERSION,
+        cronjobs.KIND,
+        cronjobs.KIND,
+        cronjobs.ours,
+        cronjobs.shown,
+        cronjobs.written_at,
+        cronjobs.schema,
+        ignored=cronjobs.ignored,
+    ),
+    KubernetesForm(
+        "v1",
+        volume_claims.KIND,
+        volume_claims.KIND,
+        volume_claims.ours,
+        volume_claims.shown,
+        as_is,
+        volume_claims.form_schema,
+        ignored=volume_claims.ignored,
+    ),
+    _flat("ConfigMap"),
+    _flat("Secret", _with_texts),
+    KubernetesForm("v1", "Service", "Service", _service, _shown_service, as_is, lambda: schemas.schema("Service")),
+    KubernetesForm(
+        ingresses.NETWORKING_VERSION,
+        ingresses.KIND,
+        ingresses.KIND,
+        ingresses.ours,
+        ingresses.shown,
+        as_is,
+        lambda: schemas.schema("Ingress"),
+    ),
+    KubernetesForm(
+        POLICIES_VERSION,
+        "NetworkPolicy",
+        "NetworkPolicy",
+        _policy,
+        _shown_policy,
+        as_is,
+        lambda: schemas.schema("NetworkPolicy"),
+    ),
+    KubernetesForm(
+        "v1",
+        "Namespace",
+        "Namespace",
+        _namespace,
+        _shown_namespace,
+        as_is,
+        lambda: schemas.schema("Namespace"),
+    ),
+)

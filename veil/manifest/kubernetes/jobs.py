@@ -1,0 +1,136 @@
+"""A Job is a Workload that is to end, seen through Kubernetes' schema: one object, read and written under both kinds.
+
+Each completion is an Instance of its own, which keeps its number through its tries. What Kubernetes counts over all pods of a Job
+(backoffLimit, activeDeadlineSeconds) is counted for each of them here, by the node that runs it.
+"""
+
+from collections.abc import Iterator
+
+from veil.manifest import schemas
+from veil.manifest.ending import ended, is_to_end
+from veil.manifest.kubernetes import pod_owners
+from veil.manifest.kubernetes.pod_owners import PodOwner
+from veil.manifest.kubernetes.pods import described, is_bare
+from veil.manifest.parse import Path
+from veil.manifest.pod_labels import JOB_NAME
+from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
+from veil.types import Obj, rfc3339
+
+BATCH_VERSION = "batch/v1"
+KIND = "Job"
+
+BACKOFF_LIMIT_DEFAULT = 6
+"""Kubernetes' own."""
+
+_OF_TEMPLATE = ("activeDeadlineSeconds", "podFailurePolicy", "successPolicy")
+"""Fields that a Workload's template has, besides backoffLimit."""
+
+IGNORED = {
+    "manualSelector": "",
+    "completionMode": "",
+    "podReplacementPolicy": "",
+}
+"""Fields of a Job that change nothing here, and what their author should know."""
+
+_INSTEAD = {
+    "backoffLimitPerIndex": "is not taken: write backoffLimit, which counts for each pod here",
+    "maxFailedIndexes": "is not taken: once a pod has failed for good no further one is begun",
+}
+"""What cannot be had, and the way out."""
+
+OWNER = PodOwner(BATCH_VERSION, KIND, IGNORED, kept=("selector",))
+
+
+def holds(workload: Obj) -> bool:
+    """Whether it is shown as a Job: what runs for ever is a Deployment."""
+    spec = workload.get("spec") or {}
+    return is_to_end(spec) and not is_bare(spec)
+
+
+def workload_of(job: Obj) -> Obj:
+    """The Workload that a Job stands for."""
+    return OWNER.workload_of(job, _ours)
+
+
+def _ours(spec: Obj) -> None:
+    """Without completions, any success of a Job's pods means that all its work is done, and the others end by themselves."""
+    parallelism = spec["parallelism"] = spec.get("parallelism", 1)
+    spec["replicas"] = spec.pop("completions", parallelism or 1)
+    if suspended := spec.pop("suspend", False):
+        spec["paused"] = suspended
+    own = {"backoffLimit": spec.pop("backoffLimit", BACKOFF_LIMIT_DEFAULT)}
+    own |= {name: spec.pop(name, None) for name in _OF_TEMPLATE}
+    if isinstance(spec.get("template"), dict):
+        spec["template"] |= {name: value for name, value in own.items() if value is not None}
+
+
+def job_of(workload: Obj) -> Obj:
+    """A valid Workload that is to end as a Job: the inverse of :func:`workload_of`.
+
+    Where it has no backoffLimit null says so: left out means Kubernetes' default.
+    """
+
+    def change(spec: Obj, labels: Obj, kept: Obj) -> None:
+        kept.pop("selector", None)
+        if spec.get("strategy") == DEFAULT_STRATEGY:
+            del spec["strategy"]
+        spec["completions"] = spec.pop("replicas", 1)
+        spec["parallelism"] = spec.get("parallelism", spec["completions"])
+        if spec.pop("paused", False):
+            spec["suspend"] = True
+        pod = spec["template"]["spec"] if "template" in spec else {}
+        spec["backoffLimit"] = pod.pop("backoffLimit", None)
+        spec |= {name: pod.pop(name) for name in _OF_TEMPLATE if name in pod}
+        spec["selector"] = {"matchLabels": {JOB_NAME: workload["metadata"]["name"]}}
+
+    shown = OWNER.shown(workload, change)
+    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+
+
+def status_of(workload: Obj) -> Obj:
+    """What `kubectl get jobs` and `kubectl wait` look at: of the conditions only those that hold, as Kubernetes has them."""
+    status, record = workload["status"] or {}, ended(workload)
+    found = [one for one in status.get("conditions") or () if one["type"] in ("Complete", "Failed") and one["status"] == "True"]
+    shown: Obj = {name: status[name] for name in ("active", "succeeded", "failed") if name in status}
+    shown |= {"conditions": found} if found else {}
+    if "creationTimestamp" in workload["metadata"]:
+        shown["startTime"] = workload["metadata"]["creationTimestamp"]
+    if record is not None and any(one["type"] == "Complete" for one in found):
+        shown["completionTime"] = rfc3339(record.at_s)
+    shown["veilStatus"] = found[0]["type"] if found else "Suspended" if (workload.get("spec") or {}).get("paused") else "Running"
+    return shown
+
+
+def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
+    """Where the Job that ``workload`` was written as asks for something, and why nothing comes of it."""
+    return OWNER.unheard(workload)
+
+
+def schema() -> Schema:
+    """The fields of a Job, made of the Workload's: for those who ask what there is."""
+    fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
+    template = fields["template"]["properties"]
+    return OWNER.schema(
+        instead=_INSTEAD,
+        fields={
+            "completions": {**fields["replicas"], "description": "How many pods have to end well. Public."},
+            "parallelism": fields["parallelism"],
+            "backoffLimit": {**template["backoffLimit"], "default": BACKOFF_LIMIT_DEFAULT},
+            **{name: template[name] for name in _OF_TEMPLATE},
+            "ttlSecondsAfterFinished": fields["ttlSecondsAfterFinished"],
+            "suspend": fields["paused"],
+            "selector": described("Which pods are its own: always those with its name.", {}),
+        },
+    )
+
+
+def written_at(path: Path) -> Path:
+    """Where a Job has what a Workload has at ``path``."""
+    match path:
+        case ("spec", "replicas"):
+            return ("spec", "completions")
+        case ("spec", "paused"):
+            return ("spec", "suspend")
+        case ("spec", "template", name, *rest) if name in ("backoffLimit", *_OF_TEMPLATE):
+            return ("spec", name, *rest)
+    return pod_owners.written_at(path)

@@ -1,0 +1,195 @@
+"""Kubernetes' kinds that own pods, as forms of a Workload: a pod below their spec, and what a pod has no field for elsewhere.
+
+One Workload is read and written under its own kind and under one of these. What a Workload has and they have no field for is
+shown as an annotation of ``ANNOTATED``. What they say and Veil has no use for is kept in an annotation of the node that was
+asked, so that reading shows what was written and tools that compare find no difference.
+"""
+
+from collections.abc import Callable, Iterator, Mapping
+from typing import Any, NamedTuple
+
+from veil.manifest import schemas
+from veil.manifest.kubernetes.pod_placement import prefers
+from veil.manifest.kubernetes.pods import (
+    IGNORED,
+    IgnoredFields,
+    described,
+    is_as_it_is,
+    nothing,
+    pod_of,
+    taken,
+    template_of,
+    template_schema,
+)
+from veil.manifest.parse import Path
+from veil.manifest.schemas import API_VERSION, Schema
+from veil.manifest.sidecars import larger
+from veil.types import LABEL_WORKLOAD, Obj
+
+_YES_NO = {"true": True, "false": False}
+
+ANNOTATED: Mapping[str, tuple[tuple[str, ...], object]] = {
+    "veil.dev/confidential": (("confidential",), True),
+    "veil.dev/policy": (("placement", "policy"), "BinPack"),
+    "veil.dev/region": (("placement", "region"), None),
+    "veil.dev/vouched-labels": (("placement", "vouchedLabels"), None),
+    "veil.dev/network": (("template", "network"), "bridge"),
+    "veil.dev/fencing": (("template", "fencing"), None),
+    "veil.dev/runtime-class": (("template", "runtimeClass"), None),
+}
+"""Fields of a Workload's spec that Kubernetes' kinds have as annotations, and what they are without one (None: left out).
+
+Their template is sealed unless it says otherwise: whoever writes one does not expect its variables to be published. Its
+containers always have a network.
+"""
+
+_LEFT_OUT = ""
+"""The annotation's value for a field that has a default here and is not in the Workload."""
+
+
+class PodOwner(NamedTuple):
+    """One of Kubernetes' kinds that own pods."""
+
+    api_version: str
+    kind: str
+    ignored: Mapping[str, str]
+    """Fields of its spec that change nothing here, and what their author should know."""
+    kept: tuple[str, ...]
+    """Others that are only shown again."""
+
+    @property
+    def note(self) -> str:
+        """The annotation with what is written in one and means nothing here."""
+        return f"veil.dev/{self._own}"
+
+    @property
+    def _own(self) -> str:
+        return self.kind.lower()
+
+    def workload_of(self, obj: Obj, change: Callable[[Obj], None]) -> Obj:
+        """The Workload that ``obj`` stands for. ``change`` turns the fields of its spec into a Workload's, in place, once the
+        template is one. What has another form than it should is left to the Workload's schema."""
+        new: Obj = {**obj, "apiVersion": API_VERSION, "kind": "Workload"}
+        new.pop("status", None)
+        metadata, spec = obj.get("metadata"), obj.get("spec")
+        notes = (metadata.get("annotations") or {}) if isinstance(metadata, dict) else None
+        if not isinstance(metadata, dict) or not isinstance(notes, dict) or not isinstance(spec, dict):
+            return new
+        notes, spec, kept = dict(notes), dict(spec), IgnoredFields()
+        kept.own = taken(spec, (*self.kept, *self.ignored))
+        if isinstance(spec.get("template"), dict):
+            placement, spec["template"] = template_of(spec["template"], kept)
+            spec |= {"placement": placement} if placement else {}
+        change(spec)
+        whole = isinstance(spec.get("template"), dict)
+        for name, (path, otherwise) in ANNOTATED.items():
+            said = notes.pop(name, None)
+            value = otherwise if said is None else _YES_NO.get(said, said)
+            if value not in (None, _LEFT_OUT) and (whole or (said is not None and path[0] != "template")):
+                _set(spec, path, value)
+        if whole and spec["template"].get("hostNetwork"):
+            spec["template"].pop("network", None)
+        notes |= {self.note: kept.text(self._own)}
+        notes = {name: note for name, note in notes.items() if note}
+        return {**new, "metadata": {**metadata, "annotations": notes}, "spec": spec}
+
+    def shown(self, workload: Obj, change: Callable[[Obj, Obj, Obj], None]) -> Obj:
+        """A valid Workload as this kind, without its status: the inverse of :meth:`workload_of`. ``change`` turns the rest of the
+        spec into this kind's, in place. It is given the labels of the pods, and what was kept of the spec, to show another."""
+        metadata, spec = dict(workload["metadata"]), dict(workload.get("spec") or {})
+        notes = dict(metadata.get("annotations") or {})
+        kept = IgnoredFields.read(notes.pop(self.note, ""), self._own)
+        template, placement = dict(spec.pop("template", None) or {}), dict(spec.pop("placement", None) or {})
+        held = {"placement": placement, "template": template, "confidential": spec.pop("confidential", False)}
+        for name, (path, otherwise) in ANNOTATED.items():
+            value = _pop(held, path)
+            meaningless = path[0] == "template" and (not template or template.get("hostNetwork"))
+            if value != otherwise and not meaningless:
+                notes[name] = _LEFT_OUT if value is None else str(value).lower() if isinstance(value, bool) else str(value)
+        labels: Obj = {}
+        if template:
+            described = kept.metadata | (template.pop("metadata", None) or {})
+            labels = described["labels"] = described.get("labels") or {LABEL_WORKLOAD: metadata["name"]}
+            spec["template"] = {"metadata": described, "spec": pod_of(template, placement, labels, kept)}
+        change(spec, labels, kept.own)
+        spec |= kept.own
+        if notes:
+            metadata["annotations"] = notes
+        else:
+            metadata.pop("annotations", None)
+        rest = {name: value for name, value in workload.items() if name != "status"}
+        return {**rest, "apiVersion": self.api_version, "kind": self.kind, "metadata": metadata, "spec": spec}
+
+    def kept_of(self, workload: Obj) -> Obj:
+        """What was written of its spec and means nothing here."""
+        return IgnoredFields.read((workload["metadata"].get("annotations") or {}).get(self.note, ""), self._own).own
+
+    def unheard(self, workload: Obj) -> Iterator[tuple[Path, str]]:
+        """Where ``workload`` as it was written asks for something, and why nothing comes of it."""
+        kept = IgnoredFields.read((workload["metadata"].get("annotations") or {}).get(self.note, ""), self._own)
+        for part, path, ignored in (
+            (kept.own, ("spec",), self.ignored),
+            (kept.pod, ("spec", "template", "spec"), IGNORED["pod"]),
+        ):
+            for name, why in ignored.items():
+                if why and part.get(name) and not is_as_it_is(name, part[name]):
+                    yield (*path, name), f"is ignored: {why}"
+        template = (workload.get("spec") or {}).get("template") or {}
+        for index, init in enumerate(template.get("initContainers") or ()):
+            if more := larger(kept.containers.get(init["name"], {}), template):
+                where = ("spec", "template", "spec", "initContainers", index, "resources")
+                yield where, f"is ignored: it has what all containers ask for together, which is less {' and '.join(more)}"
+        if prefers(kept.pod.get("affinity")):
+            yield (
+                ("spec", "template", "spec", "affinity"),
+                "is ignored where it only prefers: veil.dev/policy: Spread does a part of it",
+            )
+
+    def schema(self, fields: Schema, instead: Mapping[str, str] | None = None) -> Schema:
+        """The fields of this kind, of whose spec ``fields`` are its own: for those who ask what there is.
+
+        ``instead``: what it has in Kubernetes alone, and the way out.
+        """
+        workload = schemas.schema("Workload")
+        spec = fields | nothing(self.ignored) | {"template": template_schema(workload)}
+        properties = {
+            "apiVersion": {"type": "string", "description": self.api_version},
+            "kind": {"type": "string", "description": self.kind},
+            "metadata": workload["properties"]["metadata"],
+            "spec": described(workload["properties"]["spec"]["description"], spec)
+            | {"required": ["template"], "x-veil-instead": instead or {}},
+            "status": workload["properties"]["status"],
+        }
+        return described("A Workload, seen through Kubernetes' schema.", properties)
+
+
+def written_at(path: Path) -> Path:
+    """Where Kubernetes' kinds have what a Workload has at ``path``, as far as that is the same in all of them."""
+    match path:
+        case ("spec", "template", "metadata", *_):
+            return path
+        case ("spec", "template", *rest):
+            return _annotation(path) or ("spec", "template", "spec", *rest)
+        case ("spec", "placement", ("nodeSelector" | "tolerations") as name, *rest):
+            return ("spec", "template", "spec", name, *(rest if name == "nodeSelector" else ()))
+        case ("spec", "placement" | "confidential", *_):
+            return _annotation(path) or ("spec", "template", "spec", "affinity")
+    return path
+
+
+def _annotation(path: Path) -> Path:
+    return next((("metadata", "annotations", name) for name, (place, _) in ANNOTATED.items() if path[1:] == place), ())
+
+
+def _set(spec: Obj, path: tuple[str, ...], value: object) -> None:
+    *above, last = path
+    for part in above:
+        spec = spec.setdefault(part, {})
+    spec.setdefault(last, value)
+
+
+def _pop(spec: Obj, path: tuple[str, ...]) -> Any:
+    *above, last = path
+    for part in above:
+        spec = spec[part]
+    return spec.pop(last, None)

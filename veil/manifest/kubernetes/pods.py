@@ -1,0 +1,210 @@
+"""The pods of Kubernetes' kinds, and the template and placement of a Workload: the same in two forms.
+
+What a pod says and Veil has no use for is set aside (:class:`IgnoredFields`), so that it can be shown again.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+import msgspec
+
+from veil.manifest.kubernetes.pod_placement import HOST, PLACING, placement_of, shown
+from veil.manifest.schemas import Schema
+from veil.manifest.sidecars import is_sidecar
+from veil.types import LABEL_WORKLOAD, Obj
+
+IGNORED: Mapping[str, Mapping[str, str]] = {
+    "pod": {
+        "serviceAccountName": "containers get no token of an API",
+        "serviceAccount": "containers get no token of an API",
+        "automountServiceAccountToken": "",
+        "enableServiceLinks": "",
+        "schedulerName": "nodes are chosen by a decision on ciphertexts",
+        "priorityClassName": "nothing is ended to make room",
+        "priority": "nothing is ended to make room",
+        "preemptionPolicy": "",
+        "topologySpreadConstraints": "the annotation veil.dev/policy: Spread does a part of it",
+        "readinessGates": "nobody sets such conditions here: a pod is ready when its containers are",
+        "hostname": "programs know themselves by the name of their pod",
+        "subdomain": "a Service gives names",
+        "setHostnameAsFQDN": "programs know themselves by the name of their pod",
+        "hostUsers": "",
+        "os": "",
+        "overhead": "",
+    },
+    "container": {
+        "terminationMessagePath": "",
+        "terminationMessagePolicy": "",
+        "stdin": "",
+        "stdinOnce": "",
+        "tty": "",
+        "resizePolicy": "",
+    },
+}
+"""Fields of pods and of their containers that change nothing here, and what their author should know."""
+
+_AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
+    "hostPID": (False,),
+    "hostIPC": (False,),
+    "dnsPolicy": ("ClusterFirst", "ClusterFirstWithHostNet", "Default"),
+    "schedulerName": ("default-scheduler",),
+    "setHostnameAsFQDN": (False,),
+    "shareProcessNamespace": (False,),
+    "schedulingGates": ([],),
+    "resourceClaims": ([],),
+    "ephemeralContainers": ([],),
+}
+"""What these fields say when they change nothing: tools write them out."""
+
+_INSTEAD = {
+    "pod": {
+        "shareProcessNamespace": "is not taken: containers of a pod share a network and volumes, not their processes",
+        "affinity": "can require single values of nodes' labels, and a podAntiAffinity of these pods by kubernetes.io/hostname: "
+        "choose nodes by nodeSelector",
+        "nodeName": "is not taken: select the node by its label kubernetes.io/hostname (nodeSelector)",
+    },
+    "container": {
+        "restartPolicy": "is not taken: all containers have that of their pod",
+        "volumeDevices": "is not taken: data is in directories, which volumeMounts name",
+    },
+}
+"""What cannot be had, and the way out."""
+
+_READ_ONLY = "readOnlyRootFilesystem"
+
+NUMBER, OWN_NAME = "Number", "Name"
+"""The ``identity`` of a template whose programs know themselves by their replica's number, and of one whose only replica has the
+workload's name: that is a Pod which nobody owns."""
+
+
+def is_bare(spec: Obj) -> bool:
+    """Whether a Workload is shown as a Pod that nobody owns."""
+    return (spec.get("template") or {}).get("identity") == OWN_NAME
+
+
+class IgnoredFields:
+    """What means nothing here, by where it stood: of the object itself, its pods, their metadata, their containers by name."""
+
+    def __init__(self) -> None:
+        self.own: Obj = {}
+        self.metadata: Obj = {}
+        self.pod: Obj = {}
+        self.containers: dict[str, Obj] = {}
+
+    def text(self, own: str) -> str:
+        parts = {own: self.own, "metadata": self.metadata, "pod": self.pod, "containers": self.containers}
+        parts = {name: part for name, part in parts.items() if part}
+        return msgspec.json.encode(parts, order="sorted").decode() if parts else ""
+
+    @classmethod
+    def read(cls, text: str, own: str) -> "IgnoredFields":
+        """Users can write annotations: what has another form is as if it were not there."""
+        kept = cls()
+        try:
+            parts = msgspec.json.decode(text or "{}", type=dict[str, dict[str, Any]])
+        except msgspec.DecodeError:
+            return kept
+        kept.own, kept.metadata, kept.pod = parts.get(own, {}), parts.get("metadata", {}), parts.get("pod", {})
+        kept.containers = {name: part for name, part in parts.get("containers", {}).items() if isinstance(part, dict)}
+        return kept
+
+
+def is_as_it_is(name: str, value: Any) -> bool:
+    """Whether a pod's field says what is so anyway."""
+    return value in _AS_IT_IS.get(name, ())
+
+
+def taken(part: Obj, names: tuple[str, ...]) -> Obj:
+    return {name: part.pop(name) for name in names if name in part}
+
+
+def template_of(template: Obj, kept: IgnoredFields) -> tuple[Obj, Obj]:
+    """Placement and template of a Workload, from what Kubernetes calls a template."""
+    said = template.get("metadata") or {}
+    metadata = {key: value for key, value in said.items() if key != "creationTimestamp"} if isinstance(said, dict) else {}
+    kept.metadata = taken(metadata, ("name", "namespace"))
+    if isinstance(metadata.get("labels"), dict):
+        metadata["labels"] = {name: value for name, value in metadata["labels"].items() if name != LABEL_WORKLOAD}
+    metadata = {key: value for key, value in metadata.items() if value}
+    new: Obj = {"metadata": metadata} if metadata else {} if isinstance(said, dict) else {"metadata": said}
+    if not isinstance(template.get("spec"), dict):
+        return {}, new
+    pod = dict(template["spec"])
+    kept.pod = taken(pod, (*IGNORED["pod"], *(name for name, value in pod.items() if is_as_it_is(name, value))))
+    placement, unheard = placement_of(pod, metadata.get("labels") or {})
+    kept.pod |= unheard
+    for kind in ("containers", "initContainers"):
+        if isinstance(pod.get(kind), list):
+            is_first = kind == "initContainers"
+            pod[kind] = [_container(item, kept, is_first=is_first) if isinstance(item, dict) else item for item in pod[kind]]
+    return placement, new | pod
+
+
+def _container(container: Obj, kept: IgnoredFields, *, is_first: bool) -> Obj:
+    new = dict(container)
+    ignored_here = taken(new, tuple(IGNORED["container"]))
+    if is_first and not is_sidecar(container):
+        ignored_here |= taken(new, ("resources", "ports"))
+    if isinstance(context := new.get("securityContext"), dict):
+        context = new["securityContext"] = dict(context)
+        if context.pop(_READ_ONLY, False):
+            new[_READ_ONLY] = True
+        if isinstance(capabilities := context.get("capabilities"), dict):
+            context["capabilities"] = {kind: _in_capitals(names) for kind, names in capabilities.items()}
+        if not context:
+            del new["securityContext"]
+    if ignored_here and isinstance(container.get("name"), str):
+        kept.containers[container["name"]] = ignored_here
+    return new
+
+
+def _in_capitals(names: Any) -> Any:
+    """Kubernetes' runtimes take capabilities in small letters, too. Anything but a list of texts is left to the schema."""
+    return [name.upper() if isinstance(name, str) else name for name in names] if isinstance(names, list) else names
+
+
+def pod_of(template: Obj, placement: Obj, labels: Obj, kept: IgnoredFields) -> Obj:
+    """The pod of a valid Workload whose pods have these ``labels``."""
+    pod = {**template, **{name: value for name, value in kept.pod.items() if name not in PLACING}}
+    for kind in ("containers", "initContainers"):
+        if kind in pod:
+            pod[kind] = [_shown_container(container, kept.containers.get(container["name"], {})) for container in pod[kind]]
+    return pod | shown(placement, labels, kept.pod)
+
+
+def _shown_container(container: Obj, kept: Obj) -> Obj:
+    new = {**container, **kept}
+    if new.pop(_READ_ONLY, False):
+        new["securityContext"] = {**new.get("securityContext", {}), _READ_ONLY: True}
+    return new
+
+
+def described(description: str, properties: Schema) -> Schema:
+    """The schema of an object."""
+    return {"type": "object", "description": description, **({"properties": properties} if properties else {})}
+
+
+def nothing(ignored: Mapping[str, str]) -> Schema:
+    """The schemas of fields that change nothing."""
+    return {name: {"description": f"Changes nothing here{why and ': '}{why}."} for name, why in ignored.items()}
+
+
+def template_schema(workload: Schema) -> Schema:
+    """The fields of pods, made of the Workload's."""
+    fields = workload["properties"]["spec"]["properties"]
+    template, placement = dict(fields["template"]["properties"]), fields["placement"]["properties"]
+    metadata = template.pop("metadata")
+    for name in ("network", "fencing", "runtimeClass", "backoffLimit"):
+        del template[name]
+    for kind in ("containers", "initContainers"):
+        items = template[kind]["items"]
+        known = {**items["properties"], **nothing(IGNORED["container"])}
+        context = known["securityContext"]
+        known["securityContext"] = {**context, "properties": {**context["properties"], _READ_ONLY: known.pop(_READ_ONLY)}}
+        template[kind] = {**template[kind], "items": {**items, "properties": known, "x-veil-instead": _INSTEAD["container"]}}
+    pod = nothing(IGNORED["pod"]) | template | {"nodeSelector": placement["nodeSelector"]}
+    pod["tolerations"] = {"type": "array", "description": placement["tolerations"]["description"], "items": {"type": "object"}}
+    apart = f"A podAntiAffinity of the template's labels by {HOST}: {placement['antiAffinity']['description']}"
+    pod["affinity"] = described(apart, {})
+    spec = described("Its containers and volumes.", pod) | {"x-veil-instead": _INSTEAD["pod"]}
+    return described("What each pod runs.", {"metadata": metadata, "spec": spec})

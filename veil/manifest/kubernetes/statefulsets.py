@@ -1,0 +1,176 @@
+"""A StatefulSet is a Workload whose replicas are known by their number, seen through Kubernetes' schema.
+
+Each volumeClaimTemplate is a volume with a claim in the Workload's template: a directory of the node on which the replica first
+ran.
+"""
+
+from collections.abc import Iterator
+
+from veil.manifest import schemas
+from veil.manifest.ending import is_to_end
+from veil.manifest.kubernetes import pod_owners
+from veil.manifest.kubernetes.deployments import APPS_VERSION, available_of
+from veil.manifest.kubernetes.pod_owners import PodOwner
+from veil.manifest.kubernetes.pod_placement import selects
+from veil.manifest.kubernetes.pods import NUMBER, described
+from veil.manifest.kubernetes.volume_claims import FIELDS, asked_of, unmet
+from veil.manifest.parse import Path
+from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
+from veil.types import Obj
+
+KIND = "StatefulSet"
+
+IGNORED = {
+    "revisionHistoryLimit": "",
+    "persistentVolumeClaimRetentionPolicy": "data stays for a week after its StatefulSet, and as long as that is there",
+}
+"""Fields of a StatefulSet that change nothing here, and what their author should know."""
+
+_POLICIES = {"OrderedReady": False, "Parallel": True}
+"""What a podManagementPolicy says of ``parallel``."""
+
+TEMPLATES = "volumeClaimTemplates"
+
+OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector", "serviceName", TEMPLATES))
+
+
+def holds(workload: Obj) -> bool:
+    """Whether it is shown as a StatefulSet."""
+    spec = workload.get("spec") or {}
+    return bool(spec.get("ordered")) and not is_to_end(spec)
+
+
+def workload_of(statefulset: Obj) -> Obj:
+    """The Workload that a StatefulSet stands for."""
+    spec = statefulset.get("spec")
+    claims = spec.get(TEMPLATES) if isinstance(spec, dict) else None
+    return OWNER.workload_of(statefulset, lambda spec: _ours(spec, claims))
+
+
+def _ours(spec: Obj, claims: object) -> None:
+    spec["ordered"] = True
+    policy = spec.pop("podManagementPolicy", "OrderedReady")
+    if parallel := _POLICIES.get(policy, policy) if isinstance(policy, str) else policy:
+        spec["parallel"] = parallel
+    strategy = spec.pop("updateStrategy", None) or {}
+    rolling = (strategy.get("rollingUpdate") or {}) if isinstance(strategy, dict) else {}
+    if isinstance(rolling, dict) and rolling.get("partition"):
+        spec["partition"] = rolling["partition"]
+    if unlike := _unlike_ours(strategy):
+        spec["strategy"] = unlike
+    template = spec.get("template")
+    if not isinstance(template, dict):
+        return
+    template["identity"] = NUMBER
+    volumes = template.get("volumes") or []
+    if isinstance(volumes, list) and claims:
+        template["volumes"] = [*volumes, *(map(_volume, claims) if isinstance(claims, list) else [{"claim": claims}])]
+
+
+def _unlike_ours(strategy: object) -> object:
+    """What of an updateStrategy the schema is to refuse: here replicas are replaced one by one, from the highest number down."""
+    if not isinstance(strategy, dict):
+        return strategy
+    return {"type": strategy["type"]} if strategy.get("type", "RollingUpdate") != "RollingUpdate" else {}
+
+
+def _volume(claim: object) -> Obj:
+    """What has another form than it should, or asks for more than a directory, is left to the schema."""
+    try:
+        asked = dict(claim["spec"])  # type: ignore[index]
+        size = asked.pop("resources")["requests"]["storage"]
+        more = {name: value for name, value in asked.items() if name not in FIELDS}
+        return {"name": claim["metadata"]["name"], "claim": {"size": size, **more}}  # type: ignore[index]
+    except (KeyError, TypeError, ValueError):
+        return {"claim": claim}
+
+
+def statefulset_of(workload: Obj) -> Obj:
+    """A valid Workload as a StatefulSet: the inverse of :func:`workload_of`."""
+
+    def change(spec: Obj, labels: Obj, kept: Obj) -> None:
+        spec.pop("ordered", None)
+        spec["podManagementPolicy"] = "Parallel" if spec.pop("parallel", False) else "OrderedReady"
+        spec["updateStrategy"] = {"type": "RollingUpdate", "rollingUpdate": {"partition": spec.pop("partition", 0)}}
+        if spec.get("strategy") == DEFAULT_STRATEGY:
+            del spec["strategy"]
+        if labels:
+            selector = kept.pop("selector", None)
+            spec["selector"] = selector if selects(selector, labels) else {"matchLabels": labels}
+            pod = spec["template"]["spec"]
+            if pod.get("identity") == NUMBER:
+                del pod["identity"]
+            written = kept.pop(TEMPLATES, None)
+            if claims := [volume for volume in pod.get("volumes") or () if "claim" in volume]:
+                pod["volumes"] = [volume for volume in pod["volumes"] if volume not in claims]
+                is_same = isinstance(written, list) and [_volume(claim) for claim in written] == claims
+                spec[TEMPLATES] = written if is_same else [_claim(volume) for volume in claims]
+
+    shown = OWNER.shown(workload, change)
+    return shown | ({"status": status_of(workload)} if "status" in workload else {})
+
+
+def _claim(volume: Obj) -> Obj:
+    return {"metadata": {"name": volume["name"]}, "spec": asked_of(volume["claim"]["size"])}
+
+
+def claim_name(volume: str, workload: str, replica: int) -> str:
+    """The name of a replica's PersistentVolumeClaim."""
+    return f"{volume}-{workload}-{replica}"
+
+
+def status_of(workload: Obj) -> Obj:
+    """What `kubectl get statefulsets` and `kubectl rollout status` look at."""
+    status, name = workload["status"] or {}, workload["metadata"]["name"]
+    updated = int(status.get("updatedReplicas", 0))
+    newest = f"{name}-{workload['metadata'].get('generation', 0)}"
+    is_rolled_out = updated >= int((workload.get("spec") or {}).get("replicas", 1))
+    shown = {key: value for key, value in status.items() if key != "data"}
+    return shown | {
+        "availableReplicas": available_of(status),
+        "currentReplicas": updated,
+        "updateRevision": newest,
+        "currentRevision": newest if is_rolled_out else f"{name}-old",
+    }
+
+
+def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
+    """Where the StatefulSet that ``workload`` was written as asks for something, and why nothing comes of it."""
+    yield from OWNER.unheard(workload)
+    claims = OWNER.kept_of(workload).get(TEMPLATES)
+    for index, claim in enumerate(claims if isinstance(claims, list) else ()):
+        for name in unmet(claim["spec"]) if "name" in _volume(claim) else ():
+            yield ("spec", TEMPLATES, index, "spec", name), "is ignored: each replica has a directory of its node"
+
+
+def schema() -> Schema:
+    """The fields of a StatefulSet, made of the Workload's: for those who ask what there is."""
+    fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
+    partition = described("How far it goes.", {"partition": fields["partition"]})
+    rolling = {"type": {"type": "string", "enum": ["RollingUpdate"]}, "rollingUpdate": partition}
+    claims = "For each replica a directory of the node on which it first ran, where it stays. Of each: its name, and how large."
+    return OWNER.schema(
+        {
+            "replicas": fields["replicas"],
+            "minReadySeconds": fields["minReadySeconds"],
+            "selector": described("Which pods are its own: always those of its template.", {}),
+            "podManagementPolicy": described(fields["parallel"]["description"], {}) | {"type": "string", "enum": [*_POLICIES]},
+            "updateStrategy": described("Always from the highest number down, one after the other.", rolling),
+            "serviceName": {"type": "string", "description": "Kept, and shown again."},
+            TEMPLATES: {"type": "array", "description": claims, "items": {"type": "object"}},
+        }
+    )
+
+
+def written_at(path: Path) -> Path:
+    """Where a StatefulSet has what a Workload has at ``path``."""
+    match path:
+        case ("spec", "template", "volumes", int(), "claim", *rest):
+            return ("spec", TEMPLATES, *rest)
+        case ("spec", "partition"):
+            return ("spec", "updateStrategy", "rollingUpdate", "partition")
+        case ("spec", "parallel"):
+            return ("spec", "podManagementPolicy")
+        case ("spec", "strategy", *rest):
+            return ("spec", "updateStrategy", *rest)
+    return pod_owners.written_at(path)

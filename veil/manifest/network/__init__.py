@@ -1,0 +1,1 @@
+"""Works out what Services, Ingresses and NetworkPolicies mean for the workloads of a namespace."""

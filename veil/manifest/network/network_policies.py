@@ -1,0 +1,309 @@
+"""NetworkPolicies of Kubernetes: what they come to for the workloads of their namespace. Pure.
+
+Namespaces are apart anyway, so that a policy only narrows within its own. It selects workloads by the labels that their pods
+show, as a Service does. What it allows adds to what others allow; whoever is selected by one reaches, or is reached by, nobody
+else.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from ipaddress import IPv4Network, ip_network
+from typing import Any, NamedTuple
+
+from veil.manifest.network.services import labels_of, ports_of, template_of
+from veil.manifest.parse import Path
+from veil.types import Obj, PeerId
+from veil.wire.codec import encode
+from veil.wire.network_policies import (
+    NOTHING,
+    POLICIES_MAX,
+    POLICIES_MAX_BYTES,
+    RULES_MAX,
+    NamespacePolicies,
+    OutsideNetwork,
+    PolicyRule,
+    PortRange,
+    ReadPolicy,
+    RuledWorkload,
+    Workloads,
+)
+
+NAME_LABEL = "kubernetes.io/metadata.name"
+"""The label by which selectors name a namespace."""
+
+NAMES_PORT = 53
+
+OF_REPLICAS = (
+    *("veil.dev/generation", "veil.dev/replica", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"),
+    *("pod-template-hash", "controller-revision-hash"),
+)
+"""Labels that tell pods of one workload apart."""
+
+Labels = Mapping[str, str]
+
+
+class _Workload(NamedTuple):
+    """What selectors and names of ports are looked up in."""
+
+    labels: Labels
+    ports: Mapping[str, tuple[str, int]]
+    """Protocol and number by name."""
+
+
+class _Space(NamedTuple):
+    """A namespace."""
+
+    name: str
+    workloads: Mapping[str, _Workload]
+
+
+class _Peers(NamedTuple):
+    """The other end, as one rule means it."""
+
+    anybody: bool
+    workloads: Workloads
+    networks: tuple[OutsideNetwork, ...]
+    resolves: bool
+    """Whether the cluster's resolver is among them."""
+
+
+def matches(selector: Obj, labels: Labels) -> bool:
+    """Whether ``labels`` are what a LabelSelector asks for; an empty one asks for nothing."""
+    wanted = selector.get("matchLabels") or {}
+    return wanted.items() <= labels.items() and all(_holds(one, labels) for one in selector.get("matchExpressions") or ())
+
+
+def _holds(expression: Obj, labels: Labels) -> bool:
+    value, values = labels.get(expression["key"]), expression.get("values") or ()
+    match expression["operator"]:
+        case "In":
+            return value in values
+        case "NotIn":
+            return value not in values
+        case "Exists":
+            return value is not None
+    return value is None
+
+
+def read_policies(
+    policies: Iterable[Obj], workloads: Iterable[Obj], peers: Callable[[str], tuple[PeerId, ...]]
+) -> NamespacePolicies | None:
+    """Those of one namespace; None where it has none. ``peers`` gives the nodes that run a workload."""
+    listed = sorted(policies, key=lambda one: str(one["metadata"]["name"]))
+    if not listed:
+        return None
+    known = {str(one["metadata"]["name"]): _seen(one) for one in workloads if template_of(one)}
+    space = _Space(str(listed[0]["metadata"].get("namespace", "")), known)
+    found: list[ReadPolicy] = []
+    room = POLICIES_MAX_BYTES
+    for policy in listed:
+        read = _read(policy, space)
+        room -= len(encode(read))
+        if room < 0 or len(found) == POLICIES_MAX:
+            found.append(NOTHING)
+            break
+        found.append(read)
+    return NamespacePolicies(
+        workloads=tuple(RuledWorkload(name=name, peers=peers(name)) for name in sorted(known)), policies=tuple(found)
+    )
+
+
+def _seen(workload: Obj) -> _Workload:
+    return _Workload(
+        labels_of(workload),
+        {
+            str(port["name"]): (protocol, int(port["containerPort"]))
+            for protocol in ("TCP", "UDP")
+            for port in ports_of(workload, protocol)
+            if port.get("name")
+        },
+    )
+
+
+def _read(policy: Obj, space: _Space) -> ReadPolicy:
+    """One that this node may not read allows nothing to anybody."""
+    spec: Obj = policy.get("spec") or {}
+    if not spec:
+        return NOTHING
+    selected, types = _selected(spec.get("podSelector") or {}, space), types_of(spec)
+    ingress, egress = (
+        tuple(rule for one in spec.get(name.lower()) or () for rule in make(one, selected, space)) if name in types else None
+        for name, make in (("Ingress", _entering), ("Egress", _leaving))
+    )
+    if max(len(ingress or ()), len(egress or ())) > RULES_MAX:
+        return NOTHING
+    return ReadPolicy(selected=selected, ingress=ingress, egress=egress)
+
+
+def types_of(spec: Obj) -> Iterable[str]:
+    """The directions that a policy narrows."""
+    return spec.get("policyTypes") or (["Ingress", "Egress"] if spec.get("egress") else ["Ingress"])
+
+
+def _selected(selector: Obj, space: _Space) -> Workloads:
+    if not selector.get("matchLabels") and not selector.get("matchExpressions"):
+        return None
+    return tuple(name for name in sorted(space.workloads) if matches(selector, space.workloads[name].labels))
+
+
+def _peers(listed: Iterable[Obj], space: _Space) -> _Peers:
+    one_by_one = [*listed]
+    if not one_by_one:
+        return _Peers(True, (), (), True)
+    workloads: set[str] | None = set()
+    networks: list[OutsideNetwork] = []
+    resolves = False
+    for peer in one_by_one:
+        if "ipBlock" in peer:
+            networks += _network(peer["ipBlock"])
+            resolves = True
+            continue
+        if "namespaceSelector" in peer:
+            is_own = means_own(peer["namespaceSelector"], space.name)
+            resolves = resolves or not is_own or not any(peer["namespaceSelector"].values())
+            if not is_own:
+                continue
+        selected = _selected(peer.get("podSelector") or {}, space)
+        workloads = None if selected is None or workloads is None else workloads | {*selected}
+    return _Peers(False, None if workloads is None else tuple(sorted(workloads)), tuple(networks), resolves)
+
+
+def _network(block: Obj) -> Iterator[OutsideNetwork]:
+    """Instances reach, and are reached, by IPv4 alone."""
+    network = ip_network(str(block["cidr"]), strict=False)
+    if isinstance(network, IPv4Network):
+        without = (ip_network(str(one), strict=False) for one in block.get("except") or ())
+        yield OutsideNetwork(network=network, without=tuple(one for one in without if isinstance(one, IPv4Network)))
+
+
+def means_own(selector: Obj, namespace: str = "") -> bool:
+    """Whether a namespaceSelector means the policy's own namespace, which other ones than ``namespace`` are not. Only that one's
+    name is known of it; while it is not even that, any name may be."""
+    keys = {*(selector.get("matchLabels") or {}), *(one["key"] for one in selector.get("matchExpressions") or ())}
+    return keys <= {NAME_LABEL} and (not namespace or matches(selector, {NAME_LABEL: namespace}))
+
+
+def _entering(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:
+    """Names of ports are those of whoever is selected."""
+    peers = _peers(rule.get("from") or (), space)
+    for to, ports in _by_ports(rule, selected, space):
+        yield PolicyRule(
+            selected=to, anybody=peers.anybody, workloads=peers.workloads, networks=peers.networks, ports=ports, resolves=False
+        )
+
+
+def _leaving(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:
+    """Names of ports are those of the other end, and only workloads have some."""
+    peers = _peers(rule.get("to") or (), space)
+    if not _has_names(rule):
+        ports = _ranges(rule, {})
+        resolves = peers.resolves and (not ports or any(one.first <= NAMES_PORT <= one.last for one in ports))
+        yield PolicyRule(
+            selected=None,
+            anybody=peers.anybody,
+            workloads=peers.workloads,
+            networks=peers.networks,
+            ports=ports,
+            resolves=resolves,
+        )
+        return
+    for to, ports in _by_ports(rule, None if peers.anybody else peers.workloads, space):
+        yield PolicyRule(selected=None, anybody=False, workloads=to, networks=(), ports=ports, resolves=False)
+    if ports := _ranges(rule, {}):
+        yield PolicyRule(
+            selected=None, anybody=peers.anybody, workloads=(), networks=peers.networks, ports=ports, resolves=peers.resolves
+        )
+
+
+def _by_ports(rule: Obj, workloads: Workloads, space: _Space) -> Iterator[tuple[Workloads, tuple[PortRange, ...]]]:
+    """``workloads`` by what the names of ports are with them; those that have none of them are left out."""
+    if not _has_names(rule):
+        yield workloads, _ranges(rule, {})
+        return
+    groups: dict[tuple[PortRange, ...], list[str]] = {}
+    for name in sorted(space.workloads) if workloads is None else workloads:
+        if ports := _ranges(rule, space.workloads[name].ports):
+            groups.setdefault(ports, []).append(name)
+    yield from ((tuple(names), ports) for ports, names in groups.items())
+
+
+def _has_names(rule: Obj) -> bool:
+    return any(isinstance(port.get("port"), str) for port in rule.get("ports") or ())
+
+
+def _ranges(rule: Obj, named: Mapping[str, tuple[str, int]]) -> tuple[PortRange, ...]:
+    found = []
+    for port in rule.get("ports") or ():
+        protocol, first = port.get("protocol", "TCP"), port.get("port")
+        if isinstance(first, str):
+            known, first = named.get(first, ("", 0))
+            if known != protocol:
+                continue
+        last = port.get("endPort", first or 65535)
+        found.append(PortRange(protocol=protocol, first=first or 1, last=last))
+    return tuple(found)
+
+
+# what a schema cannot say
+
+
+def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
+    """Each rule that a NetworkPolicy breaks."""
+    spec: Obj = obj["spec"]
+    namespace = str(obj["metadata"].get("namespace", ""))
+    yield from _broken_selector(spec.get("podSelector") or {}, ("spec", "podSelector"))
+    for direction, side in (("ingress", "from"), ("egress", "to")):
+        for index, rule in enumerate(spec.get(direction) or ()):
+            here: Path = ("spec", direction, index)
+            for number, port in enumerate(rule.get("ports") or ()):
+                yield from _broken_port(port, (*here, "ports", number))
+            for number, peer in enumerate(rule.get(side) or ()):
+                yield from _broken_peer(peer, (*here, side, number))
+                if not means_own(peer.get("namespaceSelector") or {}, namespace) and not (side == "to" and _is_for_names(rule)):
+                    yield (*here, side, number, "namespaceSelector"), _FOREIGN[side]
+
+
+_FOREIGN = {
+    "from": "means other namespaces, whose instances never reach this one: remove it. Their clients can come in at a Service of "
+    "type LoadBalancer, and are allowed by ipBlock",
+    "to": "means other namespaces, which instances of this one never reach: remove it. What they offer at an address outside is "
+    "allowed by ipBlock",
+}
+
+
+def _is_for_names(rule: Obj) -> bool:
+    """Whether it is the usual one that lets pods ask the cluster's resolver, wherever that runs."""
+    ports = rule.get("ports") or ()
+    return bool(ports) and all(port.get("port") == NAMES_PORT and "endPort" not in port for port in ports)
+
+
+def _broken_peer(peer: Obj, path: Path) -> Iterator[tuple[Path, str]]:
+    yield from _broken_selector(peer.get("podSelector") or {}, (*path, "podSelector"))
+    yield from _broken_selector(peer.get("namespaceSelector") or {}, (*path, "namespaceSelector"))
+    if "ipBlock" not in peer:
+        return
+    if len(peer) > 1:
+        yield (*path, "ipBlock"), "stands alone: write the selector as a peer of its own"
+    inside: Any = ip_network(str(peer["ipBlock"]["cidr"]), strict=False)
+    for number, text in enumerate(peer["ipBlock"].get("except") or ()):
+        one: Any = ip_network(str(text), strict=False)
+        if one.version != inside.version or not one.subnet_of(inside):
+            yield (*path, "ipBlock", "except", number), f"is not inside {inside}"
+
+
+def _broken_selector(selector: Obj, path: Path) -> Iterator[tuple[Path, str]]:
+    one_by_one = "tells replicas of one workload apart, and a policy is for whole workloads: select them by another label"
+    for key in selector.get("matchLabels") or {}:
+        if key in OF_REPLICAS:
+            yield (*path, "matchLabels", key), one_by_one
+    for index, expression in enumerate(selector.get("matchExpressions") or ()):
+        if expression["key"] in OF_REPLICAS:
+            yield (*path, "matchExpressions", index, "key"), one_by_one
+        if bool(expression.get("values")) != (expression["operator"] in ("In", "NotIn")):
+            yield (*path, "matchExpressions", index, "values"), "belong to In and NotIn, which need some"
+
+
+def _broken_port(port: Obj, path: Path) -> Iterator[tuple[Path, str]]:
+    if "endPort" in port and not isinstance(port.get("port"), int):
+        yield (*path, "endPort"), "needs port, as a number"
+    elif port.get("endPort", 65535) < (port["port"] if isinstance(port.get("port"), int) else 0):
+        yield (*path, "endPort"), "must not be below port"

@@ -1,0 +1,58 @@
+"""Why a Service leads nowhere, as far as what was written tells. Pure."""
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from veil.manifest.network.node_ports import OPENS
+from veil.manifest.network.services import ports_of
+from veil.types import Obj
+
+NONE_SELECTED = "NoneSelected"
+PORT_NOT_LISTED = "PortNotListed"
+
+NAMED_MAX = 3
+
+
+class ServiceFault(NamedTuple):
+    """``reason`` is one of the above."""
+
+    reason: str
+    message: str
+
+
+def fault_of(service: Obj, selected: Sequence[Obj], *, open_inside: bool = False) -> ServiceFault | None:
+    """The first one, of a Service and the workloads that it selects. ``open_inside``: whether programs of its namespace reach
+    ports that no container lists; clients from outside never do.
+    """
+    spec: Obj = service.get("spec") or {}
+    if not selected:
+        selector = spec.get("selector") or {}
+        asked = ", ".join(f"{name}={value}" for name, value in sorted(selector.items()))
+        return ServiceFault(NONE_SELECTED, f"no pods have the labels {asked}" if asked else "it has no selector")
+    ports = [port for port in spec.get("ports") or () if not open_inside or spec.get("type") in OPENS or _is_named(port)]
+    unlisted = [*_unlisted(ports, selected)]
+    return ServiceFault(PORT_NOT_LISTED, "; ".join(unlisted[:NAMED_MAX])) if unlisted else None
+
+
+def _is_named(port: Obj) -> bool:
+    """Whether it leads to a port by its name, which only a list of ports gives."""
+    return isinstance(port.get("targetPort"), str)
+
+
+def _unlisted(ports: Sequence[Obj], selected: Sequence[Obj]) -> Iterator[str]:
+    """Of each port the workloads at which it leads nowhere."""
+    for port in ports:
+        target: int | str = port["targetPort"] if "targetPort" in port else port["port"]
+        protocol = port.get("protocol", "TCP")
+        without = [str(one["metadata"]["name"]) for one in selected if not _is_listed(target, protocol, one)]
+        if without:
+            shown = ", ".join(without[:NAMED_MAX]) + (" …" if len(without) > NAMED_MAX else "")
+            what = f"port {target}" if isinstance(target, int) else f'a port with the name "{target}"'
+            yield f"port {port['port']} leads to {what} ({protocol}), which no container of {shown} lists"
+
+
+def _is_listed(target: int | str, protocol: str, workload: Obj) -> bool:
+    """Containers that list none are reached at any, by its number."""
+    if isinstance(target, int) and not ports_of(workload, "TCP") + ports_of(workload, "UDP"):
+        return True
+    return any(target in (one["containerPort"], one.get("name")) for one in ports_of(workload, protocol))

@@ -1,0 +1,169 @@
+"""Which names Instances of a namespace find, and which workloads' ports are behind them. Pure.
+
+A workload whose containers list ports has its own name, and so has one that has a network and lists none: that is reached at
+any port, as databases of compose files are. A Service gives another name, to all workloads whose pods have the labels that it
+selects, as in Kubernetes; one that is called as a workload takes its place. One without an address of its own
+(``clusterIP: None``, "headless") is there for names alone: programs connect to the replicas' own ports.
+"""
+
+from collections.abc import Iterable, Mapping
+from typing import NamedTuple
+
+from veil.manifest.ending import ends
+from veil.manifest.kubernetes.deployments import deployment_of
+from veil.manifest.pod_labels import JOB_NAME
+from veil.manifest.sidecars import lasting
+from veil.types import LABEL_WORKLOAD, Obj
+from veil.wire.network_policies import Protocol
+
+UNLISTED, OPEN = "unlistedPorts", "Open"
+"""Of a Namespace's spec: there from the begin in those that this release makes."""
+
+
+class WorkloadPorts(NamedTuple):
+    """A workload, and its own port behind each of the name's."""
+
+    workload: str
+    targets: tuple[int, ...]
+    udp_targets: tuple[int, ...] = ()
+
+
+class PortCalled(NamedTuple):
+    """What a port is called."""
+
+    name: str
+    protocol: Protocol
+    port: int
+
+
+class Listed(NamedTuple):
+    """One name."""
+
+    name: str
+    ports: tuple[int, ...]
+    """For TCP. Where there are none for UDP either, it is any, which is then the workload's own as well."""
+    workloads: tuple[WorkloadPorts, ...]
+    unready: bool = False
+    """Whether it leads to replicas that run and are not ready yet."""
+    udp_ports: tuple[int, ...] = ()
+    called: tuple[PortCalled, ...] = ()
+    selected: tuple[str, ...] = ()
+    """The workloads that a Service selects, also those without its ports."""
+
+
+def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
+    """All names of one namespace, in their order."""
+    known = {str(one["metadata"]["name"]): one for one in workloads if not template_of(one).get("hostNetwork")}
+    found = {name: _own(name, one) for name, one in known.items() if _is_reached(one)}
+    labels: dict[str, Mapping[str, str]] = {}
+    for service in services:
+        labels = labels or {name: labels_of(workload) for name, workload in known.items()}
+        one = _selected(service, known, labels)
+        if one.ports or one.udp_ports or not (service.get("spec") or {}).get("ports"):
+            found[one.name] = one
+    return [found[name] for name in sorted(found)]
+
+
+def node_ports_of(service: Obj) -> tuple[tuple[int, int], ...]:
+    """The ports of home nodes that lead to it, besides its own: each with the one that is meant."""
+    ports = (service.get("spec") or {}).get("ports") or ()
+    tcp = [port for port in ports if port.get("protocol", "TCP") == "TCP"]
+    return tuple((int(port["nodePort"]), int(port["port"])) for port in tcp if "nodePort" in port)
+
+
+_PROTOCOLS: tuple[Protocol, ...] = ("TCP", "UDP")
+
+
+def _is_reached(workload: Obj) -> bool:
+    return any(_own_ports(workload, protocol) for protocol in _PROTOCOLS) or _is_open(workload)
+
+
+def _own(name: str, workload: Obj) -> Listed:
+    """What a workload is called itself."""
+    ports, udp_ports = (_own_ports(workload, protocol) for protocol in _PROTOCOLS)
+    return Listed(name, ports, (WorkloadPorts(name, ports, udp_ports),), udp_ports=udp_ports, called=_called(workload))
+
+
+def _called(workload: Obj) -> tuple[PortCalled, ...]:
+    return tuple(
+        PortCalled(str(port["name"]), protocol, int(port["containerPort"]))
+        for protocol in _PROTOCOLS
+        for port in ports_of(workload, protocol)
+        if port.get("name")
+    )
+
+
+def _selected(service: Obj, workloads: Mapping[str, Obj], labels: Mapping[str, Mapping[str, str]]) -> Listed:
+    spec = service.get("spec") or {}
+    selector, given = spec.get("selector") or {}, spec.get("ports") or ()
+    selected = [name for name in sorted(workloads) if selector and selector.items() <= labels[name].items()]
+    called = [PortCalled(port["name"], port.get("protocol", "TCP"), int(port["port"])) for port in given if port.get("name")]
+    wanted = {protocol: [port for port in given if port.get("protocol", "TCP") == protocol] for protocol in _PROTOCOLS}
+    if spec.get("clusterIP") == "None":
+        for protocol, ports in wanted.items():
+            listed = {int(port["port"]) for port in ports}
+            own = {port for name in selected for port in _own_ports(workloads[name], protocol)} - listed
+            ports += [{"port": port} for port in sorted(own)]
+        names = {one.name for one in called}
+        called += sorted({one for name in selected for one in _called(workloads[name]) if one.name not in names})
+    behind = [
+        WorkloadPorts(
+            name, *(tuple(_target(port, workloads[name], protocol) for port in wanted[protocol]) for protocol in _PROTOCOLS)
+        )
+        for name in selected
+    ]
+    return Listed(
+        name=str(service["metadata"]["name"]),
+        ports=tuple(int(port["port"]) for port in wanted["TCP"]),
+        workloads=tuple(one for one in behind if all(one.targets) and all(one.udp_targets)),
+        unready=bool(spec.get("publishNotReadyAddresses")),
+        udp_ports=tuple(int(port["port"]) for port in wanted["UDP"]),
+        called=tuple(called),
+        selected=tuple(selected),
+    )
+
+
+def _target(port: Obj, workload: Obj, protocol: str) -> int:
+    """The workload's own port; 0 where it has none of that name."""
+    target = port.get("targetPort", port["port"])
+    if isinstance(target, int):
+        return target
+    return next((int(one["containerPort"]) for one in ports_of(workload, protocol) if one.get("name") == target), 0)
+
+
+def opens_unlisted(namespace: Obj | None) -> bool:
+    """Whether programs of the namespace reach each other at ports that no container lists."""
+    return namespace is not None and (namespace.get("spec") or {}).get(UNLISTED) == OPEN
+
+
+def labels_of(workload: Obj) -> Mapping[str, str]:
+    """As its pods show them, without those that tell them apart."""
+    name = str(workload["metadata"]["name"])
+    shown = deployment_of(workload)["spec"]["template"]["metadata"].get("labels") or {}
+    fixed = {LABEL_WORKLOAD: name} | (dict.fromkeys((JOB_NAME, "job-name"), name) if ends(template_of(workload)) else {})
+    return {**(workload["metadata"].get("labels") or {}), **shown, **fixed}
+
+
+def _own_ports(workload: Obj, protocol: str) -> tuple[int, ...]:
+    return tuple(sorted({int(port["containerPort"]) for port in ports_of(workload, protocol)}))
+
+
+def ports_of(workload: Obj, protocol: str) -> list[Obj]:
+    """Those of all containers."""
+    return [
+        port
+        for one in lasting(template_of(workload))
+        for port in one.get("ports") or ()
+        if port.get("protocol", "TCP") == protocol
+    ]
+
+
+def _is_open(workload: Obj) -> bool:
+    """Whether it has a network and says nothing of ports."""
+    template = template_of(workload)
+    return template.get("network") == "bridge" and not any(one.get("ports") for one in lasting(template))
+
+
+def template_of(workload: Obj) -> Obj:
+    """Empty where this node may not read it."""
+    return (workload.get("spec") or {}).get("template") or {}

@@ -1,0 +1,478 @@
+"""What a valid object must keep to beyond its schema. Each broken rule is a path and what is wrong there."""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from veil.errors import LimitExceeded
+from veil.manifest.ending import ends
+from veil.manifest.git_sources import broken_source
+from veil.manifest.kubernetes import cronjobs
+from veil.manifest.kubernetes.pods import is_bare
+from veil.manifest.marks import DATA_REPLICAS_MAX, FIELDS, PLACE_CHARS, WIDEST_RECORD, has_data, mark_of, marks_of, names_claims
+from veil.manifest.network import ingresses, network_policies, node_ports
+from veil.manifest.parse import Path
+from veil.manifest.references import references
+from veil.manifest.runtime_class import class_of, selecting
+from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
+from veil.manifest.sidecars import is_sidecar
+from veil.manifest.validation.explain import shown
+from veil.manifest.values.quantity import QUANTITY_MAX, parse_bytes, parse_count, parse_cpu
+from veil.wire.codec import encode
+from veil.wire.objects import BODY_MAX_BYTES, LABELS_MAX, NAME_MAX_CHARS, Body, Envelope, encode_envelope
+
+TEMPLATE_MAX_BYTES = BODY_MAX_BYTES - 2048
+"""What a template takes at most, so that it fits a sealed part with its padding: twice PAD_BYTES of :mod:`veil.wire.sealed`. That
+module would load a cryptographic library here."""
+
+PARSERS = {"cpu": parse_cpu, "memory": parse_bytes, "ephemeral-storage": parse_bytes, "nvidia.com/gpu": parse_count}
+"""How each resource's quantity is read."""
+
+LOGIN_FILE = "config.json"
+"""The file of a secret that imagePullSecrets names: what docker login writes."""
+
+VOLUME_KINDS = (
+    *("claim", "persistentVolumeClaim", "emptyDir", "hostPath"),
+    *("config", "secret", "configMap", "downwardAPI", "projected", "nfs"),
+)
+VALUE_SOURCES = ("configMapKeyRef", "secretKeyRef", "fieldRef", "resourceFieldRef")
+PROBE_ACTIONS = ("exec", "httpGet", "tcpSocket", "grpc")
+
+_A_RUN = "x" * NAME_MAX_CHARS
+"""No name of a run is longer."""
+
+_NONE = (0, "0%")
+_SHARE = re.compile(r"[0-9]{1,3}%", re.ASCII)
+
+_SIDECARS_ALONE = {"ports", "resources", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
+
+CONTAINERS_MAX = 32
+"""Containers and init containers of one template together."""
+
+Broken = tuple[Path, str]
+
+
+def broken_rules(obj: dict[str, Any]) -> Iterator[Broken]:
+    """Every rule that ``obj``, which its schema allows, breaks."""
+    metadata = obj["metadata"]
+    if obj["kind"] in ("Namespace", "Node") and "namespace" in metadata:
+        yield ("metadata", "namespace"), f"a {obj['kind']} is in no namespace: remove it"
+    if obj["kind"] in ANCHORED_KINDS:
+        yield from _envelope(obj)
+    if obj["kind"] == "GitSource":
+        yield from broken_source(obj["spec"])
+    if obj["kind"] == "CronJob":
+        yield from cronjobs.broken(obj)
+        for path, message in broken_rules(cronjobs.workload_for(obj, _A_RUN)):
+            yield ("spec", "workload", *path), message
+    if obj["kind"] == "Service":
+        yield from _service(obj["spec"])
+    if obj["kind"] == "Ingress":
+        yield from ingresses.broken(obj)
+    if obj["kind"] == "NetworkPolicy":
+        yield from network_policies.broken(obj)
+    if obj["kind"] in HOMES_KINDS:
+        yield from _size(obj.get("spec", {}), ("spec",))
+    if obj["kind"] == "Workload":
+        spec = obj["spec"]
+        yield from _placement(spec.get("placement", {}))
+        yield from _everywhere(spec)
+        yield from _bare(spec)
+        yield from _data(spec)
+        yield from _runtime_class(spec)
+        yield from _strategy(spec.get("strategy", {}))
+        yield from _ending(spec, ("spec",))
+        yield from _template(spec["template"], ("spec", "template"))
+        yield from _network(spec["template"], ("spec", "template"))
+        yield from _volumes(spec["template"], ("spec", "template"), sealed=spec.get("confidential", False))
+        yield from _users(spec["template"], ("spec", "template"))
+        yield from _named(spec["template"], ("spec", "template"), sealed=spec.get("confidential", False))
+
+
+def _service(spec: dict[str, Any]) -> Iterator[Broken]:
+    ports, opens = spec.get("ports", []), spec.get("type") in node_ports.OPENS
+    if not ports and spec.get("clusterIP") != "None":
+        yield ("spec", "ports"), "name the ports at which it is reached, or set clusterIP to None for those of the containers"
+    if spec.get("type") == "NodePort" and spec.get("clusterIP") == "None":
+        yield ("spec", "clusterIP"), "None is for names alone: remove it, or the type NodePort"
+    given = [(port["nodePort"], port.get("protocol", "TCP")) if "nodePort" in port else None for port in ports]
+    for index, one in enumerate(given):
+        where = ("spec", "ports", index, "nodePort")
+        if one is not None and not opens:
+            yield where, "needs the type NodePort or LoadBalancer"
+        elif one is not None and one in given[:index]:
+            yield where, f"{one[0]} is there twice"
+
+
+def _everywhere(spec: dict[str, Any]) -> Iterator[Broken]:
+    for name in ("parallel", "partition") if not spec.get("ordered") else ():
+        if name in spec:
+            yield ("spec", name), "is for replicas that are known by their number: set ordered, or remove it"
+    if spec.get("everyNode") and spec.get("placement", {}).get("antiAffinity"):
+        yield ("spec", "placement", "antiAffinity"), "everyNode says so already: remove it"
+    if spec.get("everyNode") and ends(spec["template"]):
+        yield ("spec", "everyNode"), "is for what runs for ever: remove it, or set the template's restartPolicy to Always"
+
+
+def _bare(spec: dict[str, Any]) -> Iterator[Broken]:
+    if not is_bare(spec):
+        return
+    if spec.get("replicas", 1) > 1:
+        yield ("spec", "replicas"), "at most 1 where the template's identity is Name: two cannot have one name"
+    for name in ("everyNode", "ordered"):
+        if spec.get(name):
+            yield ("spec", name), "is for several replicas: remove it, or the template's identity Name"
+
+
+def _data(spec: dict[str, Any]) -> Iterator[Broken]:
+    if not has_data(spec):
+        return
+    if spec.get("replicas", 1) > DATA_REPLICAS_MAX:
+        yield ("spec", "replicas"), f"at most DATA_REPLICAS_MAX={DATA_REPLICAS_MAX} where they have data"
+    if names_claims(spec):
+        if any("claim" in volume for volume in spec["template"]["volumes"]):
+            yield (
+                ("spec", "template", "volumes"),
+                "has claims of its own: it cannot name a PersistentVolumeClaim, too",
+            )
+        if spec.get("everyNode"):
+            yield ("spec", "template", "volumes"), "a PersistentVolumeClaim is on one node: remove it, or everyNode"
+        return
+    if not spec.get("ordered"):
+        yield ("spec", "ordered"), "must be true where replicas have data: two of one number would share it"
+    if spec.get("everyNode") or ends(spec["template"]):
+        yield ("spec", "template", "volumes"), "a claim is for replicas that run for ever and are known by their number"
+
+
+def _placement(placement: dict[str, Any]) -> Iterator[Broken]:
+    nearest = placement.get("policy", "BinPack") == "LowestLatency"
+    if nearest and "region" not in placement:
+        yield ("spec", "placement", "policy"), "LowestLatency needs to know towards where: set spec.placement.region"
+    if not nearest and "region" in placement:
+        yield ("spec", "placement", "region"), "only the policy LowestLatency looks at it: remove it, or set that policy"
+
+
+def _runtime_class(spec: dict[str, Any]) -> Iterator[Broken]:
+    template, selector = spec["template"], spec.get("placement", {}).get("nodeSelector", {})
+    if template.get("runtimeClassName", class_of(template)) != class_of(template):
+        yield ("spec", "template", "runtimeClassName"), "runtimeClass names another one: remove one of them"
+    for label in selecting(template):
+        if label in selector:
+            yield ("spec", "placement", "nodeSelector", label), "the template's runtime class says so already: remove it"
+        elif len(selector) >= LABELS_MAX:
+            yield ("spec", "placement", "nodeSelector"), f"its runtime class is one of LABELS_MAX={LABELS_MAX} labels: remove one"
+
+
+def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
+    for name in ("maxSurge", "maxUnavailable"):
+        figure = strategy.get(name)
+        if isinstance(figure, str) and not _SHARE.fullmatch(figure):
+            yield (
+                ("spec", "strategy", name),
+                f'must be a number of replicas or a share such as "25%", not {shown(figure)}',
+            )
+    rolling = strategy.get("type", "RollingUpdate") == "RollingUpdate"
+    if rolling and strategy.get("maxUnavailable", 0) in _NONE and strategy.get("maxSurge", 1) in _NONE:
+        yield ("spec", "strategy", "maxSurge"), "maxSurge and maxUnavailable are both 0: nothing could ever be replaced"
+
+
+def _ending(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
+    """What only work that is to end can have."""
+    why = "its containers are started again for ever: set the template's restartPolicy to OnFailure or Never"
+    if not ends(spec["template"]):
+        yield from (((*path, name), why) for name in ("parallelism", "ttlSecondsAfterFinished") if name in spec)
+        of_template = ("backoffLimit", "podFailurePolicy", "successPolicy")
+        yield from (((*path, "template", name), why) for name in of_template if name in spec["template"])
+    for index, rule in enumerate(spec["template"].get("podFailurePolicy", {}).get("rules", ())):
+        if ("onExitCodes" in rule) == ("onPodConditions" in rule):
+            where = (*path, "template", "podFailurePolicy", "rules", index)
+            yield where, "needs exactly one of onExitCodes, onPodConditions"
+
+
+def _template(template: dict[str, Any], path: Path) -> Iterator[Broken]:
+    containers = template["containers"]
+    inits = template.get("initContainers", [])
+    yield from _twice([container["name"] for container in containers], (*path, "containers"))
+    yield from _inits(inits, {container["name"] for container in containers}, path)
+    totals = dict.fromkeys(PARSERS, 0)
+    for index, container in enumerate(containers):
+        yield from _twice([entry["name"] for entry in container.get("env", [])], (*path, "containers", index, "env"))
+    for here, container in _lasting(template, path):
+        yield from _probes(container, here)
+        yield from _hooks(container, here)
+        resources = container.get("resources", {})
+        yield from _limits(resources, (*here, "resources"))
+        for name, value in asked(resources).items():
+            totals[name] += PARSERS[name](value)
+    for name, total in totals.items():
+        if total > QUANTITY_MAX:
+            yield (*path, "containers"), f"the containers ask for too much {name} together"
+    yield from _size(template, path)
+
+
+def _size(template: dict[str, Any], path: Path) -> Iterator[Broken]:
+    size = len(encode(Body(spec={"template": template})))
+    if size > TEMPLATE_MAX_BYTES:
+        yield path, f"takes {size} bytes, TEMPLATE_MAX_BYTES is {TEMPLATE_MAX_BYTES}"
+
+
+def _lasting(template: dict[str, Any], path: Path) -> list[tuple[Path, dict[str, Any]]]:
+    """Containers and sidecars, and where they are."""
+    found = [((*path, "containers", index), container) for index, container in enumerate(template["containers"])]
+    inits = enumerate(template.get("initContainers", []))
+    return found + [((*path, "initContainers", index), init) for index, init in inits if is_sidecar(init)]
+
+
+def _inits(inits: list[dict[str, Any]], taken: set[str], path: Path) -> Iterator[Broken]:
+    yield from _twice([init["name"] for init in inits], (*path, "initContainers"))
+    for index, init in enumerate(inits):
+        here = (*path, "initContainers", index)
+        if init["name"] in taken:
+            yield (*here, "name"), f'"{init["name"]}" is the name of a container, too'
+        yield from _twice([entry["name"] for entry in init.get("env", [])], (*here, "env"))
+        for name in () if is_sidecar(init) else _SIDECARS_ALONE & init.keys():
+            yield (
+                (*here, name),
+                "needs restartPolicy: Always; others run alone, with what all containers ask for together",
+            )
+    if len(inits) + len(taken) > CONTAINERS_MAX:
+        yield (*path, "initContainers"), f"more than CONTAINERS_MAX={CONTAINERS_MAX} with the containers"
+
+
+def _network(template: dict[str, Any], path: Path) -> Iterator[Broken]:
+    host = template.get("hostNetwork", False)
+    listed = [
+        ((*here, "ports", number), port)
+        for here, container in _lasting(template, path)
+        for number, port in enumerate(container.get("ports", []))
+    ]
+    if host and template.get("network") == "bridge":
+        yield (*path, "network"), "hostNetwork is set: remove one of them"
+    for name in ("hostAliases", "dnsConfig") if host else ():
+        if name in template:
+            yield (*path, name), "hostNetwork is set: its programs resolve names as the machine does"
+    if template.get("network") == "none" and listed:
+        yield (*path, "network"), "nobody could reach the containers' ports: remove it, or them"
+    taken: set[tuple[int, str]] = set()
+    for where, port in listed:
+        published = (port.get("hostPort", 0), port.get("protocol", "TCP"))
+        if host and published[0] not in (0, port["containerPort"]):
+            yield (*where, "hostPort"), "hostNetwork is set: must be the containerPort, or left out"
+        if published in taken:
+            yield (*where, "hostPort"), f"{published[0]}/{published[1]} is there twice"
+        taken |= {published} if published[0] else set()
+
+
+def _volumes(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
+    volumes = template.get("volumes", [])
+    yield from _twice([volume["name"] for volume in volumes], (*path, "volumes"))
+    for index, volume in enumerate(volumes):
+        if sum(kind in volume for kind in VOLUME_KINDS) != 1:
+            yield (*path, "volumes", index), f"needs exactly one of {', '.join(VOLUME_KINDS)}"
+        if len(volume.get("secret", {"files": {}}).keys() & {"files", "secretName"}) != 1:
+            yield (*path, "volumes", index, "secret"), "needs exactly one of files, secretName"
+        if "files" in volume.get("secret", {}) and not sealed:
+            yield (*path, "volumes", index, "secret"), "would be published with the template: set spec.confidential"
+        if ".." in volume.get("hostPath", {}).get("path", "").split("/"):
+            yield (*path, "volumes", index, "hostPath", "path"), 'must not have ".." in it'
+    yield from _logins(template.get("imagePullSecrets", []), volumes, (*path, "imagePullSecrets"), sealed=sealed)
+    known = {volume["name"]: volume for volume in volumes}
+    for kind in ("containers", "initContainers"):
+        for index, container in enumerate(template.get(kind, [])):
+            yield from _mounts(container.get("volumeMounts", []), known, (*path, kind, index, "volumeMounts"))
+
+
+def _users(template: dict[str, Any], path: Path) -> Iterator[Broken]:
+    whole = template.get("securityContext", {})
+    if "runAsGroup" in whole and "runAsUser" not in whole:
+        yield (*path, "securityContext", "runAsGroup"), "needs runAsUser beside it"
+    for kind in ("containers", "initContainers"):
+        for index, container in enumerate(template.get(kind, [])):
+            own = container.get("securityContext", {})
+            if "runAsGroup" in own and "runAsUser" not in {**whole, **own}:
+                yield (*path, kind, index, "securityContext", "runAsGroup"), "needs runAsUser beside it"
+
+
+def _named(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
+    """What it says of ConfigMaps and Secrets."""
+    for one in () if sealed else dict.fromkeys(references(template)):
+        yield path, f"{one} would be published, because its contents travel with the template: set spec.confidential"
+    for kind in ("containers", "initContainers"):
+        for index, container in enumerate(template.get(kind, [])):
+            for number, entry in enumerate(container.get("env", [])):
+                if "valueFrom" in entry and ("value" in entry or len(entry["valueFrom"]) != 1):
+                    where = (*path, kind, index, "env", number, "valueFrom")
+                    yield where, f"needs exactly one of {', '.join(VALUE_SOURCES)}, and no value beside it"
+            for number, source in enumerate(container.get("envFrom", [])):
+                if len(source.keys() - {"prefix"}) != 1:
+                    yield (*path, kind, index, "envFrom", number), "needs exactly one of configMapRef, secretRef"
+
+
+def _logins(named: list[dict[str, Any]], volumes: list[dict[str, Any]], path: Path, *, sealed: bool) -> Iterator[Broken]:
+    secrets = {volume["name"]: volume["secret"].get("files", {}) for volume in volumes if "secret" in volume}
+    for index, entry in enumerate(named):
+        if sealed and entry["name"] not in [volume["name"] for volume in volumes]:
+            continue  # a Secret of the namespace
+        if LOGIN_FILE not in secrets.get(entry["name"], {}):
+            yield (*path, index, "name"), f"must name a volume with a secret that has the file {LOGIN_FILE}"
+            continue
+        try:
+            read = json.loads(secrets[entry["name"]][LOGIN_FILE])
+        except ValueError:
+            read = None
+        if not isinstance(read, dict) or not isinstance(read.get("auths"), dict):
+            yield (*path, index, "name"), f"{LOGIN_FILE} of that secret is not as docker login writes it: it has no auths"
+
+
+def _mounts(mounts: list[dict[str, Any]], known: dict[str, dict[str, Any]], path: Path) -> Iterator[Broken]:
+    places: list[list[str]] = []
+    for index, mount in enumerate(mounts):
+        parts = mount["mountPath"].rstrip("/").split("/")
+        if mount["name"] not in known:
+            yield (*path, index, "name"), f'there is no volume "{mount["name"]}"'
+        if mount.get("subPath", "").startswith("/") or ".." in mount.get("subPath", "").split("/"):
+            yield (*path, index, "subPath"), 'must lead into the volume: no "/" at the begin, and no ".."'
+        if ".." in parts or (parts[1:2] in (["proc"], ["sys"], ["dev"], []) and parts != ["", "dev", "shm"]):
+            yield (*path, index, "mountPath"), 'must not have ".." in it, nor be below /proc, /sys or /dev (but /dev/shm)'
+        if parts in places:
+            yield (*path, index, "mountPath"), "is the place of another volume"
+        places.append(parts)
+
+
+def _probes(container: dict[str, Any], path: Path) -> Iterator[Broken]:
+    for name in ("startupProbe", "readinessProbe", "livenessProbe"):
+        if name not in container:
+            continue
+        probe = container[name]
+        for action in ("httpGet", "tcpSocket"):
+            port = probe.get(action, {}).get("port")
+            if isinstance(port, str) and port not in [listed.get("name") for listed in container.get("ports", [])]:
+                yield (*path, name, action, "port"), f'the container has no port with the name "{port}"'
+        if sum(action in probe for action in PROBE_ACTIONS) != 1:
+            yield (*path, name), f"needs exactly one of {', '.join(PROBE_ACTIONS)}"
+        if name != "readinessProbe" and probe.get("successThreshold", 1) != 1:
+            yield (*path, name, "successThreshold"), "must be 1: one success is enough for it"
+
+
+def _hooks(container: dict[str, Any], path: Path) -> Iterator[Broken]:
+    for name, given in container.get("lifecycle", {}).items():
+        if len(given) != 1:
+            yield (*path, "lifecycle", name), "needs exactly one of exec, httpGet, sleep"
+        port = given.get("httpGet", {}).get("port")
+        if isinstance(port, str) and port not in [listed.get("name") for listed in container.get("ports", [])]:
+            yield (*path, "lifecycle", name, "httpGet", "port"), f'the container has no port with the name "{port}"'
+
+
+def _twice(names: list[str], path: Path) -> Iterator[Broken]:
+    for index, name in enumerate(names):
+        if name in names[:index]:
+            yield (*path, index, "name"), f'"{name}" is there twice'
+
+
+def asked(resources: dict[str, Any]) -> dict[str, Any]:
+    """What a node sets aside for a container with these ``resources``, and the container gets: the limit, else the request."""
+    return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
+
+
+HARMLESS = {
+    "IPC_LOCK": "programs lock as little memory as any other does",
+    "SYS_NICE": "a container's share of the processors is what it asks for",
+    "SYS_RESOURCE": "a container's limits are what it asks for",
+    "SYS_TIME": "nobody sets the machine's clock, and programs read it all the same",
+}
+"""Capabilities that databases ask for and do without, and why nothing comes of them."""
+
+
+def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
+    """What of a valid object means something else than its author may think."""
+    if obj["kind"] == "Service" and obj["spec"].get("type") in node_ports.OPENS:
+        yield (
+            ("spec", "type"),
+            "opens its ports at those home nodes of its namespace that its owner operates, and at no other address",
+        )
+    yield from _without_network(obj)
+    yield from _unheard_capabilities(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
+    yield from _mounted_by_operators(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
+    for index, container in enumerate(obj["spec"]["template"]["containers"] if obj["kind"] == "Workload" else ()):
+        resources = container.get("resources", {})
+        requests = resources.get("requests") or {}
+        for name, value in (resources.get("limits") or {}).items():
+            if name in requests and PARSERS[name](value) > PARSERS[name](requests[name]):
+                where = ("spec", "template", "containers", index, "resources", "limits", name)
+                yield where, "is above the request: a node sets the limit aside"
+
+
+def _without_network(obj: dict[str, Any]) -> Iterator[Broken]:
+    """Of what was written in Veil's own form: in Kubernetes' every pod has one. Who says ``none`` knows it."""
+    if obj["kind"] not in ("Workload", "CronJob"):
+        return
+    is_run = obj["kind"] == "CronJob"
+    where: Path = ("spec", "workload", "spec", "template") if is_run else ("spec", "template")
+    template = (obj["spec"]["workload"] if is_run else obj)["spec"]["template"]
+    listed = any(container.get("ports") for container in template["containers"])
+    if "network" not in template and not listed and not template.get("hostNetwork"):
+        yield (*where, "network"), "is none, as no container lists ports: say bridge for a way out, or none if that is meant"
+
+
+def _mounted_by_operators(template: dict[str, Any]) -> Iterator[Broken]:
+    for index, volume in enumerate(template.get("volumes", [])):
+        if "nfs" in volume:
+            why = "is there on nodes of the namespace's owner that have mounted it (VEIL_NFS_MOUNTS), and runs on no other: "
+            yield ("spec", "template", "volumes", index, "nfs"), f"{why}a persistentVolumeClaim needs no server"
+
+
+def _unheard_capabilities(template: dict[str, Any]) -> Iterator[Broken]:
+    for kind in ("containers", "initContainers"):
+        for index, container in enumerate(template.get(kind, [])):
+            added = container.get("securityContext", {}).get("capabilities", {}).get("add", [])
+            for number, name in enumerate(added):
+                if name in HARMLESS:
+                    where = ("spec", "template", kind, index, "securityContext", "capabilities", "add", number)
+                    yield where, f"({name}) is ignored: {HARMLESS[name]}"
+
+
+def _limits(resources: dict[str, Any], path: Path) -> Iterator[Broken]:
+    requests = resources.get("requests") or {}
+    for name, value in (resources.get("limits") or {}).items():
+        if name in requests and PARSERS[name](value) < PARSERS[name](requests[name]):
+            yield (*path, "limits", name), "must not be below the request"
+
+
+def _envelope(obj: dict[str, Any]) -> Iterator[Broken]:
+    """Whether the public part fits on the chain, whatever its digests turn out to be."""
+    metadata, spec = obj["metadata"], obj.get("spec", {})
+    placement, labels = spec.get("placement", {}), metadata.get("labels", {})
+    marks: dict[str, str] = {}
+    if obj["kind"] == "Workload":
+        places = ("f" * PLACE_CHARS,) * min(spec.get("replicas", 1), DATA_REPLICAS_MAX)
+        marks = marks_of(spec, WIDEST_RECORD if "parallelism" in spec else None, places)
+        for name in labels.keys() & FIELDS.keys():
+            yield ("metadata", "labels", name), f"stands for {FIELDS[name]} on the chain: set that instead"
+        if len(labels) + len(marks) > LABELS_MAX:
+            room = LABELS_MAX - len(marks)
+            yield ("metadata", "labels"), f"at most {room} beside fields of the spec that are labels on the chain: remove some"
+            return
+    if obj["kind"] == "PersistentVolumeClaim":
+        marks = mark_of(("f" * PLACE_CHARS,))
+    widest = Envelope(
+        kind=obj["kind"],
+        namespace=metadata.get("namespace", "default"),
+        name=metadata["name"],
+        uid=bytes(16),
+        labels=labels | marks,
+        replicas=spec.get("replicas", 0),
+        policy=placement.get("policy", "BinPack"),
+        node_selector={**placement.get("nodeSelector", {}), **selecting(spec.get("template", {}))},
+        tolerations=placement.get("tolerations", {}),
+        region=placement.get("region", ""),
+        anti_affinity=placement.get("antiAffinity", False),
+        vouched_labels=placement.get("vouchedLabels", False),
+        body=bytes(32),
+        resources=bytes(32),
+        template=bytes(32) if obj["kind"] in HOMES_KINDS or spec.get("confidential") else b"",
+    )
+    try:
+        encode_envelope(widest)
+    except LimitExceeded as error:
+        yield ("metadata", "labels"), f"{error.message}: {error.hint}"

@@ -1,0 +1,183 @@
+"""Whether an object is what its schema says, told so that its author can repair it.
+
+All errors are found at once and each names file, line and field. The schema's keywords do most of it; what a schema cannot
+say (unique names, limits that are no less than requests, room in the public envelope) is in
+:mod:`veil.manifest.validation.rules`.
+"""
+
+from collections.abc import Callable, Iterator, Sequence
+from copy import deepcopy
+from dataclasses import replace
+from typing import TYPE_CHECKING, Any
+
+from veil.errors import FieldError, ManifestInvalid
+from veil.manifest.kubernetes.forms import FORMS, in_our_form
+from veil.manifest.parse import Located, load
+from veil.manifest.schemas import API_VERSION, KINDS, Schema, is_namespaced, schema
+from veil.manifest.validation.explain import explain, near, shown
+from veil.manifest.validation.quick_check import conforms
+from veil.manifest.validation.rules import broken_rules
+from veil.types import Obj
+
+if TYPE_CHECKING:
+    from jsonschema.exceptions import ValidationError
+
+ERRORS_MAX = 50
+"""How many errors of one file are told."""
+
+DEFAULT_NAMESPACE = "default"
+
+_INSTEAD = {
+    "ReplicaSet": "write a Deployment",
+    "ReplicationController": "write a Deployment",
+    "PersistentVolume": "data that stays is in directories of nodes, which a PersistentVolumeClaim gets without it",
+    "HorizontalPodAutoscaler": "set the number of replicas, here or with `veil scale`",
+}
+"""Kinds of Kubernetes that nobody writes here, and the way out."""
+
+NEEDLESS = {
+    **dict.fromkeys(
+        ("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), "containers get no token of an API"
+    ),
+    "PodDisruptionBudget": "nodes are emptied one replica after the other",
+    "StorageClass": "data that stays is in directories of nodes",
+}
+"""Kinds of Kubernetes without which everything runs as well here, and why."""
+
+_INSTEAD |= {kind: f"leave it out: {why}" for kind, why in NEEDLESS.items()}
+
+REFUSED_KINDS = frozenset(_INSTEAD)
+"""Kinds of Kubernetes that are known and not taken."""
+
+
+def read(
+    text: str | bytes, file: str = "", *, kinds: Sequence[str] = KINDS, left_out: Callable[[str], None] | None = None
+) -> list[Obj]:
+    """The valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
+
+    ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
+    """
+    objects: list[Obj] = []
+    errors: list[FieldError] = []
+    seen: dict[tuple[str, str, str], int] = {}
+    for located in (one for document in load(text, file) for one in document.listed()):
+        kind = located.value.get("kind") if isinstance(located.value, dict) else None
+        if left_out is not None and isinstance(kind, str) and kind in NEEDLESS:
+            left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))
+            continue
+        try:
+            obj = validate(located, kinds=kinds)
+        except ManifestInvalid as invalid:
+            errors += invalid.errors
+            continue
+        key = identity_of(obj)
+        if key in seen:
+            errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is there already, in line {seen[key]}"))
+        seen.setdefault(key, located.line_of(("metadata", "name")))
+        objects.append(obj)
+    if errors:
+        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_HINT)
+    return objects
+
+
+_HINT = "`veil explain <kind>` shows every field"
+
+
+def identity_of(obj: Obj) -> tuple[str, str, str]:
+    """Kind, namespace (empty for kinds that have none) and name."""
+    namespace = obj["metadata"].get("namespace", DEFAULT_NAMESPACE) if is_namespaced(obj["kind"]) else ""
+    return obj["kind"], namespace, obj["metadata"]["name"]
+
+
+def validate(located: Located, *, kinds: Sequence[str] = KINDS) -> Obj:
+    """The object, a copy without defaults. Raises ManifestInvalid with every error, in the order of the file."""
+    located = in_our_form(replace(located, value=_without_nulls(located.value)))
+    errors = list(_errors(located, kinds))
+    if errors:
+        errors = sorted(dict.fromkeys(errors), key=lambda error: error.line)
+        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_HINT)
+    obj: Obj = located.value
+    return obj
+
+
+def _without_nulls(value: Any) -> Any:
+    """A field that is null is as if it were left out: templates without values write that."""
+    if isinstance(value, dict):
+        return {name: _without_nulls(below) for name, below in value.items() if below is not None}
+    return [_without_nulls(item) for item in value] if isinstance(value, list) else value
+
+
+def validate_object(obj: Any, *, kinds: Sequence[str] = KINDS) -> Obj:
+    """The same for an object that came without a file, such as an API body."""
+    return validate(Located(obj), kinds=kinds)
+
+
+def default(obj: Obj) -> Obj:
+    """A copy of a valid object with every default of its schema filled in, and its namespace. Doing it twice changes nothing."""
+    filled: Obj = deepcopy(obj)
+    if is_namespaced(filled["kind"]):
+        filled["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)
+    _fill(filled, schema(filled["kind"]))
+    return filled
+
+
+def _fill(value: Any, part: Schema) -> None:
+    if isinstance(value, list):
+        for item in value:
+            _fill(item, part.get("items", {}))
+    if not isinstance(value, dict):
+        return
+    for name, below in part.get("properties", {}).items():
+        if name not in value and "default" in below:
+            value[name] = deepcopy(below["default"])
+        if name in value:
+            _fill(value[name], below)
+
+
+def _errors(located: Located, kinds: Sequence[str]) -> Iterator[FieldError]:
+    value = located.value
+    if not isinstance(value, dict):
+        yield located.error((), f"must be an object with apiVersion, kind and metadata, not {shown(value)}")
+        return
+    wrong = list(_wrong_type(located, value, kinds))
+    yield from wrong
+    is_other_form = wrong and any(form.kind == value.get("kind") for form in FORMS)
+    if value.get("kind") not in kinds or is_other_form:
+        return
+    found = [] if conforms(value, schema(value["kind"])) else _schema_errors(value)
+    for error in found:
+        path = tuple(error.absolute_path)
+        if path not in (("apiVersion",), ("kind",)):
+            yield from explain(located, path, error)
+    if not found:
+        for path, message in broken_rules(value):
+            yield located.error(path, message)
+
+
+def _schema_errors(value: Obj) -> "list[ValidationError]":
+    from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema: only for what may be wrong
+
+    return schema_errors(value, value["kind"])
+
+
+def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[FieldError]:
+    version, kind = value.get("apiVersion"), value.get("kind")
+    if version is None and kind is None and isinstance(value.get("services"), dict):
+        yield located.error((), "is a compose file: `veil convert -f` makes manifests of it")
+        return
+    if isinstance(kind, str) and kind in _INSTEAD:
+        yield located.error(("kind",), f"{kind} is not taken: {_INSTEAD[kind]}")
+        return
+    if "apiVersion" in value and version != API_VERSION:
+        versions = [form.api_version for form in FORMS if form.kind == kind and form.stored in kinds]
+        versions += [API_VERSION] if kind in kinds or not versions else []
+        yield located.error(("apiVersion",), f"must be {' or '.join(map(shown, versions))}, not {shown(version)}")
+        if API_VERSION not in versions:
+            return
+    if "kind" not in value:
+        yield located.error((), f"kind is missing: one of {', '.join(kinds)}")
+    elif kind not in kinds:
+        known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
+        yield located.error(("kind",), f"unknown kind {shown(kind)}{near(str(kind), known) or ': known are ' + ', '.join(known)}")
+    if "apiVersion" not in value and kind not in kinds:
+        yield located.error((), f'apiVersion is missing: "{API_VERSION}"')

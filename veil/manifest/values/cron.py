@@ -1,0 +1,76 @@
+"""When something is due: schedules as a crontab has them, by the clock of a time zone."""
+
+import re
+from datetime import UTC, datetime, tzinfo
+
+from veil.errors import InvalidInput
+
+FIELDS = 5
+
+_NAMED = {
+    "@yearly": "0 0 1 1 *",
+    "@annually": "0 0 1 1 *",
+    "@monthly": "0 0 1 * *",
+    "@weekly": "0 0 * * 0",
+    "@daily": "0 0 * * *",
+    "@midnight": "0 0 * * *",
+    "@hourly": "0 * * * *",
+}
+
+
+_DAYS = {2: "1-31", 4: "0-6"}
+"""Fields for days of the month and of the week, and all of each."""
+
+
+def _with_steps(fields: list[str]) -> str:
+    """As Kubernetes reads steps of days: with days in both fields something is due on either, and ``*/2`` names days, unlike
+    ``*``. Source: robfig/cron, getRange."""
+    for place, every in _DAYS.items():
+        fields[place] = ",".join(re.sub(r"\A\*(?=/(?!0*1\Z))", every, part) for part in fields[place].split(","))
+    return " ".join(fields)
+
+
+class CronSchedule:
+    """Raises InvalidInput for what is none, or never due."""
+
+    def __init__(self, text: str, zone: str = "") -> None:
+        self._text = _NAMED.get(text.strip().lower(), text).replace("?", "*")
+        self._zone = time_zone(zone)
+        if text.strip().startswith("@every"):
+            raise InvalidInput("has no begin to count from: write minutes and hours, such as */5 * * * *")
+        if len(fields := self._text.split()) != FIELDS:
+            raise InvalidInput(f"needs {FIELDS} fields: minute, hour, day of the month, month, day of the week")
+        self._text = _with_steps(fields)
+        if self.after(datetime.now(UTC).timestamp()) is None:
+            raise InvalidInput("is never due")
+
+    def after(self, at_s: float) -> int | None:
+        """The first time after ``at_s``, Unix seconds; None for never."""
+        return self._next(at_s, reverse=False)
+
+    def latest(self, since_s: float, until_s: float) -> int | None:
+        """The last time after ``since_s`` and not after ``until_s``."""
+        found = self._next(int(until_s) + 1, reverse=True)
+        return found if found is not None and found > since_s else None
+
+    def _next(self, at_s: float, *, reverse: bool) -> int | None:
+        from cronsim import CronSim, CronSimError  # only where there are schedules
+
+        try:
+            times = CronSim(self._text, datetime.fromtimestamp(int(at_s), self._zone), reverse=reverse)
+            found: datetime | None = next(times, None)
+        except CronSimError as error:
+            raise InvalidInput(f"is no schedule: {str(error).lower()}, for example 0 3 * * * for every night at three") from error
+        return None if found is None else int(found.timestamp())
+
+
+def time_zone(name: str) -> tzinfo:
+    """Raises InvalidInput for one that this machine does not know."""
+    if name in ("", "UTC", "Etc/UTC"):
+        return UTC
+    from zoneinfo import ZoneInfo
+
+    try:
+        return ZoneInfo(name)
+    except (KeyError, ValueError, OSError) as error:
+        raise InvalidInput("is no time zone that this machine knows, such as Europe/Zurich") from error
