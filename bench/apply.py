@@ -32,7 +32,7 @@ from veil.dev.layout import Layout
 from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 
 FEW, MANY = 3, 30
 BURST = 20

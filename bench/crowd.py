@@ -33,8 +33,8 @@ from veil.dev.nodes import containerd_of
 from veil.dev.status import status_of
 from veil.errors import NodeUnavailable
 from veil.runtime.daemon import available
-from veil.runtime.images import BUSYBOX_IMAGE
-from veil.runtime.leftovers import cgroup_roots
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine.leftovers import cgroup_roots
 from veil.types import Obj
 
 NODE = "node-1"

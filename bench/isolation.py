@@ -25,9 +25,9 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 from bench.mesh_wires import Wire, wires
-from veil.agent.firewall import Attached, rules
-from veil.agent.network_spec import Network
-from veil.agent.networks import networks_in
+from veil.agent.network.firewall import Attached, rules
+from veil.agent.network.networks import networks_in
+from veil.agent.plan.network_spec import Network
 from veil.services.policies import FREE, Policies
 from veil.wire.network_policies import NamespacePolicies, PolicyRule, PortRange, ReadPolicy, RuledWorkload
 

@@ -28,8 +28,8 @@ from bench.runtime_cpu import CpuAccount
 from bench.runtime_machine import CPU_MILLI, PATIENCE_S, Calls, Machine
 from bench.runtime_peers import Peers, at_once, ctr_is_here, docker, start
 from tests.integration.runtime.unpacked import runsc
-from veil.agent.acting import STARTS_AT_ONCE
-from veil.agent.keys import container_id
+from veil.agent.executor import STARTS_AT_ONCE
+from veil.agent.plan.keys import container_id
 from veil.runtime.daemon import available
 from veil.runtime.ports import ContainerState
 from veil.types import LogOptions, ReplicaKey

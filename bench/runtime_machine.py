@@ -9,11 +9,11 @@ from typing import Any
 
 from tests.integration.runtime.unpacked import runsc
 from veil.agent.agent import Agent
-from veil.agent.keys import DesiredInstance
+from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE, build_busybox
+from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.store.journal import Journal
 from veil.types import Generation, ObjectId, ReplicaKey, SystemClock
 from veil.wire.objects import ContainerResources, Resources

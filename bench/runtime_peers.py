@@ -14,10 +14,10 @@ from pathlib import Path
 
 from bench.runtime_machine import CPU_MILLI, GVISOR, MEMORY_BYTES, SLEEP, Machine
 from tests.integration.runtime import private_dockerd
-from veil.runtime.containerd.seccomp import default_profile
+from veil.runtime.containerd.isolation.seccomp import default_profile
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.docker import DockerRuntime
-from veil.runtime.images import BUSYBOX_IMAGE, build_busybox
+from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.runtime.ports import ContainerSpec, Runtime
 
 

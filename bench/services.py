@@ -25,9 +25,9 @@ import psutil
 
 from bench.mesh_wires import Wire, wires
 from bench.wireguard import tunnel
-from veil.agent.firewall import Attached, gateway_of
-from veil.agent.network_spec import Network
-from veil.agent.networks import networks_in
+from veil.agent.network.firewall import Attached, gateway_of
+from veil.agent.network.networks import networks_in
+from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import STATE, Running

@@ -23,7 +23,7 @@ from pathlib import Path
 
 from bench.mesh_wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
-from veil.agent.firewall import gateway_of
+from veil.agent.network.firewall import gateway_of
 from veil.services.state import Replica, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import STATE
 from veil.services.tickets import give

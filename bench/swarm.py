@@ -15,7 +15,7 @@ from veil.errors import NodeUnavailable
 from veil.runtime import daemon
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.docker import DockerRuntime
-from veil.runtime.images import BUSYBOX_IMAGE, build_busybox
+from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
 COMMAND_DEADLINE_S = 60.0
 BRIDGE, BRIDGE_ADDRESS = "docker0", "172.17.0.1/16"

@@ -24,7 +24,7 @@ from veil.errors import NodeUnavailable
 from veil.manifest.ending import is_to_end
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.node.runtimes import make_image_store
-from veil.runtime.images import busybox_layer, write_image
+from veil.runtime.images.busybox import busybox_layer, write_image
 from veil.types import Obj
 
 LOOK_S = 0.25

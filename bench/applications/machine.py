@@ -14,14 +14,14 @@ import sys
 from functools import partial
 from pathlib import Path
 
-from veil.agent import capacity, gpus
+from veil.agent.machine import capacity, gpus
 from veil.cli.main import run
 from veil.config import ENV_FILE
 from veil.dev import start, up
 from veil.dev.layout import ClusterRecord, Layout
 from veil.dev.processes import spawn
 from veil.dev.steps import Steps
-from veil.runtime.mounts import mount_tmpfs
+from veil.runtime.machine.mounts import mount_tmpfs
 from veil.types import Figures
 
 NODES = 3

@@ -15,14 +15,16 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from veil.errors import ContainerFailed, DeadlineExceeded, ImageUnavailable, NotFound, RuntimeUnavailable, VeilError
-from veil.runtime.credentials import Login
 from veil.runtime.ids import check_id
-from veil.runtime.netns import tcp_socket
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.pull_policy import PullPolicy, asks_again, never_pulled
+from veil.runtime.images.reference import parse_reference
+from veil.runtime.machine.netns import tcp_socket
 from veil.runtime.ports import (
     Container,
     ContainerSpec,
     ContainerState,
-    Disk,
+    DiskSpace,
     EventKind,
     ExecResult,
     ExecSession,
@@ -30,8 +32,6 @@ from veil.runtime.ports import (
     RuntimeEvent,
     Stats,
 )
-from veil.runtime.pulling import PullPolicy, asks_again, never_pulled
-from veil.runtime.reference import parse_reference
 from veil.types import Clock
 
 SIGKILL_CODE = 137
@@ -76,7 +76,7 @@ class FakeMachine:
         self.builds: dict[str, str] = {}
         """Manifests that registries have now; of an image that is not named here it is always the same."""
         self.missing_images: set[str] = set()
-        self.private_images: dict[str, Login] = {}
+        self.private_images: dict[str, RegistryLogin] = {}
         """Those that a registry gives to this login alone, whether they are here or not."""
         self.pulled: set[str] = set()
         self.disk_total_bytes, self.disk_used_bytes, self.image_bytes = 100 << 30, 10 << 30, 5 << 30
@@ -202,7 +202,7 @@ class FakeRuntime:
         return "fake 1"
 
     async def pull(
-        self, image: str, login: Login | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
+        self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
         self.machine.enter("pull", image)
         if image in self.machine.private_images and login != self.machine.private_images[image]:
@@ -237,9 +237,9 @@ class FakeRuntime:
             self.machine.pulled.discard(known)
             self.machine.disk_used_bytes -= self.machine.image_bytes
 
-    async def disk(self) -> Disk:
+    async def disk(self) -> DiskSpace:
         self.machine.enter("disk")
-        return Disk(total_bytes=self.machine.disk_total_bytes, used_bytes=self.machine.disk_used_bytes)
+        return DiskSpace(total_bytes=self.machine.disk_total_bytes, used_bytes=self.machine.disk_used_bytes)
 
     async def import_image(self, name: str, archive: Path) -> str:
         self.machine.enter("import_image", name)

@@ -19,7 +19,7 @@ import pytest
 import yaml
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
-from veil.agent.keys import container_id
+from veil.agent.plan.keys import container_id
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import object_id
 

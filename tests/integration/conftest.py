@@ -9,7 +9,7 @@ import pytest
 from tests.integration.runtime.image_registry import Registry, serving
 from veil.runtime import daemon
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE, build_busybox
+from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
 
 @pytest.fixture(scope="session")

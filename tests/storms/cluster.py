@@ -29,8 +29,8 @@ from veil.config import write_settings
 from veil.dev.keys import publish_epoch, run_dev_ceremony
 from veil.errors import NodeUnavailable, NotFound
 from veil.identity import Identity, peer_id_text
-from veil.runtime.images import build_busybox
-from veil.runtime.mounts import unmount_below
+from veil.runtime.images.busybox import build_busybox
+from veil.runtime.machine.mounts import unmount_below
 from veil.types import Address, PeerId, Secret
 from veil.wire.codec import encode
 from veil.wire.nodes import prove_possession

@@ -20,8 +20,8 @@ from tests.storms.cables import Cable
 from veil.errors import RuntimeUnavailable
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.detached import ProcessId, identify
-from veil.runtime.leftovers import kill_all
+from veil.runtime.machine.detached import ProcessId, identify
+from veil.runtime.machine.leftovers import kill_all
 
 T = TypeVar("T")
 

@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from veil.agent.queue import RETRY_FIRST_S, RETRY_JITTER, RETRY_MAX_S, WorkQueue
 from veil.errors import RuntimeUnavailable
+from veil.work_queue import RETRY_FIRST_S, RETRY_JITTER, RETRY_MAX_S, WorkQueue
 
 pytestmark = pytest.mark.looptime
 

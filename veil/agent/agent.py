@@ -2,7 +2,7 @@
 
 Everything is level-triggered. Whatever happens (another desired state, an event of the runtime, a gap in its events, a timer)
 only says *which* Instance to look at; what is done follows from what is desired, what the runtime has and what the journal
-remembers (:mod:`veil.agent.reconcile`). So a node that was killed adopts what still runs and deals with what ended meanwhile
+remembers (:mod:`veil.agent.decisions`). So a node that was killed adopts what still runs and deals with what ended meanwhile
 by doing what it always does.
 """
 
@@ -12,38 +12,38 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from veil.agent.acting import Acting, RestartTable
-from veil.agent.addresses import LOOPBACK
-from veil.agent.after_start import AfterStart
-from veil.agent.anew import Anew
-from veil.agent.assigned import Assigned
-from veil.agent.consent import Consent
+from veil.agent.assignments import Assigned
 from veil.agent.containers import Containers
-from veil.agent.evictions import Evictions
-from veil.agent.figures import Figures
-from veil.agent.gpus import Gpus
+from veil.agent.executor import Executor, RestartTable
 from veil.agent.grace import Grace
-from veil.agent.image_gc import ImageGc
-from veil.agent.images import EveryImage, ImagePolicy, Images
-from veil.agent.keys import DesiredInstance
-from veil.agent.logs import Logs
-from veil.agent.networks import Networks, RuntimeNetworks
+from veil.agent.logs.container_logs import Logs
+from veil.agent.logs.redaction import FigureFilter
+from veil.agent.machine.consent import Consent
+from veil.agent.machine.evictions import Evictions
+from veil.agent.machine.gpus import Gpus
+from veil.agent.machine.image_gc import ImageGc
+from veil.agent.machine.image_pulls import EveryImage, ImagePolicy, ImagePulls
+from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.plan.addresses import LOOPBACK
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.agent.plans import Plans
-from veil.agent.probe_calls import ProbeCalls
-from veil.agent.probing import Probing
-from veil.agent.queue import WorkQueue
-from veil.agent.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.sessions import Sessions
-from veil.agent.standing import Standing
+from veil.agent.probing.after_start import AfterStart
+from veil.agent.probing.probe_calls import ProbeCalls
+from veil.agent.probing.prober import Probing
+from veil.agent.reconciler import InstanceReconciler
+from veil.agent.restarts import RestartRequests
+from veil.agent.sessions import InstanceSessions
 from veil.agent.status import runtime_unavailable
-from veil.agent.tending import Tending
 from veil.agent.troubles import Troubles
-from veil.agent.volumes import Volumes
+from veil.agent.volumes.directories import Volumes
+from veil.agent.warnings import InstanceWarnings
 from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
 from veil.loops import kept_up
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Random, ReplicaKey, SystemRandom
 from veil.wire.rounds import InstanceStatus
+from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
 
@@ -95,16 +95,16 @@ class Agent:
         self._volumes = volumes or Volumes(log_dir.with_name("volumes"))
         self._assigned = Assigned(on_status)
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue("agent", self._look, random=random or SystemRandom())
-        self._images = Images(runtime, clock, self._queue.add, image_policy or EveryImage())
+        self._images = ImagePulls(runtime, clock, self._queue.add, image_policy or EveryImage())
         self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed)
         self._containers = Containers(runtime, node)
         asks = ProbeCalls(runtime, self._address_of)
         self._probing = Probing(asks, AfterStart(runtime, asks, journal.restarts), clock, self._queue.add)
         plans = Plans(node, self._logs.paths, self._volumes, networks, classes)
         self._troubles = Troubles(clock)
-        consent, anew = consent or Consent(), Anew()
-        self.standing = Standing(self._assigned, plans, consent=consent, volumes=self._volumes, networks=networks)
-        self.sessions = Sessions(runtime, self._assigned, logs=self._logs, anew=anew, wake=self._queue.add)
+        consent, anew = consent or Consent(), RestartRequests()
+        self.standing = InstanceWarnings(self._assigned, plans, consent=consent, volumes=self._volumes, networks=networks)
+        self.sessions = InstanceSessions(runtime, self._assigned, logs=self._logs, anew=anew, wake=self._queue.add)
         self._evictions = Evictions(
             runtime,
             clock,
@@ -114,7 +114,7 @@ class Agent:
             free=self._image_gc.collect,
             wake=self._queue.add,
         )
-        self._acting = Acting(
+        self._acting = Executor(
             runtime,
             clock,
             containers=self._containers,
@@ -127,7 +127,7 @@ class Agent:
             restarts=journal.restarts,
             troubles=self._troubles,
         )
-        self._tending = Tending(
+        self._tending = InstanceReconciler(
             clock,
             self._assigned,
             on_gone=on_gone,
@@ -145,7 +145,7 @@ class Agent:
             volumes=self._volumes,
         )
         self._tasks: list[asyncio.Task[None]] = []
-        self.figures = Figures()
+        self.figures = FigureFilter()
         """For the handler that writes this process's log."""
 
     async def start(self) -> None:

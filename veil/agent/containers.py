@@ -8,11 +8,11 @@ import asyncio
 from collections.abc import Awaitable, Callable, Iterable, Set
 from itertools import groupby
 
-from veil.agent.before_stop import LEAST_S, BeforeStop
 from veil.agent.grace import Grace
-from veil.agent.keys import grace_of, owner_of, sidecar_of
-from veil.agent.probe_calls import ProbeCalls
-from veil.agent.spec import GRACE_DEFAULT_S, InstancePlan
+from veil.agent.plan.keys import grace_of, owner_of, sidecar_of
+from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan
+from veil.agent.probing.before_stop import LEAST_S, BeforeStop
+from veil.agent.probing.probe_calls import ProbeCalls
 from veil.errors import NotFound
 from veil.manifest.validation.rules import CONTAINERS_MAX
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, Runtime

@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from veil.agent.spec import GRACE_MAX_S
+from veil.agent.plan.spec import GRACE_MAX_S
 from veil.types import ReplicaKey
 
 

@@ -1,10 +1,10 @@
 """The plan of each desired Instance, made once: a look at everything is not to read every template again."""
 
-from veil.agent.keys import DesiredInstance
-from veil.agent.networks import Networks, RuntimeNetworks
-from veil.agent.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.spec import InstancePlan, LogPaths, plan_instance
-from veil.agent.volumes import Volumes
+from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
+from veil.agent.plan.spec import InstancePlan, LogPaths, plan_instance
+from veil.agent.volumes.directories import Volumes
 from veil.types import ReplicaKey
 
 

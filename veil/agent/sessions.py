@@ -4,22 +4,22 @@ import contextlib
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import replace
 
-from veil.agent.anew import Anew
-from veil.agent.assigned import Assigned
-from veil.agent.connections import connect
-from veil.agent.keys import DesiredInstance, container_id
-from veil.agent.logs import Logs
+from veil.agent.assignments import Assigned
+from veil.agent.logs.container_logs import Logs
+from veil.agent.network.connections import connect
+from veil.agent.plan.keys import DesiredInstance, container_id
+from veil.agent.restarts import RestartRequests
 from veil.errors import Forbidden, InvalidInput
 from veil.manifest.sidecars import lasting
 from veil.runtime.ports import ExecSession, Runtime
 from veil.types import LogOptions, ReplicaKey
 
 
-class Sessions:
+class InstanceSessions:
     """Those of one agent. ``wake`` is called with an Instance that is to begin anew."""
 
     def __init__(
-        self, runtime: Runtime, assigned: Assigned, *, logs: Logs, anew: Anew, wake: Callable[[ReplicaKey], None]
+        self, runtime: Runtime, assigned: Assigned, *, logs: Logs, anew: RestartRequests, wake: Callable[[ReplicaKey], None]
     ) -> None:
         self._runtime = runtime
         self._assigned = assigned

@@ -11,9 +11,9 @@ from typing import Literal
 import msgspec
 
 from veil.agent.backoff import History, Trouble, due_s
-from veil.agent.probes import Health
-from veil.agent.reconcile import final, has_ended, is_late, next_containers, policy_of, verdict_on
-from veil.agent.spec import InstancePlan, Planned
+from veil.agent.decisions import final, has_ended, is_late, next_containers, policy_of, verdict_on
+from veil.agent.plan.probes import ContainerHealth
+from veil.agent.plan.spec import InstancePlan, Planned
 from veil.manifest.job_policies import Says
 from veil.runtime.ports import Container, ContainerState
 from veil.wire.rounds import REASON_MAX_CHARS, InstanceStatus
@@ -95,7 +95,7 @@ def instance_status(
     *,
     histories: Mapping[str, History],
     troubles: Mapping[str, Trouble],
-    healths: Mapping[str, Health],
+    healths: Mapping[str, ContainerHealth],
     pulling: Collection[str],
     now_s: float,
     began_s: float = 0.0,
@@ -112,7 +112,7 @@ def instance_status(
             planned=planned,
             container=there.get(planned.spec.id),
             history=histories.get(planned.name, History()),
-            health=healths.get(planned.name, Health()),
+            health=healths.get(planned.name, ContainerHealth()),
             trouble=troubles.get(planned.name),
         )
         for planned in plan.everything
@@ -227,7 +227,7 @@ class _Sight:
     planned: Planned
     container: Container | None
     history: History
-    health: Health
+    health: ContainerHealth
     trouble: Trouble | None
 
     @property

@@ -9,17 +9,17 @@ import logging
 import signal
 from pathlib import Path
 
-from veil.agent.keys import grace_of
-from veil.agent.networks import networks_in
-from veil.agent.spec import GRACE_DEFAULT_S
+from veil.agent.network.networks import networks_in
+from veil.agent.plan.keys import grace_of
+from veil.agent.plan.spec import GRACE_DEFAULT_S
 from veil.config import ENV_FILE, load_settings
 from veil.dev.layout import Layout, NodeRecord
 from veil.dev.nodes import CONTAINERD_NAMESPACE, containerd_of
 from veil.errors import VeilError
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.detached import kill_session, read_record
-from veil.runtime.mounts import unmount_below
+from veil.runtime.machine.detached import kill_session, read_record
+from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.ports import Container, ContainerState, Runtime
 from veil.runtime.process import ProcessRuntime
 from veil.services.supervisor import end

@@ -6,7 +6,7 @@ from veil.chain.devchain import find_anvil
 from veil.errors import ConfigInvalid, VeilError
 from veil.fhe import installed
 from veil.runtime.daemon import available
-from veil.runtime.images import find_busybox
+from veil.runtime.images.busybox import find_busybox
 
 
 def check_machine(runtime: str) -> None:

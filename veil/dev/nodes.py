@@ -15,7 +15,7 @@ from veil.dev.processes import is_alive, record_of, spawn
 from veil.errors import Conflict, NodeUnavailable, NotFound
 from veil.runtime.containerd.driver import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import load_busybox
+from veil.runtime.images.busybox import load_busybox
 
 CONTAINERD_NAMESPACE = "veil"
 READY_TIMEOUT_S = 120.0

@@ -23,7 +23,7 @@ from veil.dev.processes import is_alive, record_of
 from veil.dev.steps import Steps
 from veil.errors import ConfigInvalid
 from veil.identity import Identity, peer_id_text
-from veil.runtime.images import build_busybox
+from veil.runtime.images.busybox import build_busybox
 from veil.types import Address, Secret
 from veil.wire.codec import encode
 from veil.wire.nodes import prove_possession

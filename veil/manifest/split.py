@@ -55,7 +55,7 @@ class ObjectParts:
     resources: Resources | None = None
     """The exact figures, to be sealed. None for kinds that run nothing."""
     images: dict[str, str] = field(default_factory=dict)
-    """What tags of the sealed template stand for: see :mod:`veil.agent.builds`. Only a writer knows."""
+    """What tags of the sealed template stand for: see :mod:`veil.agent.plan.builds`. Only a writer knows."""
     template: Obj | None = None
     """What is to be sealed besides, when confidential: the template without its figures. Of HOMES_KINDS the whole spec."""
     record: Obj | None = None

@@ -9,11 +9,11 @@ import logging
 
 from eth_hash.auto import keccak
 
-from veil.agent.images import Refusal
+from veil.agent.machine.image_pulls import Refusal
 from veil.agent.status import IMAGE_LIST_MISSING, IMAGE_NOT_ALLOWED
 from veil.errors import ImageUnavailable, MeshUnavailable, NotFound, WireInvalid
 from veil.mesh.ports import Mesh
-from veil.runtime.reference import parse_reference
+from veil.runtime.images.reference import parse_reference
 from veil.store.projection import Projection
 from veil.types import Digest
 from veil.wire.codec import decode
@@ -33,7 +33,7 @@ def image_name(image: str) -> Digest:
 
 
 class AllowedImages:
-    """Implements :class:`veil.agent.images.ImagePolicy`."""
+    """Implements :class:`veil.agent.machine.image_pulls.ImagePolicy`."""
 
     def __init__(self, projection: Projection, mesh: Mesh) -> None:
         self._projection = projection

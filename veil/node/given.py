@@ -3,8 +3,8 @@
 from collections.abc import Callable
 from pathlib import Path
 
-from veil.agent.consent import Consent
-from veil.agent.nfs import NfsMounts
+from veil.agent.machine.consent import Consent
+from veil.agent.volumes.nfs import NfsMounts
 from veil.manifest.machine_needs import NFS, port_of
 from veil.types import ObjectId
 

@@ -3,12 +3,12 @@
 import asyncio
 from collections.abc import Iterable
 
-from veil.agent.standing import Standing
+from veil.agent.warnings import InstanceWarnings
 from veil.errors import Forbidden, ImageUnavailable
 from veil.node.health import Verdict
-from veil.runtime.credentials import login_for, usable
-from veil.runtime.reference import Reference
-from veil.runtime.registries import Registries
+from veil.runtime.images.credentials import login_for, usable
+from veil.runtime.images.reference import ImageReference
+from veil.runtime.images.registries import Registries
 from veil.types import Clock
 
 LOOK_S = 60.0
@@ -18,7 +18,7 @@ LOOK_S = 60.0
 class ImagesGiven:
     """The operator's logins and the registries in its private networks are for its own namespaces, unless it shares them."""
 
-    def __init__(self, standing: Standing, registries: Registries, clock: Clock) -> None:
+    def __init__(self, standing: InstanceWarnings, registries: Registries, clock: Clock) -> None:
         self._standing = standing
         self._registries = registries
         self._clock = clock
@@ -32,7 +32,7 @@ class ImagesGiven:
             self._again_s = self._clock.monotonic_s() + LOOK_S
         return self._found
 
-    def _judge(self, images: dict[Reference, list[str]]) -> str | Verdict:
+    def _judge(self, images: dict[ImageReference, list[str]]) -> str | Verdict:
         """In words what they are not given any more; a Verdict otherwise."""
         forbidden = {reference for reference in images if self._is_forbidden(reference)}
         if forbidden:
@@ -41,14 +41,14 @@ class ImagesGiven:
             return Verdict(True, "LoginNotShared", _listed(images, kept))
         return ""
 
-    def _is_forbidden(self, reference: Reference) -> bool:
+    def _is_forbidden(self, reference: ImageReference) -> bool:
         try:
             self._registries.check(reference, trusted=False)
         except Forbidden:
             return True
         return False
 
-    def _has_login(self, reference: Reference) -> bool:
+    def _has_login(self, reference: ImageReference) -> bool:
         """Whether the operator has one that the Instances are not given."""
         try:
             found = login_for(self._registries.logins, reference.registry, reference.repository)
@@ -57,5 +57,5 @@ class ImagesGiven:
         return usable(found) is not None and not self._registries.shared
 
 
-def _listed(images: dict[Reference, list[str]], those: Iterable[Reference]) -> str:
+def _listed(images: dict[ImageReference, list[str]], those: Iterable[ImageReference]) -> str:
     return ", ".join(f"{reference.registry} ({', '.join(images[reference])})" for reference in sorted(those, key=str))

@@ -10,13 +10,13 @@ from collections.abc import Awaitable, Callable
 from functools import partial
 
 from veil import traces
-from veil.agent.capacity import INSTANCE_BYTES
-from veil.agent.gpus import PERIOD_S as GPUS_S
 from veil.agent.grace import Grace
-from veil.agent.own_use import PERIOD_S as OWN_USE_S
-from veil.agent.own_use import OwnUse
-from veil.agent.pressure import PERIOD_S as PRESSURE_S
-from veil.agent.volumes import claims_name
+from veil.agent.machine.capacity import INSTANCE_BYTES
+from veil.agent.machine.gpus import PERIOD_S as GPUS_S
+from veil.agent.machine.own_use import PERIOD_S as OWN_USE_S
+from veil.agent.machine.own_use import OwnUse
+from veil.agent.machine.pressure import PERIOD_S as PRESSURE_S
+from veil.agent.volumes.directories import claims_name
 from veil.api.access.tls import server_context
 from veil.config import NodeSettings
 from veil.errors import ConfigInvalid

@@ -3,10 +3,10 @@
 from collections.abc import Callable
 from functools import partial
 
-from veil.agent.capacity import MeasuredCapacity
-from veil.agent.gpus import LIBRARY, Gpus
-from veil.agent.pressure import Pressure, Pressures
-from veil.agent.standing import Standing
+from veil.agent.machine.capacity import MeasuredCapacity
+from veil.agent.machine.gpus import LIBRARY, Gpus
+from veil.agent.machine.pressure import Pressure, Pressures
+from veil.agent.warnings import InstanceWarnings
 from veil.chain.endpoints.failover import Endpoints
 from veil.errors import NotFound
 from veil.identity import peer_id_text
@@ -46,7 +46,7 @@ class NodeConditions:
         budget: DecryptionBudget,
         disk: Disk,
         runtime: Runtime,
-        standing: Standing,
+        standing: InstanceWarnings,
         images_given: ImagesGiven,
         services: Running | None,
         doors: Doors,

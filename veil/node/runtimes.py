@@ -5,26 +5,26 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from pathlib import Path
 
-from veil.agent.capacity import SYSTEM_RESERVE, measure_machine, part_of
-from veil.agent.firewall import Attached, gateway_of
-from veil.agent.networks import Networks, RuntimeNetworks, networks_in
-from veil.agent.runtime_classes import RUNC_ALONE, RuntimeClasses
+from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
+from veil.agent.network.firewall import Attached, gateway_of
+from veil.agent.network.networks import Networks, RuntimeNetworks, networks_in
+from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd.driver import ContainerdRuntime
-from veil.runtime.containerd.together import Together, limit_together
+from veil.runtime.containerd.isolation.shared_limits import SharedLimits, limit_together
 from veil.runtime.docker import DockerRuntime
+from veil.runtime.images.registries import Registries
 from veil.runtime.ports import Runtime
 from veil.runtime.process import ProcessRuntime
-from veil.runtime.registries import Registries
 from veil.services.policies import FREE
 from veil.services.state import ServedInstance
 from veil.services.supervisor import Running
 from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75
-"""Of the machine's, to all containers: the node takes nothing new from 90 % on (:mod:`veil.agent.pressure`)."""
+"""Of the machine's, to all containers: the node takes nothing new from 90 % on (:mod:`veil.agent.machine.pressure`)."""
 
 MEMORY_LEAST_BYTES = 64 << 20
 
@@ -92,7 +92,7 @@ def weight_of(promised_milli: int, machine_milli: int) -> int:
     return min(100, max(WEIGHT_LEAST_PERCENT, 100 * promised_milli // machine_milli))
 
 
-def _together(settings: NodeSettings, own_bytes: int = 0) -> Together:
+def _together(settings: NodeSettings, own_bytes: int = 0) -> SharedLimits:
     """The part of the machine that is offered, and of its process ids as many as leave some to everything else.
 
     An owner who gives a part of the processors wants to have the others. The nodes of a development cluster are one person's.
@@ -102,7 +102,7 @@ def _together(settings: NodeSettings, own_bytes: int = 0) -> Together:
     memory_bytes = given.memory_bytes - SYSTEM_RESERVE.memory_bytes - own_bytes
     pids = int(Path("/proc/sys/kernel/pid_max").read_text()) * PIDS_GIVEN_PERCENT // 100
     cpu_milli = given.cpu_milli if given.cpu_milli < machine.cpu_milli and settings.preset != "dev" else 0
-    return Together(
+    return SharedLimits(
         memory_bytes=max(memory_bytes, MEMORY_LEAST_BYTES), pids=int(pids * settings.capacity_share), cpu_milli=cpu_milli
     )
 

@@ -56,7 +56,7 @@ class ChainWriter:
     """Implements :class:`veil.api.ports.ObjectWriter`. ``keys`` gives the active epoch's, None while there are none.
 
     ``objects``: where they are written; left out, ``chain``. ``concerned``: see :class:`veil.objects.announcing.Announcing`.
-    ``builds``: see :mod:`veil.agent.builds`.
+    ``builds``: see :mod:`veil.agent.plan.builds`.
     """
 
     def __init__(

@@ -19,11 +19,11 @@ from pathlib import Path
 import psutil
 
 from veil.errors import ConfigInvalid, RuntimeUnavailable
-from veil.runtime import leftovers
 from veil.runtime.containerd.shims import known_sockets
-from veil.runtime.detached import ProcessId, identify, read_record, spawn
-from veil.runtime.disk_use import remove_tree
-from veil.runtime.mounts import unmount_below
+from veil.runtime.machine import leftovers
+from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
+from veil.runtime.machine.disk_use import remove_tree
+from veil.runtime.machine.mounts import unmount_below
 
 log = logging.getLogger(__name__)
 

@@ -12,8 +12,8 @@ from enum import StrEnum
 from pathlib import Path
 from typing import Literal, Protocol
 
-from veil.runtime.credentials import Login
-from veil.runtime.pulling import PullPolicy
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.pull_policy import PullPolicy
 
 
 class ContainerState(StrEnum):
@@ -125,7 +125,7 @@ class Image:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Disk:
+class DiskSpace:
     """The disk that images and containers are on, as this process may use it."""
 
     total_bytes: int
@@ -210,7 +210,7 @@ class Runtime(Protocol):
     async def version(self) -> str: ...
 
     async def pull(
-        self, image: str, login: Login | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
+        self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
         """Make ``image`` present; gives back its manifest digest (``sha256:…``). ``policy`` says whether the registry is asked
         for one that is here. What it has now takes the name; containers of the one before go on, also after a stop.
@@ -220,7 +220,7 @@ class Runtime(Protocol):
         remembered for the driver's life.
 
         A caller that is not ``trusted`` has no part in what the machine's operator has alone: its logins, registries in its
-        private networks, and images that came by these (:mod:`veil.runtime.registries`).
+        private networks, and images that came by these (:mod:`veil.runtime.images.registries`).
         """
         ...
 
@@ -240,7 +240,7 @@ class Runtime(Protocol):
         """Forget it and free what nothing else needs, before this returns. Not there = done. Containers of it go on."""
         ...
 
-    async def disk(self) -> Disk: ...
+    async def disk(self) -> DiskSpace: ...
 
     async def create(self, spec: ContainerSpec) -> Container: ...
 

@@ -23,17 +23,18 @@ from pathlib import Path
 import psutil
 
 from veil.errors import ContainerFailed, DeadlineExceeded, NotFound
-from veil.runtime.credentials import Login
-from veil.runtime.detached import ProcessId, kill_session, read_record, recorded, spawn
-from veil.runtime.disk_use import tree_bytes
 from veil.runtime.ids import check_id
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.locks import Locks
-from veil.runtime.netns import tcp_socket
+from veil.runtime.machine.detached import ProcessId, kill_session, read_record, recorded, spawn
+from veil.runtime.machine.disk_use import tree_bytes
+from veil.runtime.machine.netns import tcp_socket
 from veil.runtime.ports import (
     Container,
     ContainerSpec,
     ContainerState,
-    Disk,
+    DiskSpace,
     EventKind,
     ExecResult,
     ExecSession,
@@ -41,7 +42,6 @@ from veil.runtime.ports import (
     RuntimeEvent,
     Stats,
 )
-from veil.runtime.pulling import PullPolicy
 
 log = logging.getLogger(__name__)
 
@@ -85,7 +85,7 @@ class ProcessRuntime:
         return f"process {os.uname().release}"
 
     async def pull(
-        self, image: str, login: Login | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
+        self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
         """Images are ignored: nothing is fetched, so there is no digest (empty)."""
         return ""
@@ -103,9 +103,9 @@ class ProcessRuntime:
     async def remove_image(self, name: str) -> None:
         """There are none."""
 
-    async def disk(self) -> Disk:
+    async def disk(self) -> DiskSpace:
         usage = await asyncio.to_thread(psutil.disk_usage, str(self._root))
-        return Disk(total_bytes=usage.used + usage.free, used_bytes=usage.used)
+        return DiskSpace(total_bytes=usage.used + usage.free, used_bytes=usage.used)
 
     async def create(self, spec: ContainerSpec) -> Container:
         if not spec.command:

@@ -1,7 +1,7 @@
 """Whether the NetworkPolicies of a namespace let somebody through. Pure.
 
 Whoever connects is judged where it is, by what leaves; and where it wants to go, by what enters. On one node the firewall asks
-the same of these rules as the process that carries connections (:mod:`veil.agent.narrowing`,
+the same of these rules as the process that carries connections (:mod:`veil.agent.network.policy_rules`,
 :mod:`veil.services.carrier.lookups`).
 """
 

@@ -10,11 +10,11 @@ from pathlib import Path
 import msgspec
 
 from veil.errors import ContainerFailed
-from veil.runtime.detached import ProcessId, children_of, kill_session, read_record
+from veil.runtime.machine.detached import ProcessId, children_of, kill_session, read_record
 from veil.services.state import Certificate, Site
 
 RECORD = "proxy.pid"
-"""Beside the state file: names the process (:mod:`veil.runtime.detached`)."""
+"""Beside the state file: names the process (:mod:`veil.runtime.machine.detached`)."""
 
 ASKED_MAX, ENDS_S = 5, 1.0
 """haproxy does not hear a signal while it begins anew, so it is asked again."""

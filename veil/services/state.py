@@ -7,7 +7,7 @@ import msgspec
 from veil.wire.network_policies import Protocol
 
 RECORDS = "services-*.pid"
-"""Beside the state file: each names a process that reads it (:mod:`veil.runtime.detached`)."""
+"""Beside the state file: each names a process that reads it (:mod:`veil.runtime.machine.detached`)."""
 
 LOG = "services.log"
 PORT = "services.port"
@@ -159,7 +159,7 @@ class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
 
     served: tuple[ServedInstance, ...] = ()
     node: tuple[int, int] = (0, 0)
-    """The process that wrote it last (:class:`veil.runtime.detached.ProcessId`)."""
+    """The process that wrote it last (:class:`veil.runtime.machine.detached.ProcessId`)."""
     cluster: bytes = b""
     members: tuple[bytes, ...] = ()
     spaces: tuple[Space, ...] = ()

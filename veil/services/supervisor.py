@@ -18,8 +18,8 @@ from msgspec import structs
 
 from veil.child import environment
 from veil.errors import ContainerFailed
-from veil.runtime.detached import ProcessId, identify, read_record, spawn
-from veil.runtime.leftovers import cgroup_roots
+from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
+from veil.runtime.machine.leftovers import cgroup_roots
 from veil.services import proxy
 from veil.services.addresses import assign
 from veil.services.policies import Policies, policies_of

@@ -10,9 +10,9 @@ from pathlib import Path
 
 import psutil
 
-from veil.runtime.detached import read_record
-from veil.runtime.leftovers import cgroup_roots, remove_cgroups
-from veil.runtime.mounts import unmount_below
+from veil.runtime.machine.detached import read_record
+from veil.runtime.machine.leftovers import cgroup_roots, remove_cgroups
+from veil.runtime.machine.mounts import unmount_below
 
 GONE_DEADLINE_S = 10.0
 LOOK_S = 0.2

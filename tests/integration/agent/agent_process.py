@@ -5,7 +5,7 @@ import sys
 from pathlib import Path
 
 from veil.agent.agent import Agent
-from veil.agent.keys import DesiredInstance
+from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.process import ProcessRuntime
 from veil.store.journal import Journal
 from veil.types import Generation, ObjectId, ReplicaKey, SystemClock

@@ -9,15 +9,15 @@ from pathlib import Path
 from typing import Any
 
 from veil.agent.agent import Agent
-from veil.agent.consent import Consent
-from veil.agent.keys import DesiredInstance
-from veil.agent.networks import Networks, networks_in
-from veil.agent.volumes import Volumes
+from veil.agent.machine.consent import Consent
+from veil.agent.network.networks import Networks, networks_in
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.volumes.directories import Volumes
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.images.registries import Registries
 from veil.runtime.ports import ContainerState
-from veil.runtime.registries import Registries
 from veil.store.journal import Journal
 from veil.types import Generation, LogOptions, ObjectId, ReplicaKey, SystemClock
 from veil.wire.objects import ContainerResources, Resources

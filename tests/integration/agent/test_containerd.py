@@ -15,10 +15,10 @@ import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
-from veil.agent import evictions
+from veil.agent.machine import evictions
 from veil.errors import NotFound, RuntimeUnavailable
-from veil.runtime.images import BUSYBOX_IMAGE
-from veil.runtime.mounts import mounts as mounts_of_machine
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine.mounts import mounts as mounts_of_machine
 from veil.types import LogOptions
 from veil.wire.objects import ContainerResources, Resources
 

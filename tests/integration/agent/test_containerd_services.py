@@ -10,8 +10,8 @@ import pytest
 
 from tests.integration.agent.containerd_machine import PLUGINS, Machine
 from tests.integration.agent.test_containerd_network import serving
-from veil.agent.firewall import Attached, gateway_of
-from veil.agent.networks import networks_in
+from veil.agent.network.firewall import Attached, gateway_of
+from veil.agent.network.networks import networks_in
 from veil.identity import Identity
 from veil.services.addresses import POOL
 from veil.services.state import Replica, ServedInstance, Service, ServiceBackend, Space

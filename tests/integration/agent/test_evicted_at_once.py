@@ -7,10 +7,10 @@ import pytest
 
 from veil.agent.containers import Containers
 from veil.agent.grace import Grace
-from veil.agent.keys import container_id, container_labels
+from veil.agent.plan.keys import container_id, container_labels
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import EXAMPLES_IMAGE
+from veil.runtime.images.busybox import EXAMPLES_IMAGE
 from veil.runtime.ports import ContainerSpec
 from veil.types import Generation, ObjectId, ReplicaKey
 

@@ -12,12 +12,12 @@ import psutil
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
-from veil.agent import evictions
-from veil.agent.keys import DesiredInstance
+from veil.agent.machine import evictions
+from veil.agent.plan.keys import DesiredInstance
 from veil.runtime import daemon
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
-from veil.runtime.mounts import mount_tmpfs
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine.mounts import mount_tmpfs
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(300)]
 

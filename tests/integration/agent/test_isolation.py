@@ -29,8 +29,8 @@ from tests.integration.agent.company import (
     reach,
     run,
 )
-from veil.agent.network_spec import Network
-from veil.agent.networks import Networks, networks_in
+from veil.agent.network.networks import Networks, networks_in
+from veil.agent.plan.network_spec import Network
 from veil.errors import NotFound
 from veil.manifest.network.network_policies import read_policies
 from veil.manifest.validation.validate import read
@@ -210,7 +210,7 @@ async def test_who_is_still_on_the_bridge_finds_its_neighbours_and_they_find_it(
 ) -> None:
     """As after an update. It reaches what the machine reaches, and no other namespace's links."""
     node = Node(tmp_path / "networks", lan)
-    monkeypatch.setattr("veil.runtime.nft.PROGRAM", "no-such-program")
+    monkeypatch.setattr("veil.runtime.machine.nft.PROGRAM", "no-such-program")
     old = await node.attach("a", "old", PortMapping(host_port=PORT, container_port=80), own=True)
     with pytest.raises(NotFound, match="nft"):
         await node.attach("b", "strange")

@@ -24,7 +24,7 @@ import pytest
 
 from tests.integration.agent.containerd_machine import connect, desired, networks_of, node_of
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(900)]
 

@@ -11,7 +11,7 @@ import pytest
 
 READ = """
 import dataclasses, json
-from veil.agent.gpus import NvmlAway, read_nvml
+from veil.agent.machine.gpus import NvmlAway, read_nvml
 try:
     print(json.dumps([dataclasses.asdict(gpu) for gpu in read_nvml()]))
 except NvmlAway as error:

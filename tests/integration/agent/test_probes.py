@@ -9,9 +9,9 @@ import grpc
 import pytest
 from aiohttp import web
 
-from veil.agent.probe_calls import ProbeCalls
-from veil.agent.probes import GrpcAction, HttpAction, TcpAction
-from veil.runtime.netns import tcp_socket
+from veil.agent.plan.probes import GrpcAction, HttpAction, TcpAction
+from veil.agent.probing.probe_calls import ProbeCalls
+from veil.runtime.machine.netns import tcp_socket
 
 pytestmark = pytest.mark.runtime
 

@@ -18,9 +18,9 @@ import psutil
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
-from veil.agent.keys import container_id
+from veil.agent.plan.keys import container_id
 from veil.errors import VeilError
-from veil.runtime.detached import ProcessId
+from veil.runtime.machine.detached import ProcessId
 from veil.types import ReplicaKey
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(900)]

@@ -12,8 +12,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
-from veil.agent.connections import connect
-from veil.runtime.netns import tcp_socket
+from veil.agent.network.connections import connect
+from veil.runtime.machine.netns import tcp_socket
 from veil.runtime.ports import ExecSession
 from veil.types import Obj
 

@@ -13,8 +13,8 @@ from bench.mesh_wires import wires
 from tests.integration.agent.containerd_machine import Machine, desired
 from veil.chain.devchain import DevChain
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE, build_busybox
-from veil.runtime.mounts import mount_tmpfs
+from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+from veil.runtime.machine.mounts import mount_tmpfs
 from veil.runtime.ports import ContainerSpec
 from veil.runtime.process import ProcessRuntime
 

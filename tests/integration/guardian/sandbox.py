@@ -16,9 +16,9 @@ from tests.guardian.removal import remove
 from tests.guardian.runs import Run
 from tests.integration.guardian.everything import READY
 from veil.chain.devchain import COPY_PERIOD_S
-from veil.runtime.detached import identify
-from veil.runtime.leftovers import cgroup_roots
-from veil.runtime.mounts import mount_tmpfs, mounts
+from veil.runtime.machine.detached import identify
+from veil.runtime.machine.leftovers import cgroup_roots
+from veil.runtime.machine.mounts import mount_tmpfs, mounts
 
 ROOT = Path(__file__).parents[3]
 PATIENCE_S = 120.0

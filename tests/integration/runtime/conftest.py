@@ -13,7 +13,7 @@ from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.docker import DockerRuntime
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 
 
 @pytest.fixture

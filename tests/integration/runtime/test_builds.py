@@ -8,11 +8,11 @@ import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
-from veil.agent import builds as builds_module
-from veil.agent.builds import Builds, by_digest
+from veil.agent.plan import builds as builds_module
+from veil.agent.plan.builds import Builds, by_digest
 from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.images.registries import Registries
 from veil.runtime.ports import ContainerSpec
-from veil.runtime.registries import Registries
 from veil.types import SystemClock
 
 pytestmark = pytest.mark.runtime

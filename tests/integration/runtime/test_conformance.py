@@ -13,7 +13,7 @@ import pytest
 
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from veil.errors import ContainerFailed, DeadlineExceeded, ImageUnavailable, LimitExceeded, NotFound, VeilError
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, EventKind, ExecResult, Runtime, RuntimeEvent
 from veil.runtime.process import ProcessRuntime
 from veil.types import SystemClock

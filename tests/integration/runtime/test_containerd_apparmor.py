@@ -7,7 +7,7 @@ import pytest
 
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.containerd import spec as specification
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime

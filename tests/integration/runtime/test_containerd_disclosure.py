@@ -8,7 +8,7 @@ import psutil
 import pytest
 
 from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime

@@ -11,14 +11,15 @@ import psutil
 import pytest
 
 from veil.errors import RuntimeUnavailable
-from veil.runtime import daemon, leftovers
+from veil.runtime import daemon
 from veil.runtime.containerd import ContainerdRuntime, driver
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.detached import identify
-from veil.runtime.images import BUSYBOX_IMAGE
-from veil.runtime.mounts import mount_tmpfs, unmount
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine import leftovers
+from veil.runtime.machine.detached import identify
+from veil.runtime.machine.mounts import mount_tmpfs, unmount
+from veil.runtime.machine.userns import FIRST
 from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, RuntimeEvent
-from veil.runtime.userns import FIRST
 
 pytestmark = pytest.mark.runtime
 

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
-from veil.runtime.containerd import ContainerdRuntime, image_files
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.containerd.images import volume_files as image_files
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec, Mount
 
 pytestmark = pytest.mark.runtime

@@ -10,7 +10,7 @@ from veil.cli.main import run
 from veil.config import write_settings
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE, EXAMPLES_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE, EXAMPLES_IMAGE
 from veil.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime

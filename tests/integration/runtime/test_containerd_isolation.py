@@ -14,24 +14,25 @@ from pathlib import Path
 import psutil
 import pytest
 
-from veil.agent.capacity import SYSTEM_RESERVE
-from veil.agent.own_use import OwnUse
+from veil.agent.machine.capacity import SYSTEM_RESERVE
+from veil.agent.machine.own_use import OwnUse
 from veil.cli.diagnosis import container_checks
 from veil.cli.diagnosis.node_checks import Level
 from veil.config import NodeSettings, write_settings
 from veil.errors import ContainerFailed
 from veil.node.runtimes import daemon_socket, leave_room
-from veil.runtime import leftovers
-from veil.runtime.containerd import ContainerdRuntime, driver, open_files, trial
+from veil.runtime.containerd import ContainerdRuntime, driver
+from veil.runtime.containerd.isolation import open_files, user_namespace_trial
+from veil.runtime.containerd.isolation.shared_limits import SharedLimits, limit_together
 from veil.runtime.containerd.spec import CAPABILITIES, PIDS_DEFAULT
-from veil.runtime.containerd.together import Together, limit_together
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
-from veil.runtime.mounts import bind, mount_tmpfs, mounts, unmount, unmount_below
-from veil.runtime.netns import make_namespace
-from veil.runtime.oci import sha256
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.images.oci import sha256
+from veil.runtime.machine import leftovers
+from veil.runtime.machine.mounts import bind, mount_tmpfs, mounts, unmount, unmount_below
+from veil.runtime.machine.netns import make_namespace
+from veil.runtime.machine.userns import FIRST
 from veil.runtime.ports import ContainerSpec, Mount
-from veil.runtime.userns import FIRST
 
 pytestmark = pytest.mark.runtime
 
@@ -366,7 +367,7 @@ async def test_all_containers_together_leave_something_to_the_machine(
     """Those that ask for nothing have no limit of their own."""
     unlimited = {"memory_bytes": 1 << 50, "pids": 1 << 20}
     one = connect_containerd()
-    one._together = Together(memory_bytes=48 << 20, pids=40, cpu_milli=700)
+    one._together = SharedLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700)
     await one.start_driver()
     assert limits(private, "")["cpu"] == "70000"
     try:
@@ -378,7 +379,7 @@ async def test_all_containers_together_leave_something_to_the_machine(
         assert code != 0, "60 MB are over the limit of all"
     finally:
         await one.delete(spec.id)
-        limit_together(private.cgroup_parent, Together(**unlimited))
+        limit_together(private.cgroup_parent, SharedLimits(**unlimited))
         assert limits(private, "")["cpu"] in ("-1", "max")
         await one.close()
 
@@ -399,7 +400,7 @@ async def test_what_the_node_and_containerd_use_is_not_left_to_containers(privat
         assert limits(private, "", WEIGHTS)["weight"] in ("1024", "100"), "as much as any other program, of cgroup v1 and v2"
         assert before - own.memory_bytes - (1 << 20) <= left <= before - own.memory_bytes
     finally:
-        limit_together(private.cgroup_parent, Together(memory_bytes=1 << 50, pids=1 << 20))
+        limit_together(private.cgroup_parent, SharedLimits(memory_bytes=1 << 50, pids=1 << 20))
 
 
 def mounted(private: PrivateContainerd) -> list[Path]:
@@ -506,7 +507,7 @@ async def test_where_there_are_no_user_namespaces_containers_run_and_the_doctor_
         ("/dev", Level.WARN, "this machine's root, held back: mount of /dev: Invalid argument"),  # as on a kernel that is too old
         ("/dev/shm", Level.OK, "nobody on this machine"),
     ):
-        monkeypatch.setattr(trial, "_IN_MEMORY", Path(volume))
+        monkeypatch.setattr(user_namespace_trial, "_IN_MEMORY", Path(volume))
         one = connect_containerd()
         await one.start_driver()
         try:

@@ -14,8 +14,8 @@ from typing import Any
 import pytest
 
 from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
-from veil.runtime.oci import architecture, sha256
+from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
+from veil.runtime.images.oci import architecture, sha256
 from veil.runtime.ports import ContainerSpec
 
 pytestmark = pytest.mark.runtime

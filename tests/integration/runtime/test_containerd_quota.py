@@ -8,13 +8,13 @@ from pathlib import Path
 
 import pytest
 
-from veil.runtime import leftovers
 from veil.runtime.containerd import ContainerdRuntime, driver
 from veil.runtime.containerd.records import CPU_MILLI
 from veil.runtime.containerd.spec import resources
 from veil.runtime.containerd.tasks import spec_any
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine import leftovers
 from veil.runtime.ports import ContainerSpec, ContainerState
 
 pytestmark = pytest.mark.runtime

@@ -9,11 +9,11 @@ import pytest
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from tests.integration.runtime.private_dockerd import PrivateDockerd
 from veil.errors import ImageUnavailable
-from veil.runtime.credentials import Logins
 from veil.runtime.docker import DockerRuntime
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.images.credentials import Logins
+from veil.runtime.images.pull_policy import PullPolicy
 from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, RuntimeEvent
-from veil.runtime.pulling import PullPolicy
 from veil.types import Secret
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(120)]

@@ -10,10 +10,10 @@ import pytest
 
 from tests.integration.runtime import private_dockerd
 from tests.integration.runtime.private_dockerd import PrivateDockerd
-from veil.agent.networks import bridge_name
+from veil.agent.network.networks import bridge_name
 from veil.errors import ContainerFailed
 from veil.runtime.docker import DockerRuntime
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import BRIDGE, ContainerSpec, PortMapping
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(120)]

@@ -8,7 +8,7 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ContainerFailed
-from veil.runtime.images import BUSYBOX_IMAGE
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec, ContainerState, ExecSession, Runtime
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(60)]

@@ -12,10 +12,10 @@ from veil.errors import Conflict, ContainerFailed
 from veil.runtime.classes import GVISOR_OVERHEAD_BYTES
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images import BUSYBOX_IMAGE
-from veil.runtime.leftovers import cgroup_members, cgroup_roots
-from veil.runtime.mounts import mounts, unmount
-from veil.runtime.netns import make_namespace
+from veil.runtime.images.busybox import BUSYBOX_IMAGE
+from veil.runtime.machine.leftovers import cgroup_members, cgroup_roots
+from veil.runtime.machine.mounts import mounts, unmount
+from veil.runtime.machine.netns import make_namespace
 from veil.runtime.ports import ContainerSpec, Mount
 
 pytestmark = pytest.mark.runtime

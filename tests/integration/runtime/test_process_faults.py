@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ContainerFailed
-from veil.runtime.detached import ProcessId, identify, read_record
+from veil.runtime.machine.detached import ProcessId, identify, read_record
 from veil.runtime.ports import ContainerSpec, ContainerState
 from veil.runtime.process import ProcessRuntime
 

@@ -9,14 +9,14 @@ import pytest
 
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths, serving
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.runtime import registry as registry_module
 from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd import images as images_module
-from veil.runtime.credentials import Logins
-from veil.runtime.oci import sha256
+from veil.runtime.containerd.images import store as images_module
+from veil.runtime.images import registry as registry_module
+from veil.runtime.images.credentials import Logins
+from veil.runtime.images.oci import sha256
+from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.images.registries import Registries
 from veil.runtime.ports import ContainerSpec, ContainerState
-from veil.runtime.pulling import PullPolicy
-from veil.runtime.registries import Registries
 from veil.types import Secret
 
 pytestmark = pytest.mark.runtime

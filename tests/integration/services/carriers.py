@@ -15,9 +15,9 @@ import dns.query
 
 from bench.mesh_wires import Wire
 from tests.integration.agent.company import at
-from veil.agent.firewall import Attached
-from veil.agent.network_spec import Network
-from veil.agent.networks import networks_in
+from veil.agent.network.firewall import Attached
+from veil.agent.network.networks import networks_in
+from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.supervisor import STATE, Running

@@ -16,13 +16,13 @@ import pytest
 from bench.mesh_wires import Wire
 from tests.integration.agent.company import ROUTER, Company, at, company
 from tests.integration.services.resolver import SITE, WIKI, Resolver
-from veil.agent.firewall import Attached
-from veil.agent.network_spec import Network
-from veil.agent.networks import networks_in
+from veil.agent.network.firewall import Attached
+from veil.agent.network.networks import networks_in
+from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.runtime.daemon import cgroup_of
-from veil.runtime.detached import read_record
-from veil.runtime.leftovers import remove_cgroups
+from veil.runtime.machine.detached import read_record
+from veil.runtime.machine.leftovers import remove_cgroups
 from veil.services.addresses import NAMES_PORT
 from veil.services.carrier.process import Current
 from veil.services.carrier.resolver import Resolving

@@ -19,7 +19,7 @@ from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, World
 from tests.unit.wire.test_vectors import example
 from veil.access.table import Content, Party
-from veil.agent.use import Used
+from veil.agent.machine.use import Used
 from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings

@@ -12,16 +12,16 @@ import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.agent import Agent
-from veil.agent.consent import Consent
-from veil.agent.firewall import Attached
 from veil.agent.grace import Grace
-from veil.agent.isolation import Isolation, Refused
-from veil.agent.keys import DesiredInstance, container_id
-from veil.agent.networks import Networks, Ways
-from veil.agent.runtime_classes import RUNC_ALONE
-from veil.agent.volumes import Volumes
+from veil.agent.machine.consent import Consent
+from veil.agent.network.firewall import Attached
+from veil.agent.network.isolation import Isolation, RefusedConnection
+from veil.agent.network.networks import Networks, Ways
+from veil.agent.plan.keys import DesiredInstance, container_id
+from veil.agent.plan.runtime_classes import RUNC_ALONE
+from veil.agent.volumes.directories import Volumes
 from veil.errors import VeilError
-from veil.runtime.cni import Attachment, Plugins
+from veil.runtime.machine.cni import Attachment, Plugins
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, PortMapping
 from veil.services.policies import Policies
 from veil.store.journal import RestartRow
@@ -162,7 +162,7 @@ class FakeIsolation:
         self.problem: VeilError | None = None
         self.removed = asyncio.Event()
         self.passes = 0
-        self.refusals: list[Refused] = []
+        self.refusals: list[RefusedConnection] = []
 
     @property
     def works(self) -> bool:
@@ -177,7 +177,7 @@ class FakeIsolation:
     async def let_pass(self) -> None:
         self.passes += 1
 
-    async def refused(self) -> list[Refused]:
+    async def refused(self) -> list[RefusedConnection]:
         return self.refusals
 
     @contextlib.contextmanager

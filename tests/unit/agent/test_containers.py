@@ -7,7 +7,7 @@ import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.containers import Containers
-from veil.agent.keys import DesiredInstance, container_id, container_labels
+from veil.agent.plan.keys import DesiredInstance, container_id, container_labels
 from veil.runtime.ports import Container, ContainerSpec, ContainerState
 from veil.types import Generation, ObjectId, ReplicaKey
 

@@ -8,9 +8,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, History, Trouble, again, due_s, first_start, restarted
-from veil.agent.keys import DesiredInstance, container_id, container_labels, grace_of, owner_of
-from veil.agent.reconcile import Verb, decide
-from veil.agent.spec import GRACE_MAX_S, InstancePlan, LogPaths, plan_instance
+from veil.agent.decisions import Verb, decide
+from veil.agent.plan.keys import DesiredInstance, container_id, container_labels, grace_of, owner_of
+from veil.agent.plan.spec import GRACE_MAX_S, InstancePlan, LogPaths, plan_instance
 from veil.agent.status import instance_status
 from veil.errors import InvalidInput
 from veil.manifest.validation.rules import CONTAINERS_MAX

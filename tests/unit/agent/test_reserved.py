@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from veil.agent.backoff import BACKOFF_FIRST_S
-from veil.agent.keys import DesiredInstance
+from veil.agent.plan.keys import DesiredInstance
 from veil.errors import ContainerFailed
 from veil.runtime.ports import ContainerState
 

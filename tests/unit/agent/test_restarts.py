@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.anew import Ending
+from veil.agent.restarts import RestartSession
 from veil.errors import NotFound
 
 pytestmark = pytest.mark.looptime
@@ -39,8 +39,8 @@ async def test_it_ends_and_begins_anew(host: Any) -> None:
 
 
 def test_less_time_than_its_template_gives() -> None:
-    plenty = Ending(None), Ending(60)
-    assert [one.allows(30.0) for one in (*plenty, Ending(0))] == [30.0, 30.0, 0]
+    plenty = RestartSession(None), RestartSession(60)
+    assert [one.allows(30.0) for one in (*plenty, RestartSession(0))] == [30.0, 30.0, 0]
 
 
 async def test_who_waits_hears_of_one_that_is_not_wanted_any_more(host: Any) -> None:

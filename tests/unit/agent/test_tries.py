@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from veil.agent.evictions import Eviction
+from veil.agent.machine.evictions import Eviction
 from veil.agent.status import BACKOFF_LIMIT_EXCEEDED, DEADLINE_EXCEEDED, EVICTED, POD_FAILURE_POLICY
 
 pytestmark = pytest.mark.looptime

@@ -9,9 +9,9 @@ import pytest
 
 from bench.applications.checked import check, objects, sets
 from bench.applications.stand_ins import StandIns
-from veil.agent.grpc_health import serves
+from veil.agent.probing.grpc_health import serves
 from veil.manifest.parse import documents
-from veil.runtime.images import busybox_layer, write_image
+from veil.runtime.images.busybox import busybox_layer, write_image
 
 
 def test_there_are_25() -> None:

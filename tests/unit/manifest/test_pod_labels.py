@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.references import in_place
+from veil.agent.plan.references import in_place
 from veil.manifest.pod_labels import JOB_INDEX, POD_INDEX, POD_NAME, given_labels, with_given_labels
 
 

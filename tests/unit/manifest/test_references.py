@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 import yaml
 
-from veil.agent.expansion import environment
-from veil.agent.references import MISSING, in_place
+from veil.agent.plan.expansion import environment
+from veil.agent.plan.references import MISSING, in_place
 from veil.errors import ManifestInvalid
 from veil.manifest.references import gathered, missing, references
 from veil.manifest.validation.validate import read

@@ -5,8 +5,8 @@ from typing import Any
 
 import pytest
 
-from veil.agent.consent import Consent
-from veil.agent.nfs import NfsMounts
+from veil.agent.machine.consent import Consent
+from veil.agent.volumes.nfs import NfsMounts
 from veil.manifest.machine_needs import ENTRIES_MAX, needs_of, port_of, with_needs
 from veil.node.given import Given
 from veil.types import ObjectId

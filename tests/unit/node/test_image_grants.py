@@ -7,11 +7,11 @@ from unittest.mock import Mock
 
 import pytest
 
-from veil.agent.standing import Standing
+from veil.agent.warnings import InstanceWarnings
 from veil.node.health import Verdict
 from veil.node.images_given import LOOK_S, ImagesGiven
-from veil.runtime.reference import parse_reference
-from veil.runtime.registries import Registries
+from veil.runtime.images.reference import parse_reference
+from veil.runtime.images.registries import Registries
 
 PUBLIC, PRIVATE = parse_reference("93.184.215.14/a:1"), parse_reference("10.1.2.3/b:1")
 
@@ -35,7 +35,7 @@ def logins(tmp_path: Path) -> Path:
 
 
 async def test_registries_and_logins_that_others_no_longer_have_are_named(logins: Path) -> None:
-    clock, standing = VirtualClock(), Mock(spec=Standing)
+    clock, standing = VirtualClock(), Mock(spec=InstanceWarnings)
     standing.others_images.return_value = {PUBLIC: ["shop/web-1-0"], PRIVATE: ["shop/db-1-0", "bank/db-1-0"]}
     given = ImagesGiven(standing, Registries(logins=logins), clock)
     assert await given.check() == "10.1.2.3 (shop/db-1-0, bank/db-1-0)"

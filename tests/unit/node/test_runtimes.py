@@ -7,7 +7,7 @@ from typing import Any
 import psutil
 import pytest
 
-from veil.agent.capacity import SYSTEM_RESERVE
+from veil.agent.machine.capacity import SYSTEM_RESERVE
 from veil.config import NodeSettings
 from veil.node.runtimes import MEMORY_LEAST_BYTES, _together, weight_of
 

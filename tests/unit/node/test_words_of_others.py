@@ -18,8 +18,8 @@ from msgspec import inspect
 
 from tests.unit.agent.plan.test_instance_fields import FULL, asked
 from tests.unit.wire.test_vectors import TYPES, VECTORS, example
-from veil.agent.firewall import Attached, rules
-from veil.agent.resolvers import names_conf
+from veil.agent.network.firewall import Attached, rules
+from veil.agent.plan.resolvers import names_conf
 from veil.errors import InvalidInput, WireInvalid
 from veil.mesh import messages as mesh
 from veil.services.carrier import haproxy

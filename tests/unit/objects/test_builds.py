@@ -7,7 +7,7 @@ import pytest
 
 from tests.doubles.api import a_workload
 from tests.unit.objects.world import World, cluster, envelope_of, valid
-from veil.agent.builds import by_digest
+from veil.agent.plan.builds import by_digest
 from veil.manifest.references import Objects
 from veil.types import Digest, Obj
 from veil.wire.codec import decode

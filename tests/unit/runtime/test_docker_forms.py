@@ -13,10 +13,10 @@ from veil.runtime.docker.connection import frames
 from veil.runtime.docker.images import as_docker_archive
 from veil.runtime.docker.spec import create_body, limits, view
 from veil.runtime.docker.timestamps import nanoseconds, query_time
-from veil.runtime.images import build_busybox
+from veil.runtime.images.busybox import build_busybox
+from veil.runtime.images.layout import LayoutSource
+from veil.runtime.images.oci import resolve
 from veil.runtime.isolation import PIDS_DEFAULT
-from veil.runtime.layout import LayoutSource
-from veil.runtime.oci import resolve
 from veil.runtime.ports import BRIDGE, ContainerSpec, ContainerState, Mount, PortMapping
 
 

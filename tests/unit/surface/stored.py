@@ -12,8 +12,8 @@ from pathlib import Path
 from typing import Any
 
 from tests.unit.surface.entries import Entries, Name, facts
-from veil.agent.keys import DesiredInstance
-from veil.agent.spec import LogPaths, plan_instance
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.spec import LogPaths, plan_instance
 from veil.channel import journal as channel
 from veil.dev.layout import ClusterRecord, NodeRecord, ProcessRecord
 from veil.fhe.encoding import Encoding, Resource, parse_encoding

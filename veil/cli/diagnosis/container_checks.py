@@ -11,7 +11,7 @@ from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import load_settings
 from veil.errors import ConfigInvalid, RuntimeUnavailable
 from veil.runtime.classes import RUNC
-from veil.runtime.containerd.trial import remembered
+from veil.runtime.containerd.isolation.user_namespace_trial import remembered
 from veil.runtime.daemon import search_path
 
 TODO = (

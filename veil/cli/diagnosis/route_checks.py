@@ -7,10 +7,10 @@ from collections.abc import Iterator
 from ipaddress import IPv4Network
 from pathlib import Path
 
-from veil.agent.networks import bridge_name, interfaces
+from veil.agent.network.networks import bridge_name, interfaces
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import NodeSettings
-from veil.runtime.routes import ROUTES, routes
+from veil.runtime.machine.routes import ROUTES, routes
 
 SUBNETS = tuple(map(IPv4Network, ("10.162.0.0/24", "10.163.0.0/24", "172.30.162.0/24", "192.168.162.0/24")))
 """For new nodes: what Docker, podman, Kubernetes, libvirt and home routers take by default is elsewhere."""

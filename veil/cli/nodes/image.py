@@ -57,7 +57,7 @@ async def _load(what: str, name: str, directory: Path) -> None:
 
 
 async def _busybox(runtime: "Runtime", _: Path, name: str, scratch: Path) -> list[str]:
-    from veil.runtime.images import build_busybox, load_busybox
+    from veil.runtime.images.busybox import build_busybox, load_busybox
 
     archive = scratch / "busybox.tar"
     await asyncio.to_thread(build_busybox, archive)
@@ -69,8 +69,8 @@ async def _busybox(runtime: "Runtime", _: Path, name: str, scratch: Path) -> lis
 
 async def _archive(runtime: "Runtime", archive: Path, name: str, scratch: Path) -> list[str]:
     from veil.errors import ConfigInvalid
-    from veil.runtime.layout import LayoutSource
-    from veil.runtime.saved import as_layout
+    from veil.runtime.images.layout import LayoutSource
+    from veil.runtime.images.saved_archives import as_layout
 
     layout = await asyncio.to_thread(as_layout, archive, scratch)
     if not name:

@@ -229,7 +229,7 @@ def pin_image(image: str, remove: bool, output: str, keystore: "Path | str | Non
 async def _pin(image: str, remove: bool, keystore: "Path | str | None", directory: Path) -> dict[str, str]:
     from veil.errors import ConfigInvalid
     from veil.node.allowed_images import image_name
-    from veil.runtime.reference import parse_reference
+    from veil.runtime.images.reference import parse_reference
     from veil.types import Digest
 
     wanted = parse_reference(image)

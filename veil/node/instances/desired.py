@@ -9,9 +9,9 @@ import logging
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from veil.agent.builds import by_digest
-from veil.agent.keys import DesiredInstance
-from veil.agent.references import in_place
+from veil.agent.plan.builds import by_digest
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.references import in_place
 from veil.errors import WireInvalid
 from veil.manifest.marks import has_data, marked_place
 from veil.manifest.pod_labels import with_given_labels

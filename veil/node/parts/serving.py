@@ -4,10 +4,10 @@ import asyncio
 from functools import partial
 from pathlib import Path
 
-from veil.agent.builds import Builds
-from veil.agent.claims import Claims
-from veil.agent.nfs import LABEL as NFS_LABEL
-from veil.agent.volumes import CLAIMS
+from veil.agent.plan.builds import Builds
+from veil.agent.volumes.data_directories import Claims
+from veil.agent.volumes.directories import CLAIMS
+from veil.agent.volumes.nfs import LABEL as NFS_LABEL
 from veil.api.server import ApiServer
 from veil.channel.channel import Channel
 from veil.channel.contract import ChannelContract
@@ -61,7 +61,7 @@ class Parts(Talking):
         self._make_doors()
 
     async def _builds_of(self, namespace: str, template: Obj, contents: Contents, confidential: bool) -> dict[str, str]:
-        """See :mod:`veil.agent.builds`: also a GitSource of another operator's namespace has this node ask registries."""
+        """See :mod:`veil.agent.plan.builds`: also a GitSource of another operator's namespace has this node ask registries."""
         own = self._is_own(object_id(namespace, ""))
         return await self._builds.of(template, contents, confidential=confidential, own=own)
 

@@ -1,7 +1,7 @@
 """What members ask each other besides rounds."""
 
-from veil.agent.disk_looks import DiskLooks
-from veil.agent.use import Measuring
+from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.use import Measuring
 from veil.api.server import ApiServer
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text

@@ -7,12 +7,12 @@ from dataclasses import replace
 from eth_utils.address import to_checksum_address
 
 from veil.agent.agent import Agent
-from veil.agent.capacity import MeasuredCapacity, disk_in_use_bytes, measure_machine
-from veil.agent.consent import Consent
-from veil.agent.gpus import Gpus
-from veil.agent.nfs import NfsMounts
-from veil.agent.pressure import Pressures
-from veil.agent.volumes import Volumes
+from veil.agent.machine.capacity import MeasuredCapacity, disk_in_use_bytes, measure_machine
+from veil.agent.machine.consent import Consent
+from veil.agent.machine.gpus import Gpus
+from veil.agent.machine.pressure import Pressures
+from veil.agent.volumes.directories import Volumes
+from veil.agent.volumes.nfs import NfsMounts
 from veil.manifest.marks import APART, belongs_to_nodes, marked_place
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining

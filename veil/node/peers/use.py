@@ -8,8 +8,8 @@ import logging
 from collections.abc import Collection, Iterable, Sequence
 
 from veil.access.access import Access
-from veil.agent.disk_looks import DiskLooks
-from veil.agent.use import Measuring, Used
+from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.use import Measuring, Used
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh

@@ -49,7 +49,7 @@ class BundleLeft(ContainerFailed):
         self.bundle = bundle
 
 
-class Connection:
+class ContainerdConnection:
     """Calls into ``socket`` in ``namespace``. Must be made and used in one event loop."""
 
     def __init__(self, socket: Path, namespace: str) -> None:

@@ -28,15 +28,18 @@ from veil.errors import AlreadyExists, Conflict, ContainerFailed, ImageUnavailab
 from veil.loops import kept_up
 from veil.runtime.classes import PLAIN, RuntimeClass
 from veil.runtime.containerd import events as event_stream
-from veil.runtime.containerd.apparmor import with_todays_profile
-from veil.runtime.containerd.connection import BundleLeft, Connection, ShimGone, unreachable
+from veil.runtime.containerd.connection import BundleLeft, ContainerdConnection, ShimGone, unreachable
 from veil.runtime.containerd.execution import execute
-from veil.runtime.containerd.image_files import fill, is_new
-from veil.runtime.containerd.images import Image, Images
-from veil.runtime.containerd.nobody import clear, inside, laid, root_outside, suits
-from veil.runtime.containerd.open_files import files_limit
-from veil.runtime.containerd.own_machine import OwnMachines
-from veil.runtime.containerd.quota import limit_cpu
+from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
+from veil.runtime.containerd.images.store import ContainerdImages, UnpackedImage
+from veil.runtime.containerd.images.volume_files import fill, is_new
+from veil.runtime.containerd.isolation.apparmor import with_todays_profile
+from veil.runtime.containerd.isolation.cpu_quota import limit_cpu
+from veil.runtime.containerd.isolation.open_files import files_limit
+from veil.runtime.containerd.isolation.proc_files import OwnMachines
+from veil.runtime.containerd.isolation.shared_limits import SharedLimits, limit_together
+from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
+from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
 from veil.runtime.containerd.records import (
     CHAIN,
     CLASS,
@@ -55,21 +58,18 @@ from veil.runtime.containerd.records import (
 from veil.runtime.containerd.schema import message
 from veil.runtime.containerd.sessions import open_session
 from veil.runtime.containerd.shims import bury, remove_bundle
-from veil.runtime.containerd.snapshots import IMAGE_MAX_BYTES, Snapshots
 from veil.runtime.containerd.spec import User, resources, runtime_spec
 from veil.runtime.containerd.tasks import Task, Tasks, spec_any
-from veil.runtime.containerd.together import Together, limit_together
-from veil.runtime.containerd.trial import remember, why_not
 from veil.runtime.containerd.user import layer_roots, needs_files, resolve_user
-from veil.runtime.credentials import Login
 from veil.runtime.ids import check_id
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.images.registries import Registries
 from veil.runtime.isolation import cpu_shares
 from veil.runtime.locks import Locks
-from veil.runtime.netns import set_up_network_of, tcp_socket_of
-from veil.runtime.ports import Container, ContainerSpec, ContainerState, Disk, ExecResult, ExecSession, RuntimeEvent, Stats
+from veil.runtime.machine.netns import set_up_network_of, tcp_socket_of
+from veil.runtime.ports import Container, ContainerSpec, ContainerState, DiskSpace, ExecResult, ExecSession, RuntimeEvent, Stats
 from veil.runtime.ports import Image as NamedImage
-from veil.runtime.pulling import PullPolicy
-from veil.runtime.registries import Registries
 from veil.runtime.signals import stop_signal
 
 log = logging.getLogger(__name__)
@@ -102,7 +102,7 @@ class ContainerdRuntime:
         snapshotter: str = "overlayfs",
         runc_root: Path | None = None,
         cgroup_parent: str = "/veil",
-        together: Together | None = None,
+        together: SharedLimits | None = None,
         registries: Registries | None = None,
         user_namespaces: bool = False,
         classes: Iterable[RuntimeClass] = (),
@@ -127,9 +127,9 @@ class ContainerdRuntime:
         """Those whose task was made here and only has to be let go: the record, and the log files that the task has open."""
 
     async def start_driver(self) -> None:
-        self._connection = Connection(self._socket, self._namespace)
+        self._connection = ContainerdConnection(self._socket, self._namespace)
         self._snapshots = Snapshots(self._connection, self._snapshotter, self._image_max_bytes)
-        self._images = Images(self._connection, self._snapshots, self._registries)
+        self._images = ContainerdImages(self._connection, self._snapshots, self._registries)
         self._tasks = Tasks(self._connection)
         try:
             async with asyncio.timeout(CONNECT_DEADLINE_S):
@@ -168,7 +168,7 @@ class ContainerdRuntime:
         return f"containerd {(await self._call('version', 'Version')).version}"
 
     async def pull(
-        self, image: str, login: Login | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
+        self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
         return await self._images.pull(image, login, policy, trusted=trusted)
 
@@ -184,9 +184,9 @@ class ContainerdRuntime:
     async def remove_image(self, name: str) -> None:
         await self._images.remove(name)
 
-    async def disk(self) -> Disk:
+    async def disk(self) -> DiskSpace:
         usage = await asyncio.to_thread(psutil.disk_usage, str(await self._snapshots.root()))
-        return Disk(total_bytes=usage.used + usage.free, used_bytes=usage.used)
+        return DiskSpace(total_bytes=usage.used + usage.free, used_bytes=usage.used)
 
     async def create(self, spec: ContainerSpec) -> Container:
         async with self._locks[check_id(spec.id)]:
@@ -333,7 +333,7 @@ class ContainerdRuntime:
             self._ready[spec.id] = record, _log_files(record)
         return view(record, None)
 
-    async def _fill_volumes(self, spec: ContainerSpec, image: Image) -> None:
+    async def _fill_volumes(self, spec: ContainerSpec, image: UnpackedImage) -> None:
         """Those that begin with the image's files, by the first container that has them. Raises ContainerFailed."""
         wanted, key = [mount for mount in spec.mounts if mount.image_files], f"files {spec.id}"
         if not wanted:
@@ -395,14 +395,14 @@ class ContainerdRuntime:
     def _runs(self, record: Any) -> RuntimeClass:
         return self._classes.get(record.labels.get(CLASS, ""), PLAIN)
 
-    async def _user(self, spec: ContainerSpec, image: Image) -> User:
+    async def _user(self, spec: ContainerSpec, image: UnpackedImage) -> User:
         """Its own or the image's. Raises ContainerFailed."""
         found = await self._resolved(spec.user or str(image.config.get("User") or ""), spec, image)
         if spec.not_root and found.uid == 0:
             raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or take an image with a USER")
         return replace(found, additional_gids=(*found.additional_gids, *spec.groups))
 
-    async def _resolved(self, user: str, spec: ContainerSpec, image: Image) -> User:
+    async def _resolved(self, user: str, spec: ContainerSpec, image: UnpackedImage) -> User:
         """A snapshot is looked into unless numbers say all."""
         if not needs_files(user):
             return resolve_user(user, ())

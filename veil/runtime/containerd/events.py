@@ -16,7 +16,7 @@ import grpc
 import grpc.aio
 
 from veil.errors import Unavailable, VeilError
-from veil.runtime.containerd.connection import Connection, translate
+from veil.runtime.containerd.connection import ContainerdConnection, translate
 from veil.runtime.containerd.schema import message, unpack
 from veil.runtime.ports import EventKind, RuntimeEvent
 
@@ -28,7 +28,7 @@ MARKER_EVERY_S = 0.1
 _KINDS = {"/tasks/start": EventKind.STARTED, "/tasks/exit": EventKind.EXITED, "/tasks/oom": EventKind.OOM}
 
 
-async def events(connection: Connection) -> AsyncIterator[RuntimeEvent]:
+async def events(connection: ContainerdConnection) -> AsyncIterator[RuntimeEvent]:
     """Events of the connection's namespace; RESYNC whenever a subscription has come into force. Never ends by itself."""
     backoff_s = BACKOFF_MIN_S
     while True:
@@ -43,7 +43,7 @@ async def events(connection: Connection) -> AsyncIterator[RuntimeEvent]:
         backoff_s = min(BACKOFF_MAX_S, backoff_s * 2)
 
 
-async def _subscription(connection: Connection) -> AsyncIterator[RuntimeEvent]:
+async def _subscription(connection: ContainerdConnection) -> AsyncIterator[RuntimeEvent]:
     marker = f"/resync/{secrets.token_hex(8)}"
     request = message("containerd.services.events.v1.SubscribeRequest")(
         filters=[f'namespace=={connection.namespace},topic~="^/tasks/(start|exit|oom)$"', f'topic=="{marker}"']
@@ -67,7 +67,7 @@ async def _subscription(connection: Connection) -> AsyncIterator[RuntimeEvent]:
         await asyncio.gather(marking, return_exceptions=True)
 
 
-async def _mark(connection: Connection, topic: str) -> None:
+async def _mark(connection: ContainerdConnection, topic: str) -> None:
     empty = message("google.protobuf.Any")(type_url="containerd.events.TaskPaused")
     while True:
         try:

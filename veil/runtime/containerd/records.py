@@ -44,7 +44,7 @@ def with_owner(runtime: Any, owner: int) -> Any:
     """The options for a task of a record with ``runtime``, whose output belongs to ``owner``; None where no shim is told.
 
     runc makes no keyring: the kernel gives a user who is not root 200, and counts those of the last minutes. Containers cannot
-    use any (:mod:`veil.runtime.containerd.seccomp`).
+    use any (:mod:`veil.runtime.containerd.isolation.seccomp`).
     """
     if runtime.name != RUNC_SHIM:
         return None

@@ -26,7 +26,7 @@ _BUFFER_BYTES = 1 << 16
 _NONBLOCKING = os.O_NONBLOCK | os.O_CLOEXEC
 
 
-class Session:
+class ContainerdSession:
     """Implements :class:`veil.runtime.ports.ExecSession`. Made by :func:`open_session`."""
 
     def __init__(self, tasks: Tasks, id: str, *, tty: bool) -> None:
@@ -158,9 +158,9 @@ class Session:
         await asyncio.to_thread(shutil.rmtree, self._directory, ignore_errors=True)
 
 
-async def open_session(tasks: Tasks, id: str, process: dict[str, Any], command: Sequence[str], *, tty: bool) -> Session:
+async def open_session(tasks: Tasks, id: str, process: dict[str, Any], command: Sequence[str], *, tty: bool) -> ContainerdSession:
     """``process`` is the container's own (user, capabilities, environment). Raises ContainerFailed, NotFound."""
-    session = Session(tasks, id, tty=tty)
+    session = ContainerdSession(tasks, id, tty=tty)
     environment = [line for line in process.get("env", []) if not line.startswith("TERM=")] + ["TERM=xterm"] * tty
     await session.start({**process, "env": environment or process.get("env", [])}, command)
     return session

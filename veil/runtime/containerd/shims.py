@@ -8,11 +8,11 @@ import hashlib
 import logging
 from pathlib import Path
 
-from veil.runtime.containerd.connection import Connection
-from veil.runtime.detached import identify
-from veil.runtime.disk_use import remove_tree
-from veil.runtime.leftovers import cgroup_members, kill_all
-from veil.runtime.mounts import unmount_below
+from veil.runtime.containerd.connection import ContainerdConnection
+from veil.runtime.machine.detached import identify
+from veil.runtime.machine.disk_use import remove_tree
+from veil.runtime.machine.leftovers import cgroup_members, kill_all
+from veil.runtime.machine.mounts import unmount_below
 
 log = logging.getLogger(__name__)
 
@@ -56,14 +56,14 @@ def remove_bundle(bundle: Path, namespace: str, id: str) -> None:
 
 async def known_sockets(daemon_socket: Path) -> list[Path]:
     """Those of all containers the daemon has a record of, whether their shims live or not. Raises RuntimeUnavailable."""
-    root = Connection(daemon_socket, "default")
+    root = ContainerdConnection(daemon_socket, "default")
     try:
         names = [entry.name for entry in (await root.call("namespaces", "List")).namespaces]
     finally:
         await root.close()
     found = []
     for name in names:
-        connection = Connection(daemon_socket, name)
+        connection = ContainerdConnection(daemon_socket, name)
         try:
             containers = (await connection.call("containers", "List")).containers
         finally:

@@ -2,7 +2,7 @@
 
 Pure, but for the numbers of devices. Limits are only lowered, and the score of the kernel's memory killer is only raised: the
 opposite needs CAP_SYS_RESOURCE, which sandboxes often lack. What changes where root in a container is nobody on the machine is in
-:mod:`veil.runtime.containerd.nobody`.
+:mod:`veil.runtime.containerd.isolation.user_namespace`.
 Source: OCI runtime specification 1.0.2.
 """
 
@@ -14,10 +14,10 @@ from pathlib import Path
 from typing import Any
 
 from veil.errors import ContainerFailed
-from veil.runtime.containerd.apparmor import apparmor_profile
-from veil.runtime.containerd.image_volumes import image_volumes
-from veil.runtime.containerd.own_machine import processors
-from veil.runtime.containerd.seccomp import default_profile
+from veil.runtime.containerd.images.volumes import image_volumes
+from veil.runtime.containerd.isolation.apparmor import apparmor_profile
+from veil.runtime.containerd.isolation.proc_files import processors
+from veil.runtime.containerd.isolation.seccomp import default_profile
 from veil.runtime.isolation import (
     CAPABILITIES,
     CPU_PERIOD_US,

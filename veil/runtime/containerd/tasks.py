@@ -7,7 +7,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.errors import ContainerFailed, NotFound
-from veil.runtime.containerd.connection import CALL_DEADLINE_S, Connection
+from veil.runtime.containerd.connection import CALL_DEADLINE_S, ContainerdConnection
 from veil.runtime.containerd.schema import message, unpack
 from veil.runtime.ports import ContainerState, Stats
 
@@ -40,7 +40,7 @@ class Task:
 class Tasks:
     """The tasks of one namespace."""
 
-    def __init__(self, connection: Connection) -> None:
+    def __init__(self, connection: ContainerdConnection) -> None:
         self._connection = connection
 
     async def get(self, id: str) -> Task | None:

@@ -28,7 +28,7 @@ STDERR = 2
 """The stream number of what was written to stderr; all others are stdout's."""
 
 
-class Connection:
+class DockerConnection:
     """One socket. Raises RuntimeUnavailable when nobody answers; NotFound, Conflict, ContainerFailed for what it answers."""
 
     def __init__(self, socket: Path) -> None:

@@ -16,21 +16,31 @@ from typing import Any
 import psutil
 
 from veil.errors import Conflict, ContainerFailed, ImageUnavailable, NotFound, RuntimeUnavailable
-from veil.runtime.credentials import Login
 from veil.runtime.docker import events as event_stream
-from veil.runtime.docker.connection import Connection
+from veil.runtime.docker.connection import DockerConnection
 from veil.runtime.docker.execution import execute
-from veil.runtime.docker.images import Images
+from veil.runtime.docker.images import DockerImages
 from veil.runtime.docker.output import OutputCopies
 from veil.runtime.docker.sessions import open_session
 from veil.runtime.docker.spec import NAMESPACE, STDERR, STDOUT, create_body, limits, view
 from veil.runtime.docker.timestamps import NS_PER_S
 from veil.runtime.ids import check_id
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.images.registries import Registries
 from veil.runtime.locks import Locks
-from veil.runtime.netns import tcp_socket_of
-from veil.runtime.ports import Container, ContainerSpec, ContainerState, Disk, ExecResult, ExecSession, Image, RuntimeEvent, Stats
-from veil.runtime.pulling import PullPolicy
-from veil.runtime.registries import Registries
+from veil.runtime.machine.netns import tcp_socket_of
+from veil.runtime.ports import (
+    Container,
+    ContainerSpec,
+    ContainerState,
+    DiskSpace,
+    ExecResult,
+    ExecSession,
+    Image,
+    RuntimeEvent,
+    Stats,
+)
 from veil.runtime.signals import stop_signal
 from veil.runtime.sockets import away
 
@@ -62,8 +72,8 @@ class DockerRuntime:
 
     async def start_driver(self) -> None:
         self._directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-        self._connection = Connection(self._socket)
-        self._images = Images(self._connection, self._registries, self._directory / "guarded-images")
+        self._connection = DockerConnection(self._socket)
+        self._images = DockerImages(self._connection, self._registries, self._directory / "guarded-images")
         self._output = OutputCopies(self._connection, self._directory)
         try:
             async with asyncio.timeout(CONNECT_DEADLINE_S):
@@ -85,7 +95,7 @@ class DockerRuntime:
         return f"docker {(await self._connection.call('GET', '/version'))['Version']}"
 
     async def pull(
-        self, image: str, login: Login | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
+        self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
         return await self._images.pull(image, login, policy, trusted=trusted)
 
@@ -101,10 +111,10 @@ class DockerRuntime:
     async def remove_image(self, name: str) -> None:
         await self._images.remove(name)
 
-    async def disk(self) -> Disk:
+    async def disk(self) -> DiskSpace:
         root = (await self._connection.call("GET", "/info"))["DockerRootDir"]
         usage = await asyncio.to_thread(psutil.disk_usage, root)
-        return Disk(total_bytes=usage.used + usage.free, used_bytes=usage.used)
+        return DiskSpace(total_bytes=usage.used + usage.free, used_bytes=usage.used)
 
     async def create(self, spec: ContainerSpec) -> Container:
         async with self._locks[check_id(spec.id)]:

@@ -10,7 +10,7 @@ from typing import Any
 import aiohttp
 
 from veil.errors import Unavailable
-from veil.runtime.docker.connection import Connection
+from veil.runtime.docker.connection import DockerConnection
 from veil.runtime.docker.spec import ID, NAMESPACE
 from veil.runtime.ports import EventKind, RuntimeEvent
 
@@ -23,7 +23,7 @@ _CODES = ("exitCode", "containerExitCode")
 """dockerd's and podman's word."""
 
 
-async def events(connection: Connection, namespace: str) -> AsyncIterator[RuntimeEvent]:
+async def events(connection: DockerConnection, namespace: str) -> AsyncIterator[RuntimeEvent]:
     """RESYNC whenever a subscription has come into force. Never ends by itself."""
     backoff_s = BACKOFF_MIN_S
     filters = json.dumps({"type": ["container"], "label": [f"{NAMESPACE}={namespace}"]})

@@ -10,7 +10,7 @@ import signal
 from collections.abc import Sequence
 
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded
-from veil.runtime.docker.connection import Connection, frames
+from veil.runtime.docker.connection import DockerConnection, frames
 from veil.runtime.ports import ExecResult
 
 KILL_DEADLINE_S = 10.0
@@ -18,7 +18,7 @@ _POLL_S = 0.02
 
 
 async def execute(
-    connection: Connection, name: str, id: str, command: Sequence[str], *, timeout_s: float, max_output_bytes: int
+    connection: DockerConnection, name: str, id: str, command: Sequence[str], *, timeout_s: float, max_output_bytes: int
 ) -> ExecResult:
     """Raises DeadlineExceeded, ContainerFailed."""
     body = {"AttachStdout": True, "AttachStderr": True, "Cmd": list(command)}
@@ -35,7 +35,7 @@ async def execute(
         raise DeadlineExceeded(f"container {id}: {command[0]} did not end within {timeout_s} s", hint="it was killed") from None
 
 
-async def _run(connection: Connection, exec_id: str, max_bytes: int) -> bytes:
+async def _run(connection: DockerConnection, exec_id: str, max_bytes: int) -> bytes:
     """Read to the end, keep the first ``max_bytes``: the writer must not block on what nobody wants."""
     kept = bytearray()
     async with connection.open("POST", f"/exec/{exec_id}/start", body={"Detach": False, "Tty": False}) as response:
@@ -44,14 +44,14 @@ async def _run(connection: Connection, exec_id: str, max_bytes: int) -> bytes:
     return bytes(kept)
 
 
-async def exit_code(connection: Connection, exec_id: str) -> int:
+async def exit_code(connection: DockerConnection, exec_id: str) -> int:
     """Of a command, once it has ended: its output can end a moment before the daemon has heard of the command's end."""
     while (said := await connection.call("GET", f"/exec/{exec_id}/json"))["Running"]:  # noqa: ASYNC110
         await asyncio.sleep(_POLL_S)  # there is nothing to wait on
     return int(said["ExitCode"])
 
 
-async def kill(connection: Connection, exec_id: str) -> None:
+async def kill(connection: DockerConnection, exec_id: str) -> None:
     """End a command that runs."""
     said = await connection.call("GET", f"/exec/{exec_id}/json")
     if said["Running"] and said.get("Pid"):

@@ -13,33 +13,33 @@ from pathlib import Path
 from typing import IO
 
 from veil.errors import Conflict, Forbidden, ImageUnavailable, NotFound, RuntimeFailed
-from veil.runtime.credentials import Login, elsewhere, usable
-from veil.runtime.docker.connection import Connection
-from veil.runtime.layout import LayoutSource
-from veil.runtime.oci import Manifest, resolve
+from veil.runtime.docker.connection import DockerConnection
+from veil.runtime.images.credentials import RegistryLogin, elsewhere, usable
+from veil.runtime.images.layout import LayoutSource
+from veil.runtime.images.oci import Manifest, resolve
+from veil.runtime.images.pull_policy import PULL_MAX_S, PullPolicy, asks_again, never_pulled
+from veil.runtime.images.reference import ImageReference, check_registry, parse_reference
+from veil.runtime.images.registries import Registries
 from veil.runtime.ports import Image
-from veil.runtime.pulling import PULL_MAX_S, PullPolicy, asks_again, never_pulled
-from veil.runtime.reference import Reference, check_registry, parse_reference
-from veil.runtime.registries import Registries
 
 log = logging.getLogger(__name__)
 
 LOAD_TIMEOUT_S = 120.0
 
 
-class Images:
+class DockerImages:
     """``guarded``: this driver's own file, of names fetched with a caller's login.
 
     The daemon resolves names itself and follows registries wherever they lead: what a caller may have asked is looked at once,
     before the daemon is told.
     """
 
-    def __init__(self, connection: Connection, registries: Registries, guarded: Path) -> None:
+    def __init__(self, connection: DockerConnection, registries: Registries, guarded: Path) -> None:
         self._connection = connection
         self._registries = registries
         self._guarded = guarded
         self._guarding = threading.Lock()
-        self._granted: set[tuple[str, str, Login]] = set()
+        self._granted: set[tuple[str, str, RegistryLogin]] = set()
         """Guarded names with the manifest that the registry gave to this login."""
         self._given_to_all: set[tuple[str, str]] = set()
         """Names with the manifest that the registry gave to a caller that is not trusted."""
@@ -56,7 +56,7 @@ class Images:
             raise ImageUnavailable(f"image {name} is not here", hint="pull it first") from error
         return str((found.get("Config") or {}).get("User") or "")
 
-    async def _find(self, reference: Reference) -> tuple[str, bool]:
+    async def _find(self, reference: ImageReference) -> tuple[str, bool]:
         """Its digest, and whether it came from a registry."""
         try:
             found = await self._connection.call("GET", f"/images/{reference}/json")
@@ -65,7 +65,7 @@ class Images:
         digests = [one.partition("@")[2] for one in found.get("RepoDigests") or []]
         return str(reference.digest or (digests[0] if digests else found["Id"])), bool(digests)
 
-    async def pull(self, name: str, login: Login | None, policy: PullPolicy | None, *, trusted: bool) -> str:
+    async def pull(self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool) -> str:
         """``login``: the caller's own; ``trusted``: see :class:`Registries`.
 
         An image that is here and not given to the caller is fetched again, of which the daemon does what is new.
@@ -93,7 +93,9 @@ class Images:
             log.warning("%s: the image that is here is used, which may be an old one", error.message)
             return here
 
-    async def _renew(self, reference: Reference, login: Login | None, here: str, *, guarded: bool, trusted: bool) -> str:
+    async def _renew(
+        self, reference: ImageReference, login: RegistryLogin | None, here: str, *, guarded: bool, trusted: bool
+    ) -> str:
         """What the registry has now. It is guarded if it is new and came with a caller's login."""
         full, own = str(reference), usable(login)
         used = await asyncio.to_thread(self._registries.login, login, reference, trusted=trusted)
@@ -130,7 +132,7 @@ class Images:
             names.remove(name)
             self._guarded.write_text("".join(f"{one}\n" for one in names))
 
-    async def _fetch(self, reference: Reference, login: Login | None) -> None:
+    async def _fetch(self, reference: ImageReference, login: RegistryLogin | None) -> None:
         headers = {"X-Registry-Auth": _auth(given, reference.registry)} if (given := usable(login)) else None
         query = {"fromImage": f"{reference.registry}/{reference.repository}", "tag": reference.wanted}
         try:
@@ -183,14 +185,14 @@ class Images:
             raise Conflict(f"image {name} is in use: {error.message}", hint="the daemon keeps it for its containers") from error
 
 
-def _auth(login: Login, registry: str) -> str:
+def _auth(login: RegistryLogin, registry: str) -> str:
     said = {"username": login.username, "password": login.password.reveal().decode(), "serveraddress": registry}
     if token := login.identity_token.reveal().decode():
         said = {"identitytoken": token, "serveraddress": registry}
     return base64.urlsafe_b64encode(json.dumps(said).encode()).decode()
 
 
-def _not_pulled(reference: Reference, why: str, login: Login | None) -> ImageUnavailable:
+def _not_pulled(reference: ImageReference, why: str, login: RegistryLogin | None) -> ImageUnavailable:
     said = f"image {reference} cannot be had: {why[:200]}{elsewhere(login)}"
     return ImageUnavailable(said, hint="check its name and the registry's login")
 

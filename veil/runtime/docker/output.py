@@ -16,7 +16,7 @@ import aiohttp
 
 from veil.errors import NotFound, RuntimeUnavailable
 from veil.loops import kept_up
-from veil.runtime.docker.connection import STDERR, Connection, frames
+from veil.runtime.docker.connection import STDERR, DockerConnection, frames
 from veil.runtime.docker.timestamps import nanoseconds, query_time
 
 log = logging.getLogger(__name__)
@@ -31,7 +31,7 @@ _STAMP_BYTES = 20
 class OutputCopies:
     """Copies, each for one container, with their cursors in ``directory``."""
 
-    def __init__(self, connection: Connection, directory: Path) -> None:
+    def __init__(self, connection: DockerConnection, directory: Path) -> None:
         self._connection = connection
         self._directory = directory
         self._copies: dict[str, asyncio.Task[None]] = {}

@@ -11,7 +11,7 @@ from collections.abc import AsyncIterator, Sequence
 from typing import Any
 
 from veil.errors import Conflict, ContainerFailed, RuntimeUnavailable, VeilError
-from veil.runtime.docker.connection import Connection, frames
+from veil.runtime.docker.connection import DockerConnection, frames
 from veil.runtime.docker.execution import exit_code, kill
 
 START_DEADLINE_S = 15.0
@@ -24,11 +24,11 @@ _NOT_STARTED = (126, 127)
 """Exit codes of a command that could not be run."""
 
 
-class Session:
+class DockerSession:
     """Implements :class:`veil.runtime.ports.ExecSession`. Made by :func:`open_session`."""
 
     def __init__(
-        self, connection: Connection, exec_id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, tty: bool
+        self, connection: DockerConnection, exec_id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, tty: bool
     ) -> None:
         self._connection = connection
         self._exec_id = exec_id
@@ -77,7 +77,7 @@ class Session:
         self._writer.close()
 
 
-async def open_session(connection: Connection, name: str, id: str, command: Sequence[str], *, tty: bool) -> Session:
+async def open_session(connection: DockerConnection, name: str, id: str, command: Sequence[str], *, tty: bool) -> DockerSession:
     """``name`` is the container's at the daemon. Raises ContainerFailed."""
     body = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True, "Tty": tty, "Cmd": list(command)}
     if tty:
@@ -88,7 +88,7 @@ async def open_session(connection: Connection, name: str, id: str, command: Sequ
         raise ContainerFailed(f"container {id} is not running", hint="start it first") from error
     async with asyncio.timeout(START_DEADLINE_S):
         reader, writer = await _start(connection, exec_id, tty=tty)
-        session = Session(connection, exec_id, reader, writer, tty=tty)
+        session = DockerSession(connection, exec_id, reader, writer, tty=tty)
         try:
             await _until_started(connection, exec_id, command[0])
         except BaseException:
@@ -97,7 +97,7 @@ async def open_session(connection: Connection, name: str, id: str, command: Sequ
     return session
 
 
-async def _start(connection: Connection, exec_id: str, *, tty: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
+async def _start(connection: DockerConnection, exec_id: str, *, tty: bool) -> tuple[asyncio.StreamReader, asyncio.StreamWriter]:
     body = json.dumps({"Detach": False, "Tty": tty}).encode()
     path = await connection.path()
     head = (
@@ -118,7 +118,7 @@ async def _start(connection: Connection, exec_id: str, *, tty: bool) -> tuple[as
     return reader, writer
 
 
-async def _until_started(connection: Connection, exec_id: str, program: str) -> None:
+async def _until_started(connection: DockerConnection, exec_id: str, program: str) -> None:
     """The daemon says what is wrong with a command after it has said that it was started. Raises ContainerFailed."""
     said: dict[str, Any] = {}
     while not said.get("Pid") and said.get("ExitCode") is None:

@@ -6,6 +6,7 @@ from typing import Any
 
 from veil.errors import ContainerFailed
 from veil.runtime.docker.timestamps import NS_PER_S, nanoseconds
+from veil.runtime.images.reference import parse_reference
 from veil.runtime.isolation import (
     CAPABILITIES,
     CPU_PERIOD_US,
@@ -16,7 +17,6 @@ from veil.runtime.isolation import (
     oom_score,
 )
 from veil.runtime.ports import BRIDGE, Container, ContainerSpec, ContainerState, PortMapping
-from veil.runtime.reference import parse_reference
 
 OWN = "veil.dev/runtime."
 NAMESPACE, ID, IMAGE, MANIFEST, STDOUT, STDERR = (

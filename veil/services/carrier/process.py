@@ -22,7 +22,7 @@ from msgspec import structs
 
 from veil.identity import Identity
 from veil.printable import Lines
-from veil.runtime.detached import ProcessId, read_record
+from veil.runtime.machine.detached import ProcessId, read_record
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
 from veil.services.carrier.callbacks import WaitingConnections
 from veil.services.carrier.connections import Connections

@@ -7,13 +7,13 @@ from typing import Any
 
 import pytest
 
-from veil.agent import log_reader as module
-from veil.agent import logs as rotating
-from veil.agent.log_files import LOG_FILES_MAX
-from veil.agent.log_index import index_path, load
-from veil.agent.logs import LOG_MAX_BYTES, Logs, rotate
+from veil.agent.logs import container_logs as rotating
+from veil.agent.logs import reader as module
+from veil.agent.logs.container_logs import LOG_MAX_BYTES, Logs, rotate
+from veil.agent.logs.files import LOG_FILES_MAX
+from veil.agent.logs.index import index_path, load
 from veil.errors import InvalidInput, NotFound
-from veil.runtime.disk_use import tree_bytes
+from veil.runtime.machine.disk_use import tree_bytes
 from veil.types import LogOptions
 
 NOW = 1_700_000_000.0

@@ -4,7 +4,7 @@ import logging
 
 import pytest
 
-from veil.agent.figures import HIDDEN, REMEMBERED, Figures
+from veil.agent.logs.redaction import HIDDEN, REMEMBERED, FigureFilter
 from veil.wire.objects import ContainerResources, Resources
 
 MEMORY_BYTES = 64 << 20
@@ -15,8 +15,8 @@ def of(cpu_milli: int = 250, memory_bytes: int = MEMORY_BYTES) -> Resources:
 
 
 @pytest.fixture
-def figures() -> Figures:
-    made = Figures()
+def figures() -> FigureFilter:
+    made = FigureFilter()
     made.learn([of()])
     return made
 
@@ -31,7 +31,7 @@ def figures() -> Figures:
         "64 of 250 are there",
     ],
 )
-def test_names_ports_codes_and_counts_stay(figures: Figures, text: str) -> None:
+def test_names_ports_codes_and_counts_stay(figures: FigureFilter, text: str) -> None:
     assert figures.without(text) == text
 
 
@@ -39,12 +39,12 @@ def test_names_ports_codes_and_counts_stay(figures: Figures, text: str) -> None:
     "text",
     [f"limit {MEMORY_BYTES}", f"({MEMORY_BYTES} bytes)", "limit 64MiB", "64 MiB", "at least 250m", "0.25 cores", "25000"],
 )
-def test_a_figure_is_left_out_in_every_spelling(figures: Figures, text: str) -> None:
+def test_a_figure_is_left_out_in_every_spelling(figures: FigureFilter, text: str) -> None:
     assert HIDDEN in figures.without(text)
     assert not set("123456789") & set(figures.without(text))
 
 
-def test_a_record_loses_them_in_what_it_quotes_and_in_its_traceback(figures: Figures) -> None:
+def test_a_record_loses_them_in_what_it_quotes_and_in_its_traceback(figures: FigureFilter) -> None:
     try:
         raise ValueError(f"{MEMORY_BYTES}")
     except ValueError as error:
@@ -55,6 +55,6 @@ def test_a_record_loses_them_in_what_it_quotes_and_in_its_traceback(figures: Fig
     assert str(MEMORY_BYTES) not in logging.Formatter().format(record)
 
 
-def test_it_does_not_grow_without_end(figures: Figures) -> None:
+def test_it_does_not_grow_without_end(figures: FigureFilter) -> None:
     figures.learn(of(cpu_milli=number, memory_bytes=0) for number in range(1, REMEMBERED))
     assert len(figures._known) == REMEMBERED

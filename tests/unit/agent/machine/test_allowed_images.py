@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from veil.agent.agent import RESYNC_S
-from veil.agent.images import EveryImage, Refusal
-from veil.agent.keys import DesiredInstance
+from veil.agent.machine.image_pulls import EveryImage, Refusal
+from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import IMAGE_LIST_MISSING, IMAGE_NOT_ALLOWED, IMAGE_PULL, INVALID_TEMPLATE
 from veil.errors import RuntimeUnavailable
-from veil.runtime.credentials import Login
+from veil.runtime.images.credentials import RegistryLogin
 from veil.types import Secret
 
 pytestmark = pytest.mark.looptime
@@ -92,7 +92,7 @@ def with_login(host: Any, number: int, password: str) -> DesiredInstance:
 
 
 async def test_a_private_image_is_for_those_who_bring_the_login(host: Any) -> None:
-    host.machine.private_images["app:1"] = Login("ann", Secret(b"sesame"), sealed=True)
+    host.machine.private_images["app:1"] = RegistryLogin("ann", Secret(b"sesame"), sealed=True)
     wanted = [with_login(host, 1, "sesame"), with_login(host, 2, "wrong"), host.instance(3)]
     host.want(*wanted)
     await host.until(lambda: host.status(1).phase == "Running")

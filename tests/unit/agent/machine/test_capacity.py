@@ -9,8 +9,8 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from veil.agent import capacity as module
-from veil.agent.capacity import EXPIRED_MAX, MeasuredCapacity, measure_machine
+from veil.agent.machine import capacity as module
+from veil.agent.machine.capacity import EXPIRED_MAX, MeasuredCapacity, measure_machine
 from veil.types import Figures
 
 

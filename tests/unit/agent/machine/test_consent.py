@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.consent import Consent
+from veil.agent.machine.consent import Consent
 
 pytestmark = pytest.mark.looptime
 

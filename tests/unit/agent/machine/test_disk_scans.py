@@ -4,9 +4,9 @@ import asyncio
 
 import pytest
 
-from veil.agent.disk_looks import LOOK_EVERY_S, WAIT_S, DiskLooks
+from veil.agent.machine.disk_scans import LOOK_EVERY_S, WAIT_S, DiskLooks
 from veil.errors import NotFound
-from veil.runtime.disk_use import UNCOUNTABLE
+from veil.runtime.machine.disk_use import UNCOUNTABLE
 from veil.types import Generation, ObjectId, ReplicaKey
 
 pytestmark = pytest.mark.looptime

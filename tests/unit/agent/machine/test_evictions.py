@@ -9,11 +9,11 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from veil.agent import evictions
-from veil.agent.disk_use import EVICTED_MIN_BYTES, Held, most_over
-from veil.agent.image_gc import MIN_AGE_S
-from veil.agent.keys import DesiredInstance
-from veil.agent.pressure import Pressure, Reading
+from veil.agent.machine import evictions
+from veil.agent.machine.disk_use import EVICTED_MIN_BYTES, Held, most_over
+from veil.agent.machine.image_gc import MIN_AGE_S
+from veil.agent.machine.pressure import Headroom, Pressure
+from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import EVICTED
 from veil.runtime.ports import Stats
 from veil.wire.objects import ContainerResources, Resources
@@ -189,7 +189,7 @@ async def test_the_disk_runs_short(host: Any) -> None:
 async def test_the_machine_runs_out(host: Any, monkeypatch: pytest.MonkeyPatch, short: Pressure) -> None:
     """Who takes most beyond its request goes, then the next; who is within its own, or takes next to nothing, stays."""
     free = {"memory_free_bytes": 1 << 30, "pids": 100, "pids_max": 1000}
-    monkeypatch.setattr(evictions, "read_machine", lambda disk: Reading(disk=disk, **free))
+    monkeypatch.setattr(evictions, "read_machine", lambda disk: Headroom(disk=disk, **free))
     await host.restart_agent()  # in virtual time
     given = {4: 900 * MB}
     host.want(

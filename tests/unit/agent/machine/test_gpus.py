@@ -8,8 +8,8 @@ from typing import Any
 
 import pytest
 
-from veil.agent.gpus import LABEL_GPUS, Gpu, Gpus, NvmlAway
-from veil.agent.keys import DesiredInstance
+from veil.agent.machine.gpus import LABEL_GPUS, Gpu, Gpus, NvmlAway
+from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import GPU_UNAVAILABLE
 from veil.errors import RuntimeUnavailable
 from veil.wire.objects import ContainerResources, Resources

@@ -6,9 +6,9 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import FakeRuntime
-from veil.agent.image_gc import HIGH_PERCENT, LOW_PERCENT, MIN_AGE_S, PERIOD_S, percent
+from veil.agent.machine.image_gc import HIGH_PERCENT, LOW_PERCENT, MIN_AGE_S, PERIOD_S, percent
 from veil.errors import ContainerFailed, RuntimeUnavailable
-from veil.runtime.ports import Disk
+from veil.runtime.ports import DiskSpace
 
 pytestmark = pytest.mark.looptime
 
@@ -83,4 +83,4 @@ async def test_a_failure_is_no_end_of_it(host: Any, error: Exception) -> None:
 
 def test_the_marks_are_the_kubelets() -> None:
     assert (HIGH_PERCENT, LOW_PERCENT) == (85, 80)
-    assert percent(Disk(total_bytes=0, used_bytes=0)) == 0
+    assert percent(DiskSpace(total_bytes=0, used_bytes=0)) == 0

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from veil.agent.own_use import OwnUse, memory_of
+from veil.agent.machine.own_use import OwnUse, memory_of
 from veil.runtime.sockets import listener
 
 MB = 1 << 20

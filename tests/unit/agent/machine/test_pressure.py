@@ -6,37 +6,42 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
-from veil.agent.capacity import NOTHING, MeasuredCapacity
-from veil.agent.pressure import (
+from veil.agent.machine.capacity import NOTHING, MeasuredCapacity
+from veil.agent.machine.pressure import (
     DISK_FREE_MIN_BYTES,
     HOLD_S,
     MEMORY_FREE_MIN_BYTES,
+    Headroom,
     Pressure,
     Pressures,
-    Reading,
     pressures,
     read_machine,
 )
 from veil.errors import ContainerFailed, RuntimeUnavailable
-from veil.runtime.ports import Disk
+from veil.runtime.ports import DiskSpace
 from veil.types import Figures
 
 GIB = 1 << 30
 
 
-def reading(**facts: Any) -> Reading:
-    plain = {"disk": Disk(total_bytes=100 * GIB, used_bytes=10 * GIB), "memory_free_bytes": GIB, "pids": 100, "pids_max": 1000}
-    return Reading(**plain | facts)
+def reading(**facts: Any) -> Headroom:
+    plain = {
+        "disk": DiskSpace(total_bytes=100 * GIB, used_bytes=10 * GIB),
+        "memory_free_bytes": GIB,
+        "pids": 100,
+        "pids_max": 1000,
+    }
+    return Headroom(**plain | facts)
 
 
 @pytest.mark.parametrize(
     ("facts", "found"),
     [
         ({}, set()),
-        ({"disk": Disk(total_bytes=100 * GIB, used_bytes=95 * GIB + 1)}, {Pressure.DISK}),
-        ({"disk": Disk(total_bytes=100 * GIB, used_bytes=100 * GIB - DISK_FREE_MIN_BYTES)}, set()),
-        ({"disk": Disk(total_bytes=10 * GIB, used_bytes=9 * GIB)}, set()),
-        ({"disk": Disk(total_bytes=10 * GIB, used_bytes=9 * GIB + 1)}, {Pressure.DISK}),
+        ({"disk": DiskSpace(total_bytes=100 * GIB, used_bytes=95 * GIB + 1)}, {Pressure.DISK}),
+        ({"disk": DiskSpace(total_bytes=100 * GIB, used_bytes=100 * GIB - DISK_FREE_MIN_BYTES)}, set()),
+        ({"disk": DiskSpace(total_bytes=10 * GIB, used_bytes=9 * GIB)}, set()),
+        ({"disk": DiskSpace(total_bytes=10 * GIB, used_bytes=9 * GIB + 1)}, {Pressure.DISK}),
         ({"memory_free_bytes": MEMORY_FREE_MIN_BYTES - 1}, {Pressure.MEMORY}),
         ({"pids": 901}, {Pressure.PIDS}),
         ({"pids": 901, "memory_free_bytes": 0}, {Pressure.PIDS, Pressure.MEMORY}),
@@ -95,7 +100,7 @@ async def test_a_runtime_that_is_away_says_nothing_of_the_disk() -> None:
 
 
 def test_this_machine_can_be_read() -> None:
-    found = read_machine(Disk(total_bytes=1, used_bytes=0))
+    found = read_machine(DiskSpace(total_bytes=1, used_bytes=0))
     assert 0 < found.pids < found.pids_max
     assert found.memory_free_bytes > 0
 

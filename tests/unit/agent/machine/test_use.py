@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.runtime import FakeMachine, FakeRuntime
-from veil.agent.keys import container_id, container_labels
-from veil.agent.use import WINDOW_S, Measuring, Used
+from veil.agent.machine.use import WINDOW_S, Measuring, Used
+from veil.agent.plan.keys import container_id, container_labels
 from veil.runtime.ports import ContainerSpec, Stats
 from veil.types import Generation, ObjectId, ReplicaKey
 

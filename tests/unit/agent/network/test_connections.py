@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from veil.errors import ContainerFailed, Forbidden, NotFound
-from veil.runtime.netns import tcp_socket
+from veil.runtime.machine.netns import tcp_socket
 
 pytestmark = pytest.mark.looptime
 

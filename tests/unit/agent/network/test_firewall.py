@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.firewall import CLOSED, Attached, rules
+from veil.agent.network.firewall import CLOSED, Attached, rules
 from veil.runtime.ports import PortMapping
 from veil.services.policies import Policies, policies_of
 from veil.setting_values import destinations

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.isolation import Refused
+from veil.agent.network.isolation import RefusedConnection
 from veil.agent.status import PORT_TAKEN
 from veil.errors import ContainerFailed, NotFound, VeilError
 from veil.runtime.ports import Mount, PortMapping
@@ -122,7 +122,7 @@ async def test_whom_it_did_not_reach_is_said_of_an_instance_that_runs(host: Any)
     await host.until(lambda: host.status(1).ready and host.status(2).ready)
     assert host.status().message == ""
     address = json.loads((home(host) / "network.json").read_text())["address"]
-    host.isolation.refusals = [Refused(address, f"10.0.0.{number}", "tcp", 5432) for number in (9, 5, 7, 8, 6)]
+    host.isolation.refusals = [RefusedConnection(address, f"10.0.0.{number}", "tcp", 5432) for number in (9, 5, 7, 8, 6)]
     host.isolation.removed.set()
     await host.until(lambda: host.status().message, 60)
     assert host.status().message.startswith("refused: 10.0.0.5:5432, 10.0.0.6:5432, 10.0.0.7:5432 and 2 others. ")

@@ -6,7 +6,7 @@ from ipaddress import IPv4Address, IPv4Network
 
 import pytest
 
-from veil.agent.narrowing import ADDRESSES_A_RULE, RULES_MAX, Narrowed, narrowed
+from veil.agent.network.policy_rules import ADDRESSES_A_RULE, RULES_MAX, Narrowed, narrowed
 from veil.services.policies import Policies, passes
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
 

@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.resolvers import PUBLIC, names_conf, resolv_conf, wishes_of
+from veil.agent.plan.resolvers import PUBLIC, names_conf, resolv_conf, wishes_of
 
 BEHIND = "nameserver 10.1.1.1\nsearch behind.example\n"
 

@@ -4,12 +4,12 @@ from typing import Any
 
 import pytest
 
-from veil.agent import own_figures
-from veil.agent.addresses import LABEL
-from veil.agent.network_spec import NAMESPACE
-from veil.agent.networks import RuntimeNetworks
-from veil.agent.references import in_place
-from veil.runtime.routes import LOOPBACK, address_of, own_address
+from veil.agent.network.networks import RuntimeNetworks
+from veil.agent.plan import resource_fields
+from veil.agent.plan.addresses import LABEL
+from veil.agent.plan.network_spec import NAMESPACE
+from veil.agent.plan.references import in_place
+from veil.runtime.machine.routes import LOOPBACK, address_of, own_address
 from veil.wire.objects import ContainerResources
 
 ASKS = [
@@ -67,7 +67,7 @@ async def test_without_a_network_it_is_the_loopback(host: Any) -> None:
 
 @pytest.mark.looptime
 async def test_on_the_machines_network_it_is_the_machines(host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.agent.acting.own_address", lambda table: "192.0.2.7")
+    monkeypatch.setattr("veil.agent.executor.own_address", lambda table: "192.0.2.7")
     host.want(asking(host, hostNetwork=True))
     await host.until(lambda: host.status().ready)
     assert told(host)[:2] == ("192.0.2.7", "192.0.2.7")
@@ -100,7 +100,7 @@ none9\t000200C0\t00000000\t0001\t0\t0\t0\t00FFFFFF\t0\t0\t0
 
 
 def test_the_machines_address_is_that_of_its_best_way_out(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("veil.runtime.routes.address_of", lambda interface: interface)
+    monkeypatch.setattr("veil.runtime.machine.routes.address_of", lambda interface: interface)
     assert own_address(ROUTES) == "lo"
     assert own_address(ROUTES.splitlines()[0]) == LOOPBACK
 
@@ -123,11 +123,11 @@ def test_addresses_of_interfaces() -> None:
 )
 def test_figures_that_a_program_asks_for(asked: dict[str, Any], told: str) -> None:
     figures = {"main": ContainerResources(cpu_milli=50, memory_bytes=(1 << 20) + 1), "other": ContainerResources(cpu_milli=2001)}
-    reference = own_figures.reference(asked)
-    assert own_figures.asked([f"x {reference}"], "main", figures) == {reference[2:-1]: told}
+    reference = resource_fields.reference(asked)
+    assert resource_fields.asked([f"x {reference}"], "main", figures) == {reference[2:-1]: told}
 
 
 def test_one_that_asked_for_nothing_is_told_what_the_machine_has() -> None:
-    reference = own_figures.reference({"resource": "limits.memory", "divisor": "1Gi"})
-    (told,) = own_figures.asked([reference], "main", {}).values()
+    reference = resource_fields.reference({"resource": "limits.memory", "divisor": "1Gi"})
+    (told,) = resource_fields.asked([reference], "main", {}).values()
     assert int(told) > 0

@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.agent.expansion import environment, expanded
+from veil.agent.plan.expansion import environment, expanded
 
 VARIABLES = {"A": "1", "B_C": "two", "EMPTY": ""}
 

@@ -11,11 +11,11 @@ from typing import Any
 
 import pytest
 
-from veil.agent.keys import LABEL_SPEC, DesiredInstance
-from veil.agent.spec import InstancePlan, LogPaths, Planned, plan_instance
+from veil.agent.plan.keys import LABEL_SPEC, DesiredInstance
+from veil.agent.plan.spec import InstancePlan, LogPaths, Planned, plan_instance
 from veil.errors import InvalidInput
 from veil.manifest.schemas import schema
-from veil.runtime.credentials import Logins
+from veil.runtime.images.credentials import Logins
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import Resources
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.runtime_classes import RuntimeClasses
+from veil.agent.plan.runtime_classes import RuntimeClasses
 from veil.runtime.classes import RuntimeClass
 from veil.wire.objects import ContainerResources, Resources
 

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from veil.agent.security import security_of
+from veil.agent.plan.security import security_of
 from veil.runtime.isolation import CAPABILITIES
 
 BUT_KILL = tuple(name for name in CAPABILITIES if name != "CAP_KILL")

@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from veil.agent import after_start
+from veil.agent.probing import after_start
 from veil.errors import ContainerFailed, RuntimeUnavailable
 from veil.runtime.ports import ExecResult
 

@@ -6,8 +6,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from veil.agent.lifecycle import Hook, SleepAction, hook_of
-from veil.agent.probes import ExecAction, HttpAction
+from veil.agent.plan.lifecycle import Hook, SleepAction, hook_of
+from veil.agent.plan.probes import ExecAction, HttpAction
 from veil.runtime.ports import ExecResult
 
 pytestmark = pytest.mark.looptime

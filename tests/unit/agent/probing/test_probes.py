@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from veil.agent.probes import Check, ExecAction, Health, HttpAction, Probe, Probes, Tally, TcpAction, probes_of
+from veil.agent.plan.probes import Check, ContainerHealth, ExecAction, HttpAction, Probe, Probes, ProbeTally, TcpAction, probes_of
 from veil.errors import ContainerFailed, RuntimeUnavailable
 from veil.runtime.ports import ExecResult
 
@@ -188,7 +188,7 @@ async def test_nobody_is_asked_any_more_when_it_is_removed(host: Any) -> None:
 
 
 def test_a_tally_counts_answers_in_a_row() -> None:
-    tally = Tally(Probe(action=TcpAction(1), successes=2, failures=3))
+    tally = ProbeTally(Probe(action=TcpAction(1), successes=2, failures=3))
     given = [True, True, True, False, False, True, False, False, False, True, True]
     assert [tally.add(one) for one in given] == [None, True, True, None, None, None, None, None, False, None, True]
 
@@ -207,8 +207,8 @@ def test_probes_are_read_with_the_kubelets_defaults() -> None:
             Check.LIVENESS: Probe(action=TcpAction(81), grace_s=4),
         }
     )
-    assert probes_of({}).at_start() == Health(started=True, ready=True)
-    assert probes_of(container).at_start() == Health(started=False, ready=False)
+    assert probes_of({}).at_start() == ContainerHealth(started=True, ready=True)
+    assert probes_of(container).at_start() == ContainerHealth(started=False, ready=False)
 
 
 @pytest.mark.parametrize(

@@ -8,9 +8,9 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour
-from veil.agent.claims import KEPT_S, MARK, Claims
-from veil.agent.references import in_place
-from veil.agent.volumes import claims_name
+from veil.agent.plan.references import in_place
+from veil.agent.volumes.data_directories import KEPT_S, MARK, Claims
+from veil.agent.volumes.directories import claims_name
 from veil.wire.objects import object_id
 
 DATA = {"name": "data", "claim": {"size": "1Mi"}}

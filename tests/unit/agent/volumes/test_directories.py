@@ -7,8 +7,8 @@ from typing import Any
 
 import pytest
 
-from veil.agent.nfs import NfsMounts, answers
-from veil.agent.volumes import MEMORY_DEFAULT_BYTES
+from veil.agent.volumes.directories import MEMORY_DEFAULT_BYTES
+from veil.agent.volumes.nfs import NfsMounts, answers
 from veil.errors import NotFound
 from veil.runtime.ports import Mount
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.agent.sub_paths import forget_parts, mount_part, parts_of
+from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.errors import Forbidden
 
 

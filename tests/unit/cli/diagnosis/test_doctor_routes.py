@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.agent.networks import bridge_name
+from veil.agent.network.networks import bridge_name
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.diagnosis.route_checks import SUBNETS, findings, free_subnet
 from veil.config import load_settings

@@ -3,7 +3,7 @@
 import pytest
 import yaml
 
-from veil.agent.references import in_place
+from veil.agent.plan.references import in_place
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of, unheard
 from veil.manifest.marks import marked_place

@@ -15,7 +15,7 @@ from veil.identity import Identity, peer_id_text
 from veil.manifest.schemas import KINDS, schema
 from veil.manifest.validation.rules import CONTAINERS_MAX, TEMPLATE_MAX_BYTES, remarks
 from veil.manifest.validation.validate import ERRORS_MAX, default, read, validate_object
-from veil.runtime.reference import parse_reference
+from veil.runtime.images.reference import parse_reference
 from veil.types import Secret
 from veil.wire.objects import BODY_MAX_BYTES
 from veil.wire.sealed import PAD_BYTES

@@ -5,8 +5,8 @@ from collections.abc import Collection
 import pytest
 
 from tests.unit.node.world import HELLO, World
-from veil.agent.disk_looks import DiskLooks
-from veil.agent.use import Used
+from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.use import Used
 from veil.identity import Identity, peer_id_text
 from veil.node.peers.use import EARLIER_USE, USE, MeshUse
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, SystemClock

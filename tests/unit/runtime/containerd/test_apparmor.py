@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from veil.runtime.containerd import spec as specification
-from veil.runtime.containerd.apparmor import apparmor_profile, with_todays_profile
+from veil.runtime.containerd.isolation.apparmor import apparmor_profile, with_todays_profile
 from veil.runtime.containerd.spec import User, runtime_spec
 from veil.runtime.ports import ContainerSpec
 

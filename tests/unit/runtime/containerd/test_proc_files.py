@@ -6,8 +6,18 @@ from pathlib import Path
 import psutil
 import pytest
 
-from veil.runtime.containerd import own_machine as module
-from veil.runtime.containerd.own_machine import Load, Memory, OwnMachines, cpuinfo, loadavg, meminfo, memory_of, stat, used_cpu_s
+from veil.runtime.containerd.isolation import proc_files as module
+from veil.runtime.containerd.isolation.proc_files import (
+    Load,
+    Memory,
+    OwnMachines,
+    cpuinfo,
+    loadavg,
+    meminfo,
+    memory_of,
+    stat,
+    used_cpu_s,
+)
 
 MB = 1 << 20
 MACHINE = "MemTotal:       24683716 kB\nMemFree:        20396880 kB\nMemAvailable:   21871840 kB\nCached:          1566048 kB\n"

@@ -11,9 +11,10 @@ import pytest
 
 from veil.errors import ContainerFailed, LimitExceeded
 from veil.runtime import ports
-from veil.runtime.containerd import own_machine, schema
-from veil.runtime.containerd.open_files import FILES_MAX, limit_of
-from veil.runtime.containerd.seccomp import default_profile
+from veil.runtime.containerd import schema
+from veil.runtime.containerd.isolation import proc_files
+from veil.runtime.containerd.isolation.open_files import FILES_MAX, limit_of
+from veil.runtime.containerd.isolation.seccomp import default_profile
 from veil.runtime.containerd.spec import User, resources, runtime_spec
 from veil.runtime.containerd.tasks import _stats
 from veil.runtime.containerd.user import layer_roots, needs_files, resolve_user
@@ -50,7 +51,7 @@ def test_nothing_to_run() -> None:
 
 
 def test_programs_begin_as_many_threads_as_they_have_processors(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(own_machine.os, "sched_getaffinity", lambda pid: set(range(8)))
+    monkeypatch.setattr(proc_files.os, "sched_getaffinity", lambda pid: set(range(8)))
     assert "OMP_NUM_THREADS=2" in build(cpu_milli=1500)["process"]["env"]
     assert "OMP_NUM_THREADS=4" in build({"Env": ["OMP_NUM_THREADS=4"]}, cpu_milli=1500)["process"]["env"]
     for all_of_them in (0, 8000):

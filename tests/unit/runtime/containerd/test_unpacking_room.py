@@ -3,8 +3,8 @@
 import pytest
 
 from veil.runtime.containerd.connection import LEASE_TTL_S
-from veil.runtime.containerd.snapshots import IMAGE_MAX_BYTES, SPARED_BYTES, UNPACK_DEADLINE_S, least_free_bytes
-from veil.runtime.pulling import PULL_MAX_S
+from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, SPARED_BYTES, UNPACK_DEADLINE_S, least_free_bytes
+from veil.runtime.images.pull_policy import PULL_MAX_S
 
 GIB = 1 << 30
 

@@ -6,10 +6,10 @@ from typing import Any
 
 import pytest
 
-from veil.runtime.containerd.nobody import inside, root_outside, suits
+from veil.runtime.containerd.isolation.user_namespace import inside, root_outside, suits
 from veil.runtime.containerd.spec import User, runtime_spec
+from veil.runtime.machine.userns import FIRST, IDS
 from veil.runtime.ports import ContainerSpec, Mount
-from veil.runtime.userns import FIRST, IDS
 
 PLAIN = ContainerSpec(id="a", image="i", command=("run",), stdout=Path("/o"), stderr=Path("/e"))
 HOME = Path("/run/here")

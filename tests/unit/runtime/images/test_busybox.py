@@ -4,9 +4,9 @@ import json
 import tarfile
 from pathlib import Path
 
-from veil.runtime.images import build_busybox
-from veil.runtime.layout import LayoutSource
-from veil.runtime.oci import resolve
+from veil.runtime.images.busybox import build_busybox
+from veil.runtime.images.layout import LayoutSource
+from veil.runtime.images.oci import resolve
 
 
 async def test_deterministic_and_whole(tmp_path: Path) -> None:

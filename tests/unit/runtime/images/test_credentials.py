@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from veil.errors import ImageUnavailable
-from veil.runtime.credentials import Logins, elsewhere, usable
+from veil.runtime.images.credentials import Logins, elsewhere, usable
 from veil.types import Secret
 
 ANN = {"auth": "YW5uOm9wZW4gc2VzYW1l"}

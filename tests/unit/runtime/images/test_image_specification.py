@@ -18,8 +18,8 @@ from tests.unit.runtime.images.test_oci import BLOB, Documents, entry, manifest
 from veil.errors import ImageUnavailable
 from veil.runtime.containerd.spec import User, runtime_spec
 from veil.runtime.containerd.user import resolve_user
-from veil.runtime.image_config import MAX_VOLUMES, ImageConfig, parse_config
-from veil.runtime.oci import INDEX_TYPES, MANIFEST_TYPES, Manifest, architecture, resolve, sha256
+from veil.runtime.images.config import MAX_VOLUMES, ImageConfig, parse_config
+from veil.runtime.images.oci import INDEX_TYPES, MANIFEST_TYPES, Manifest, architecture, resolve, sha256
 from veil.runtime.ports import ContainerSpec, Mount
 from veil.runtime.signals import stop_signal
 

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from veil.errors import DigestMismatch, ImageUnavailable
-from veil.runtime.oci import (
+from veil.runtime.images.oci import (
     CONFIG_TYPES,
     INDEX_TYPES,
     MANIFEST_TYPES,

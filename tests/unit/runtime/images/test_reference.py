@@ -3,7 +3,7 @@
 import pytest
 
 from veil.errors import ImageUnavailable
-from veil.runtime.reference import check_registry, is_loopback, parse_reference
+from veil.runtime.images.reference import check_registry, is_loopback, parse_reference
 
 PIN = "sha256:" + "a" * 64
 

@@ -7,9 +7,9 @@ from pathlib import Path
 import pytest
 
 from veil.errors import Forbidden
-from veil.runtime.credentials import Login
-from veil.runtime.reference import parse_reference
-from veil.runtime.registries import Registries
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.reference import parse_reference
+from veil.runtime.images.registries import Registries
 from veil.types import Secret
 
 IMAGE = parse_reference("93.184.215.14/company/app:1")
@@ -26,7 +26,7 @@ def logins(tmp_path: Path) -> Path:
 
 def test_the_operators_login_is_for_those_that_it_trusts(logins: Path) -> None:
     alone, shared = Registries(logins=logins), Registries(logins=logins, shared=True)
-    own = Login("somebody", Secret(b"else"))
+    own = RegistryLogin("somebody", Secret(b"else"))
     used = [one.login(None, IMAGE, trusted=trusted) for one in (alone, shared) for trusted in (True, False)]
     assert [login.username if login else "" for login in used] == ["operator", "", "operator", "operator"]
     assert alone.login(own, IMAGE, trusted=False) == own

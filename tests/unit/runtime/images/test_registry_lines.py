@@ -10,9 +10,9 @@ import pytest
 
 from veil.errors import ImageUnavailable
 from veil.outbound.hosts import ANYWHERE
-from veil.runtime import registry
-from veil.runtime.oci import Descriptor
-from veil.runtime.reference import parse_reference
+from veil.runtime.images import registry
+from veil.runtime.images.oci import Descriptor
+from veil.runtime.images.reference import parse_reference
 
 BLOB = random.Random(1).randbytes(3_000_000)
 DESCRIPTOR = Descriptor("", f"sha256:{hashlib.sha256(BLOB).hexdigest()}", len(BLOB))

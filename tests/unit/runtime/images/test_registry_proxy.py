@@ -6,8 +6,8 @@ import pytest
 
 from veil.errors import ImageUnavailable
 from veil.outbound.hosts import Hosts
-from veil.runtime import registry
-from veil.runtime.reference import parse_reference
+from veil.runtime.images import registry
+from veil.runtime.images.reference import parse_reference
 
 
 async def test_the_proxy_is_asked_for_the_way_to_a_registry(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,10 +10,10 @@ from pathlib import Path
 import pytest
 
 from veil.errors import ImageUnavailable
-from veil.runtime.images import build_busybox
-from veil.runtime.layout import LayoutSource
-from veil.runtime.oci import architecture, resolve, sha256
-from veil.runtime.saved import as_layout
+from veil.runtime.images.busybox import build_busybox
+from veil.runtime.images.layout import LayoutSource
+from veil.runtime.images.oci import architecture, resolve, sha256
+from veil.runtime.images.saved_archives import as_layout
 
 CONFIG = json.dumps({"architecture": architecture(), "os": "linux", "config": {"Cmd": ["true"]}}).encode()
 IMAGE = {"Config": "c.json", "RepoTags": ["r.io/app:1"], "Layers": ["a/layer.tar", "b/layer.tar", "c/layer.tar"]}

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.storms.kernel import Kernel
-from veil.runtime import leftovers
+from veil.runtime.machine import leftovers
 
 pytestmark = pytest.mark.unit
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from veil.runtime import disk_use
-from veil.runtime.disk_use import FILE_LEAST_BYTES, UNCOUNTABLE, remove_tree, tree_bytes, with_inodes
+from veil.runtime.machine import disk_use
+from veil.runtime.machine.disk_use import FILE_LEAST_BYTES, UNCOUNTABLE, remove_tree, tree_bytes, with_inodes
 
 
 def fill(path: Path, size: int) -> None:

@@ -4,7 +4,7 @@ import os
 from pathlib import Path
 
 from veil.identity import Identity
-from veil.runtime.detached import ProcessId, parse_stat
+from veil.runtime.machine.detached import ProcessId, parse_stat
 from veil.services.carrier.process import ALONE_S, Current
 from veil.services.state import CarrierState, StateFile
 

@@ -1,0 +1,76 @@
+"""Which Instances are to run on this node, and what was last said of each."""
+
+from collections.abc import Callable, Iterable, Mapping
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.status import in_full, same, without_names
+from veil.errors import NotFound
+from veil.rollout.names import instance_name
+from veil.types import ReplicaKey
+from veil.wire.rounds import InstanceStatus
+
+
+class Assigned:
+    """``on_status`` hears every change of an Instance's status."""
+
+    def __init__(self, on_status: Callable[[ReplicaKey, InstanceStatus], None]) -> None:
+        self._on_status = on_status
+        self._desired: dict[ReplicaKey, DesiredInstance] = {}
+        self.is_known = False
+        """Whether it was said at all: nothing is removed before."""
+        self.ended: frozenset[ReplicaKey] = frozenset()
+        """Those of which it is to be said that they are gone, also where there never was anything of them."""
+        self.statuses: dict[ReplicaKey, InstanceStatus] = {}
+        self._in_full: dict[ReplicaKey, str] = {}
+        """What the last status would say if only its owner heard it."""
+
+    def assign(self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey]) -> set[ReplicaKey]:
+        """Exactly these from now on. Gives back those that are new, other than before, or not wanted any more."""
+        before, self._desired, self.ended = self._desired, dict(desired), frozenset(ended)
+        self.is_known = True
+        return {key for key in before.keys() | self._desired.keys() if before.get(key) != self._desired.get(key)}
+
+    def __contains__(self, key: ReplicaKey) -> bool:
+        return key in self._desired
+
+    def get(self, key: ReplicaKey) -> DesiredInstance | None:
+        return self._desired.get(key)
+
+    def find(self, key: ReplicaKey) -> DesiredInstance:
+        """Raises NotFound."""
+        if (found := self._desired.get(key)) is None:
+            raise NotFound("this node does not run the Instance", hint="it has moved: look again with `veil get instances`")
+        return found
+
+    def all(self) -> Mapping[ReplicaKey, DesiredInstance]:
+        return self._desired
+
+    def name(self, key: ReplicaKey) -> str:
+        """Of one that is assigned, for people."""
+        of = self._desired[key]
+        return f"{of.namespace}/{instance_name(of.workload, key.generation, key.replica)}"
+
+    def goes_on(self, key: ReplicaKey) -> bool:
+        """Whether it is to run and has not ended for good."""
+        status = self.statuses.get(key)
+        return key in self._desired and (status is None or status.phase not in ("Succeeded", "Failed"))
+
+    def words(self) -> dict[ReplicaKey, tuple[str, str]]:
+        """Reason and words, in full, of each Instance that does not simply run."""
+        return {key: (self.statuses[key].reason, words) for key, words in self._in_full.items() if self.statuses[key].reason}
+
+    def forget(self, key: ReplicaKey) -> None:
+        """Nothing of it is left."""
+        self.statuses.pop(key, None)
+        self._in_full.pop(key, None)
+
+    def publish(self, key: ReplicaKey, status: InstanceStatus, *, said: str = "") -> None:
+        """Say what it is doing, without a word of a template that not everybody may read. ``said``: by the runtime."""
+        desired = self._desired.get(key)
+        self._in_full[key] = in_full(status, said)
+        if desired is None or not desired.public:
+            status = without_names(status)
+        before = self.statuses.get(key)
+        self.statuses[key] = status
+        if not same(before, status):
+            self._on_status(key, status)

@@ -1,0 +1,260 @@
+"""What to do next for one Instance, given what is desired, what the runtime has, what is remembered, and the time. Pure.
+
+The agent carries the actions out in order and then asks again, until there is nothing left to do now. Every action may be
+repeated: after a crash between two of them the next agent sees what is there and goes on.
+"""
+
+from collections.abc import Collection, Mapping
+from dataclasses import dataclass, replace
+from enum import StrEnum
+
+from veil.agent.backoff import History, Trouble, due_s
+from veil.agent.plan.keys import LABEL_SPEC, grace_of
+from veil.agent.plan.probes import ContainerHealth
+from veil.agent.plan.spec import GRACE_DEFAULT_S, InstancePlan, Planned, RestartPolicy
+from veil.manifest.job_policies import Says, forgives_nodes, verdict
+from veil.runtime.ports import Container, ContainerState
+
+ENDED = (ContainerState.EXITED, ContainerState.UNKNOWN)
+
+
+class Verb(StrEnum):
+    REMOVE = "remove"
+    """Stop within the grace period, then delete."""
+    STOP = "stop"
+    """Stop within the grace period: it is to be started again."""
+    CREATE = "create"
+    START = "start"
+    """The first start of a container."""
+    RESTART = "restart"
+    """A further one: counted."""
+
+
+_STARTS = (Verb.START, Verb.RESTART)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Action:
+    """``container`` is its name in the template (empty for one that the template does not know)."""
+
+    verb: Verb
+    id: str
+    container: str = ""
+    grace_s: int = 0
+    ended_s: float = 0.0
+    """RESTART: when the run before ended, 0 = unknown."""
+    gives_back: bool = False
+    """REMOVE: whether the container has one try more for it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Decision:
+    """``wake_s``: look again at that time (Unix seconds) even if nothing happens; None = no need."""
+
+    actions: tuple[Action, ...] = ()
+    wake_s: float | None = None
+
+
+def decide(
+    plan: InstancePlan,
+    actual: Collection[Container],
+    *,
+    histories: Mapping[str, History],
+    troubles: Mapping[str, Trouble],
+    healths: Mapping[str, ContainerHealth],
+    now_s: float,
+    began_s: float = 0.0,
+) -> Decision:
+    """The next actions. The mappings go by container name.
+
+    ``began_s``: since when its time counts, where it has a deadline.
+    """
+    there = {container.id: container for container in actual}
+    sidecars_last = (*(one for one in plan.everything if not one.sidecar), *reversed(plan.sidecars))
+    if is_late(plan, there, histories, healths, began_s=began_s, now_s=now_s):
+        return Decision(actions=tuple(_stop(one, plan.grace_s) for one in sidecars_last if is_running(there.get(one.spec.id))))
+    known = {planned.spec.id for planned in plan.everything}
+    actions = [_remove(container) for container in actual if container.id not in known]
+    if has_ended(plan, there, histories, healths):
+        left = [one for one in sidecars_last if one.sidecar and is_running(there.get(one.spec.id))]
+        return Decision(actions=(*actions, *(_stop(one, plan.grace_s) for one in left)))
+    end_s = began_s + plan.deadline_s if plan.deadline_s else 0.0
+    wakes = [end_s] if end_s > now_s else []
+    is_held = False  # until one before has done what it does at its start
+    for planned in next_containers(plan, there, histories, healths):
+        if is_held and not is_running(there.get(planned.spec.id)):
+            continue
+        is_held = is_held or (is_running(there.get(planned.spec.id)) and not healths.get(planned.name, ContainerHealth()).begun)
+        trouble = troubles.get(planned.name)
+        if trouble is not None and trouble.holds(now_s):
+            wakes.append(trouble.until_s)
+            continue
+        health = healths.get(planned.name, ContainerHealth())
+        history = histories.get(planned.name, History())
+        step = _container(plan, planned, there.get(planned.spec.id), history, health, now_s)
+        if isinstance(step, float):
+            wakes.append(step)
+        else:
+            actions += step
+            is_held = is_held or (planned.post_start is not None and any(action.verb in _STARTS for action in step))
+    return Decision(actions=tuple(actions), wake_s=min(wakes, default=None))
+
+
+def before_start(plan: InstancePlan, actual: Collection[Container], now_s: float) -> Decision:
+    """The same for an Instance that must not run yet: all but the start. What has run was another binding's, and goes."""
+    ready = [container for container in actual if container.state is ContainerState.CREATED]
+    old = [_remove(container) for container in actual if container not in ready]
+    first = decide(plan, ready, histories={}, troubles={}, healths={}, now_s=now_s)
+    return Decision(actions=(*old, *(action for action in first.actions if action.verb is not Verb.START)))
+
+
+def is_running(container: Container | None) -> bool:
+    return container is not None and container.state is ContainerState.RUNNING
+
+
+def next_containers(
+    plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
+) -> tuple[Planned, ...]:
+    """Those whose turn it is: the first init container that has not succeeded, or, after the last, all that stay. The sidecars
+    before it run beside it, and each has started before the next is made.
+
+    Once any of the others has been made, the init containers are over for good, whatever has become of their records.
+    """
+    if any(planned.spec.id in there or histories.get(planned.name, History()).started for planned in plan.containers):
+        return plan.lasting
+    for init in plan.inits:
+        known = there.get(init.spec.id), histories.get(init.name, History()), ContainerHealth()
+        if not init.sidecar and final(plan, init, *known) and not _has_succeeded(known[0]):
+            return (init,)
+    begun: list[Planned] = []
+    for init in plan.inits:
+        container = there.get(init.spec.id)
+        if init.sidecar:
+            begun.append(init)
+            if not is_running(container) or not healths.get(init.name, ContainerHealth()).started:
+                return tuple(begun)
+        elif not _has_succeeded(container):
+            return (*begun, init)
+    return plan.lasting
+
+
+def _has_succeeded(container: Container | None) -> bool:
+    return container is not None and container.state is ContainerState.EXITED and container.exit_code == 0
+
+
+def has_ended(
+    plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
+) -> bool:
+    """Whether all that it was for has ended for good, so that its sidecars may end."""
+    rest = [one for one in next_containers(plan, there, histories, healths) if not one.sidecar]
+    return bool(rest) and all(
+        final(plan, one, there.get(one.spec.id), histories.get(one.name, History()), healths.get(one.name, ContainerHealth()))
+        for one in rest
+    )
+
+
+def policy_of(plan: InstancePlan, planned: Planned) -> RestartPolicy:
+    """An init container is to succeed once: Always means for it that it is tried until it does. A sidecar is always restarted."""
+    if planned.sidecar:
+        return RestartPolicy.ALWAYS
+    return RestartPolicy.ON_FAILURE if planned.init and plan.policy is RestartPolicy.ALWAYS else plan.policy
+
+
+def final(plan: InstancePlan, planned: Planned, container: Container | None, history: History, health: ContainerHealth) -> bool:
+    """Has this container ended for good? One that was started and is no longer there has ended, nobody knows how."""
+    policy = policy_of(plan, planned)
+    if policy is RestartPolicy.ALWAYS or not (history.started if container is None else container.state in ENDED):
+        return False
+    succeeded = container is not None and container.exit_code == 0 and health.failed is None
+    said = verdict_on(plan, planned, container)
+    return succeeded or said is Says.FAIL or (said is Says.COUNT and not _has_tries(plan, planned, history))
+
+
+def verdict_on(plan: InstancePlan, planned: Planned, container: Container | None) -> Says:
+    """What its podFailurePolicy says of how it ended. Nobody knows how one did that is gone."""
+    code = container.exit_code if container is not None else None
+    return verdict(plan.failure_rules, planned.name, code) if code else Says.COUNT
+
+
+def may_try_again(plan: InstancePlan, planned: Planned, history: History) -> bool:
+    """Whether a container begins once more after its node has ended it."""
+    return _has_tries(plan, planned, history) or forgives_nodes(plan.failure_rules)
+
+
+def _has_tries(plan: InstancePlan, planned: Planned, history: History) -> bool:
+    """Whether a container that has failed is started once more."""
+    if planned.sidecar:
+        return True
+    if plan.policy is RestartPolicy.ALWAYS or plan.restarts_max is None:
+        return plan.policy is not RestartPolicy.NEVER
+    return history.count < plan.restarts_max
+
+
+def is_late(
+    plan: InstancePlan,
+    there: Mapping[str, Container],
+    histories: Mapping[str, History],
+    healths: Mapping[str, ContainerHealth],
+    *,
+    began_s: float,
+    now_s: float,
+) -> bool:
+    """Whether its time was over before it had ended by itself. What ended in time stays as it ended."""
+    end_s = began_s + plan.deadline_s
+    if not plan.deadline_s or not began_s or now_s < end_s:
+        return False
+    turn = [one for one in next_containers(plan, there, histories, healths) if not one.sidecar]
+    for planned in turn or plan.containers:
+        container = there.get(planned.spec.id)
+        known = histories.get(planned.name, History()), healths.get(planned.name, ContainerHealth())
+        if not final(plan, planned, container, *known) or (container is not None and container.finished_s >= end_s):
+            return True
+    return False
+
+
+def _container(
+    plan: InstancePlan, planned: Planned, container: Container | None, history: History, health: ContainerHealth, now_s: float
+) -> list[Action] | float:
+    """What to do now, or when there will be something to do."""
+    over = final(plan, planned, container, history, health)
+    if container is not None and not over and container.labels.get(LABEL_SPEC) != planned.digest:
+        return [_remove(container), _do(Verb.CREATE, planned), _do(Verb.START, planned)]
+    if container is not None and container.state is ContainerState.CREATED:
+        return [_do(Verb.START, planned)]
+    if container is not None and container.state is ContainerState.RUNNING:
+        if health.failed is None:
+            return []
+        return [_stop(planned, plan.grace_s if health.grace_s is None else health.grace_s)]
+    if over:
+        return []
+    if container is None and not history.started:
+        return [_do(Verb.CREATE, planned), _do(Verb.START, planned)]
+    ignored = verdict_on(plan, planned, container) is Says.IGNORE
+    return _restart(planned, container, history, now_s, anew=ignored or plan.policy is RestartPolicy.NEVER, ignored=ignored)
+
+
+def _restart(
+    planned: Planned, container: Container | None, history: History, now_s: float, *, anew: bool, ignored: bool
+) -> list[Action] | float:
+    """``anew``: not with what the last try left in the container's own files. ``ignored``: that one does not count."""
+    ended_s = container.finished_s if container is not None else 0.0
+    due = due_s(history, ended_s=ended_s, now_s=now_s)
+    if due > now_s:
+        return due
+    restart = Action(verb=Verb.RESTART, id=planned.spec.id, container=planned.name, ended_s=ended_s)
+    if container is not None and container.state is ContainerState.EXITED and not anew:
+        return [restart]
+    lost = [replace(_remove(container), container=planned.name, gives_back=ignored)] if container is not None else []
+    return [*lost, _do(Verb.CREATE, planned), restart]
+
+
+def _do(verb: Verb, planned: Planned) -> Action:
+    return Action(verb=verb, id=planned.spec.id, container=planned.name)
+
+
+def _stop(planned: Planned, grace_s: int) -> Action:
+    return Action(verb=Verb.STOP, id=planned.spec.id, container=planned.name, grace_s=grace_s)
+
+
+def _remove(container: Container) -> Action:
+    return Action(verb=Verb.REMOVE, id=container.id, grace_s=grace_of(container.labels, GRACE_DEFAULT_S))

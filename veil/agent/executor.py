@@ -1,0 +1,293 @@
+"""What was decided for an Instance, done: containers made and started with all they need, or the trouble that prevents it.
+
+Nothing is decided here (:mod:`veil.agent.decisions`). What fails is remembered as its container's trouble, and a later look
+goes on.
+"""
+
+import asyncio
+import logging
+from dataclasses import replace
+from functools import partial
+from typing import Protocol
+
+from veil.agent.backoff import History, first_start, restarted
+from veil.agent.containers import Containers
+from veil.agent.decisions import Action, Decision, Verb, before_start
+from veil.agent.logs.container_logs import Logs
+from veil.agent.machine.consent import Consent
+from veil.agent.machine.gpus import Gpus
+from veil.agent.machine.image_pulls import ImagePulls, ImageRequest, ImageState, wanted
+from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.plan import addresses
+from veil.agent.plan.addresses import LOOPBACK, Addresses
+from veil.agent.plan.network_spec import Network
+from veil.agent.plan.runtime_classes import not_offered
+from veil.agent.plan.spec import InstancePlan, Planned
+from veil.agent.status import (
+    GPU_UNAVAILABLE,
+    HOST_FORBIDDEN,
+    NETWORK_FORBIDDEN,
+    NETWORK_UNAVAILABLE,
+    PORT_TAKEN,
+    RUNTIME_CLASS_UNAVAILABLE,
+    VOLUME_UNAVAILABLE,
+)
+from veil.agent.troubles import Troubles
+from veil.agent.volumes.directories import Volumes
+from veil.errors import Conflict, ContainerFailed, Forbidden, ImageUnavailable, NotFound, Unavailable, VeilError
+from veil.manifest.job_policies import forgives_nodes
+from veil.runtime.images.reference import parse_reference
+from veil.runtime.machine.routes import ROUTES, own_address
+from veil.runtime.ports import ContainerSpec, Runtime
+from veil.store.journal import RestartRow
+from veil.types import Clock, ReplicaKey
+
+log = logging.getLogger(__name__)
+
+STARTS_AT_ONCE = 8
+"""Creations and starts in the runtime at a time: more only makes each slower (facts: 16 a second on two cores, 8 wide)."""
+
+DISK_NEEDED_BYTES = 1 << 20
+"""Free, for what a runtime writes to start a container; below it a failed start is the disk's fault."""
+
+
+WHOLE = ""
+"""Among the containers' restarts, what is remembered of the Instance itself. No container has that name."""
+
+
+class RestartTable(Protocol):
+    """The journal's memory of restarts, by instance and container."""
+
+    def get(self, instance: str, container: str) -> RestartRow: ...
+
+    def put(self, instance: str, container: str, row: RestartRow) -> None: ...
+
+    def forget(self, instance: str) -> None: ...
+
+
+class Executor:
+    """Carries decisions out for one agent."""
+
+    def __init__(
+        self,
+        runtime: Runtime,
+        clock: Clock,
+        *,
+        containers: Containers,
+        images: ImagePulls,
+        logs: Logs,
+        volumes: Volumes,
+        networks: Networks | RuntimeNetworks | None,
+        gpus: Gpus,
+        consent: Consent,
+        restarts: RestartTable,
+        troubles: Troubles,
+    ) -> None:
+        self._runtime = runtime
+        self._clock = clock
+        self._containers = containers
+        self._images = images
+        self._logs = logs
+        self._volumes = volumes
+        self._networks = networks
+        self._gpus = gpus
+        self._consent = consent
+        self._restarts = restarts
+        self._troubles = troubles
+        self._starts = asyncio.Semaphore(STARTS_AT_ONCE)
+
+    async def carry_out(self, key: ReplicaKey, plan: InstancePlan, decision: Decision) -> bool:
+        """Act in order. False when something could not be done now: a later look goes on with it."""
+        stuck: set[str] = set()
+        for action in decision.actions:
+            if action.container in stuck:
+                continue
+            try:
+                if not await self._act(key, plan, action):
+                    stuck.add(action.container)
+            except (NotFound, Unavailable):
+                raise
+            except (VeilError, OSError) as error:
+                stuck.add(action.container)
+                self._troubles.failed(key, action.container, error, disk_full=await self._is_disk_full(error))
+        return not stuck
+
+    async def make_ready(self, key: ReplicaKey, plan: InstancePlan) -> None:
+        """All but the start, for an Instance that must not run yet. What cannot be done is left for when it may.
+
+        Images are fetched: a promise is kept but for rare failures, and on a chain that takes minutes to be final the download
+        is over by then. A network is not made: its neighbours would see it, and its ports be taken.
+        """
+        actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
+        decision = before_start(plan, actual, self._clock.now_s())
+        if plan.network is not None:
+            for planned in plan.everything:
+                self._images.ensure(self._image(key, plan, planned), key)
+            decision = Decision(actions=tuple(action for action in decision.actions if action.verb is Verb.REMOVE))
+        await self.carry_out(key, plan, decision)
+        self._troubles.forget(key)
+
+    def _image(self, key: ReplicaKey, plan: InstancePlan, planned: Planned) -> ImageRequest:
+        reference = parse_reference(planned.spec.image)
+        login = plan.logins.find(reference.registry, reference.repository)
+        made_before = self.history(key, planned.name).started
+        return wanted(planned.spec.image, login, planned.pull, key, made_before=made_before, own=plan.own)
+
+    async def _act(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> bool:
+        if action.verb is Verb.REMOVE:
+            if action.gives_back:  # before it is gone: how it ended is known no longer then
+                history = self.history(key, action.container)
+                self._restarts.put(key.text, action.container, RestartRow(history.count - 1, history.last_s, history.backoff_s))
+            await self._containers.remove(key, action.id, grace_s=action.grace_s)
+            return True
+        if action.verb is Verb.STOP:
+            await self._containers.stop(action.id, grace_s=action.grace_s)
+            return True
+        (planned,) = [planned for planned in plan.everything if planned.name == action.container]
+        if not await self._is_prepared(key, plan, planned.name):
+            return False
+        if addresses.asks(planned.spec):
+            try:
+                planned = replace(planned, spec=addresses.told(planned.spec, await self._addresses(plan)))
+            except ContainerFailed as error:
+                self._troubles.refused(key, planned.name, NETWORK_UNAVAILABLE, error)
+                return False
+            if action.verb is not Verb.CREATE and await self._was_told_others(planned.spec):
+                await self._containers.remove(key, action.id, grace_s=0)
+                return True  # and it is made anew at the next look
+        image = self._image(key, plan, planned)
+        if action.verb is Verb.CREATE:
+            if self._images.ensure(image, key) is not ImageState.PRESENT:
+                return self._wait_for_image(key, planned, image)
+            self._logs.prepare(key.text, planned.name)
+            return await self._make(key, planned)
+        if not await self._images.may_start(image, key, action.id):
+            return self._wait_for_image(key, planned, image)
+        self._logs.prepare(key.text, planned.name)  # the sweep of an Instance that went may have met the one that came back
+        self._put_log_aside(key, action)
+        self._remember_start(key, action)
+        async with self._starts:
+            await self._containers.start(action.id)
+        self._troubles.over(key, planned.name)
+        return True
+
+    async def _is_prepared(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
+        """Whether it may have, and has, what it needs beside its image."""
+        if plan.missing_class:
+            self._troubles.refused(key, container, RUNTIME_CLASS_UNAVAILABLE, not_offered(plan.missing_class))
+            return False
+        for reason, check in ((NETWORK_FORBIDDEN, self._consent.check), (HOST_FORBIDDEN, self._consent.check_processes)):
+            try:
+                check(plan)
+            except Forbidden as error:
+                self._troubles.refused(key, container, reason, error)
+                return False
+        if plan.hosts is not None:
+            self._volumes.write_hosts(plan.hosts)
+        if plan.volumes and not await self._volumes_ready(key, plan, container):
+            return False
+        return not plan.network or await self._network_ready(key, plan.network, container)
+
+    async def _addresses(self, plan: InstancePlan) -> Addresses:
+        """Raises ContainerFailed where the runtime does not say them in time."""
+        if plan.network is not None and self._networks is not None:
+            return self._networks.addresses(plan.network.home.name)
+        if self._networks is not None and not plan.host_network:
+            return LOOPBACK
+        machines = await asyncio.to_thread(lambda: own_address(ROUTES.read_text()))
+        return Addresses(machines, machines)
+
+    async def _was_told_others(self, spec: ContainerSpec) -> bool:
+        """Whether the container was made with other addresses than it is to have now."""
+        made = await self._runtime.state(spec.id)
+        return made.labels.get(addresses.LABEL) != spec.labels[addresses.LABEL]
+
+    def _wait_for_image(self, key: ReplicaKey, planned: Planned, image: ImageRequest) -> bool:
+        """Until it is here, and allowed."""
+        if (trouble := self._images.trouble(image)) is not None:
+            self._troubles.set(key, planned.name, trouble)
+        return False
+
+    async def _is_disk_full(self, error: VeilError | OSError) -> bool:
+        """What a full disk breaks does not always say so: runc cannot write its state, and says nothing more."""
+        if not isinstance(error, ContainerFailed):
+            return False
+        try:
+            disk = await self._runtime.disk()
+        except VeilError:
+            return False
+        return disk.total_bytes - disk.used_bytes < DISK_NEEDED_BYTES
+
+    async def _volumes_ready(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
+        try:
+            await asyncio.to_thread(self._volumes.prepare, key.text, plan.volumes, plan.memory_bytes)
+        except (Forbidden, NotFound) as error:
+            self._troubles.refused(key, container, VOLUME_UNAVAILABLE, error)
+            return False
+        return True
+
+    async def _network_ready(self, key: ReplicaKey, network: Network, container: str) -> bool:
+        try:
+            if self._networks is not None:
+                await self._networks.prepare(network)
+        except (Conflict, ContainerFailed, NotFound) as error:
+            log.warning("%s: network: %s", key.text, error.message)
+            reason = PORT_TAKEN if isinstance(error, Conflict) else NETWORK_UNAVAILABLE
+            self._troubles.refused(key, container, reason, error)
+            return False
+        return True
+
+    async def _make(self, key: ReplicaKey, planned: Planned) -> bool:
+        if not planned.gpu_count:
+            await self._create(key, planned.spec)
+            return True
+        try:
+            await self._gpus.give(planned.spec, planned.gpu_count, partial(self._create, key))
+        except (Conflict, NotFound) as error:
+            self._troubles.refused(key, planned.name, GPU_UNAVAILABLE, error)
+            return False
+        return True
+
+    async def _create(self, key: ReplicaKey, spec: ContainerSpec) -> None:
+        try:
+            async with self._starts:
+                await self._containers.create(key, spec)
+        except ImageUnavailable:
+            self._images.missing(spec.image)
+            raise
+
+    def _remember_start(self, key: ReplicaKey, action: Action) -> None:
+        """Before the start: a crash in between may count one start too many, never one too few."""
+        history, now_s = self.history(key, action.container), self._clock.now_s()
+        if action.verb is Verb.RESTART:
+            history = restarted(history, ended_s=action.ended_s, now_s=now_s)
+        else:
+            history = first_start(history, now_s)
+        self._restarts.put(key.text, action.container, RestartRow(history.count, history.last_s, history.backoff_s))
+
+    def _put_log_aside(self, key: ReplicaKey, action: Action) -> None:
+        """Once for each run: a start that is tried again because it failed, or because nobody knows of it, has no output yet."""
+        started_s = self.history(key, action.container).last_s
+        if action.verb is Verb.RESTART and not started_s >= action.ended_s > 0:
+            self._logs.put_aside(key.text, action.container)
+
+    def began_s(self, key: ReplicaKey) -> float:
+        """Since when the time of an Instance with a deadline counts: from the first call on, over restarts of the node."""
+        row = self._restarts.get(key.text, WHOLE)
+        if not row.last_s:
+            row = RestartRow(last_s=self._clock.now_s())
+            self._restarts.put(key.text, WHOLE, row)
+        return row.last_s
+
+    def begin_anew(self, key: ReplicaKey, plan: InstancePlan) -> None:
+        """Forget what has run of it. Where tries are counted this was one, unless its podFailurePolicy says otherwise."""
+        tried = 0 if forgives_nodes(plan.failure_rules) else 1
+        counts = {planned.name: self.history(key, planned.name).count + tried for planned in plan.everything}
+        self._restarts.forget(key.text)
+        if plan.restarts_max is not None:
+            for container, count in counts.items():
+                self._restarts.put(key.text, container, RestartRow(count=count))
+
+    def history(self, key: ReplicaKey, container: str) -> History:
+        row = self._restarts.get(key.text, container)
+        return History(count=row.count, last_s=row.last_s, backoff_s=row.backoff_s)

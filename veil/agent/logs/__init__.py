@@ -1,0 +1,1 @@
+"""Keeps, rotates and reads containers' log files."""

@@ -1,0 +1,71 @@
+"""What must not be read in a log: the exact figures of what runs here, which a runtime's words may quote.
+
+They are demand, and a log is shown to others. Names, ports, digests and counts stay as they are: only a number that stands by
+itself and is a figure of an Instance is left out.
+"""
+
+import logging
+import re
+from collections.abc import Iterable
+
+from veil.wire.objects import Resources
+
+HIDDEN = "…"
+
+REMEMBERED = 10_000
+"""Figures of Instances that have gone are kept, because errors about them may still come; the oldest go first."""
+
+PLAIN_DIGITS = 4
+"""A number without a unit is hidden from so many digits on: shorter ones are exit codes and counts."""
+
+_NUMBER = re.compile(r"(?<![\w:./@#=-])(\d+(?:\.\d+)?)(\s?(?:[kKMGT]i?B?|[Bb]ytes?|milli|m|cores?|cpus?|CPUs?)\b)?(?![\w/@:-])")
+_FORMATTER = logging.Formatter()
+
+
+class FigureFilter(logging.Filter):
+    """A filter for the handler that writes the log: texts that are quoted in lines, and tracebacks, lose the figures."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self._known: dict[str, None] = {}
+
+    def learn(self, resources: Iterable[Resources]) -> None:
+        """What these ask for is hidden from now on."""
+        for one in resources:
+            for container in one.containers.values():
+                self._known |= dict.fromkeys(_of_cpu(container.cpu_milli))
+                for size_bytes in (container.memory_bytes, container.disk_bytes):
+                    self._known |= dict.fromkeys(_of_bytes(size_bytes))
+        while len(self._known) > REMEMBERED:
+            del self._known[next(iter(self._known))]
+
+    def filter(self, record: logging.LogRecord) -> bool:
+        if isinstance(record.args, tuple):
+            record.args = tuple(self.without(value) if isinstance(value, str) else value for value in record.args)
+        if record.exc_info and not record.exc_text:
+            record.exc_text = _FORMATTER.formatException(record.exc_info)
+        if record.exc_text:
+            record.exc_text = self.without(record.exc_text)
+        return True
+
+    def without(self, text: str) -> str:
+        return _NUMBER.sub(self._shown, text)
+
+    def _shown(self, found: re.Match[str]) -> str:
+        number, unit = found[1], found[2] or ""
+        hidden = number in self._known and (unit or len(number) >= PLAIN_DIGITS)
+        return HIDDEN + unit if hidden else found[0]
+
+
+def _of_cpu(milli: int) -> list[str]:
+    """As Kubernetes, people and the kernel (a quota in µs) write it."""
+    return [str(milli), f"{milli / 1000:g}", str(milli * 100)] if milli else []
+
+
+def _of_bytes(size_bytes: int) -> list[str]:
+    """In bytes, and in every larger unit that it is a whole number of."""
+    found = [str(size_bytes)] if size_bytes else []
+    for unit_bytes in (1 << 10, 1 << 20, 1 << 30):
+        if size_bytes and size_bytes % unit_bytes == 0:
+            found.append(str(size_bytes // unit_bytes))
+    return found

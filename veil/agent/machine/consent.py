@@ -1,0 +1,87 @@
+"""What Instances may have of the machine's own: its network, or some of its ports; its processes; their shared memory.
+
+Whoever operates a node gives them to everybody by its settings, or to nobody. An Instance of a namespace that is the operator's
+own needs no leave. What is given is a label of the node, so that workloads that need it can select it.
+"""
+
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass
+
+from veil.agent.plan.spec import InstancePlan
+from veil.errors import Forbidden
+from veil.runtime.ports import PortMapping
+from veil.types import GIVEN
+
+NETWORK_LABEL = "veil.dev/host-network"
+PID_LABEL = "veil.dev/host-pid"
+IPC_LABEL = "veil.dev/host-ipc"
+PORTS_LABEL = "veil.dev/host-port."
+"""Before a port, or ``first-last``, as the setting names them."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Consent:
+    """What this node gives to everybody; ``ports`` for TCP and UDP alike."""
+
+    network: bool = False
+    pid: bool = False
+    ipc: bool = False
+    ports: tuple[range, ...] = ()
+
+    def check(self, plan: InstancePlan) -> None:
+        """Raises Forbidden for what the Instance wants of the network and may not have here."""
+        if plan.own:
+            return
+        if plan.host_network and not self.network:
+            raise Forbidden(
+                "this node gives its own network to its operator's namespaces alone",
+                hint=f"select one that gives it, by the label {NETWORK_LABEL}, or ask its operator for VEIL_HOST_NETWORK",
+            )
+        if refused := self._refused(plan.network.ports if plan.network is not None else ()):
+            raise Forbidden(
+                f"this node does not give its port {refused} to others' namespaces",
+                hint=f"select one that gives it, by a label {PORTS_LABEL}…, or ask its operator for VEIL_HOST_PORTS",
+            )
+
+    def check_processes(self, plan: InstancePlan) -> None:
+        """The same of what else runs on the machine."""
+        for wanted, given, whose, label, setting in (
+            (plan.host_pid, self.pid, "its processes", PID_LABEL, "VEIL_HOST_PID"),
+            (plan.host_ipc, self.ipc, "its processes' shared memory", IPC_LABEL, "VEIL_HOST_IPC"),
+        ):
+            if wanted and not given and not plan.own:
+                raise Forbidden(
+                    f"this node gives {whose} to its operator's namespaces alone",
+                    hint=f"select one that gives it, by the label {label}, or ask its operator for {setting}",
+                )
+
+    def is_given(self, plan: InstancePlan) -> bool:
+        """Whether it may have what it wants of the network."""
+        return self._passes(self.check, plan)
+
+    def shows_processes(self, plan: InstancePlan) -> bool:
+        """Whether it may have what it wants of what else runs here."""
+        return self._passes(self.check_processes, plan)
+
+    def _passes(self, check: Callable[[InstancePlan], None], plan: InstancePlan) -> bool:
+        try:
+            check(plan)
+        except Forbidden:
+            return False
+        return True
+
+    def _refused(self, ports: Iterable[PortMapping]) -> int:
+        """The first one that is not given, or 0."""
+        return next((port.host_port for port in ports if not self.gives(port.host_port)), 0)
+
+    def gives(self, port: int) -> bool:
+        """Whether every workload may publish it."""
+        return any(port in given for given in self.ports)
+
+    @property
+    def labels(self) -> dict[str, str]:
+        """Of the node that gives it."""
+        flags = {NETWORK_LABEL: self.network, PID_LABEL: self.pid, IPC_LABEL: self.ipc}
+        names = [label for label, is_given in flags.items() if is_given]
+        names += [PORTS_LABEL + (f"{given[0]}" if len(given) == 1 else f"{given[0]}-{given[-1]}") for given in self.ports]
+        return dict.fromkeys(names, GIVEN)

@@ -1,0 +1,251 @@
+"""Images on their way: one pull for each image however many Instances wait for it, and the pauses after failures.
+
+Nobody waits here: an Instance asks, is told *not yet*, and is looked at again when the pull is over. So an Instance that is
+deleted meanwhile does not hang in somebody else's download.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Collection
+from dataclasses import replace
+from enum import StrEnum
+from typing import NamedTuple, Protocol
+
+from veil.agent.backoff import Trouble, again
+from veil.agent.status import IMAGE_PULL
+from veil.errors import DigestMismatch, ImageUnavailable, RuntimeUnavailable, VeilError
+from veil.runtime.images.credentials import RegistryLogin
+from veil.runtime.images.pull_policy import PullPolicy, asks_again
+from veil.runtime.images.reference import parse_reference
+from veil.runtime.ports import Runtime
+from veil.types import Clock, Generation, ObjectId, ReplicaKey
+
+log = logging.getLogger(__name__)
+
+PRESENT_FOR_S = 60.0
+"""For how long a pull is not repeated. An image that is removed within that time is noticed when a container is created."""
+
+PULLS_AT_ONCE = 3
+
+REFUSED_FOR_S = 5.0
+"""How soon an image that may not run is looked at again: the registry's word may have changed."""
+
+
+class Refusal(NamedTuple):
+    """Why an image may not run: a reason of :mod:`veil.agent.status`, and words that quote the image at most."""
+
+    reason: str
+    message: str
+
+
+class ImagePolicy(Protocol):
+    """Which images the cluster allows."""
+
+    @property
+    def restricts(self) -> bool:
+        """Whether any image may be refused at all."""
+        ...
+
+    def refusal(self, image: str, manifest: str) -> Refusal | None:
+        """None if ``image`` may run; ``manifest`` (``sha256:…``, empty where there are no images) is what it is here."""
+        ...
+
+
+class EveryImage:
+    """No restriction."""
+
+    restricts = False
+
+    def refusal(self, image: str, manifest: str) -> Refusal | None:
+        return None
+
+
+class ImageRequest(NamedTuple):
+    """An image as one Instance wants it. Those that want the same wait for one pull."""
+
+    image: str
+    login: RegistryLogin | None
+    """The Instance's own."""
+    policy: PullPolicy | None
+    template: tuple[ObjectId, Generation] | None
+    """Where a newer image may be fetched: for whose Instances. One that came for another template may be an old one."""
+    own: bool = True
+    """Whether the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
+
+
+def wanted(
+    image: str, login: RegistryLogin | None, policy: PullPolicy | None, key: ReplicaKey, *, made_before: bool, own: bool
+) -> ImageRequest:
+    """``made_before``: its container has run here, and is to go on with what is here. Raises ImageUnavailable for no name."""
+    if made_before and policy is not PullPolicy.NEVER:
+        policy = PullPolicy.IF_NOT_PRESENT
+    if asks_again(parse_reference(image), policy, pulled=True):
+        return ImageRequest(image, login, policy, (key.object_id, key.generation), own)
+    return ImageRequest(image, login, policy or PullPolicy.IF_NOT_PRESENT, None, own)
+
+
+def _will_do(wanted: ImageRequest, loaded: Collection[str]) -> bool:
+    """Whether it is among the images that were loaded, and its author wants no newer one."""
+    reference = parse_reference(wanted.image)
+    return str(reference) in loaded and not asks_again(reference, wanted.policy, pulled=False)
+
+
+class ImageState(StrEnum):
+    PRESENT = "present"
+    PULLING = "pulling"
+    FAILED = "failed"
+
+
+class ImagePulls:
+    """Which images are here. ``wake`` is called with every Instance that waited when its pull is over.
+
+    What is here for one login is not here for another: whether it may have the image, the registry says.
+    """
+
+    def __init__(self, runtime: Runtime, clock: Clock, wake: Callable[[ReplicaKey], None], policy: ImagePolicy) -> None:
+        self._runtime = runtime
+        self._policy = policy
+        self._clock = clock
+        self._wake = wake
+        self._present: dict[ImageRequest, tuple[float, str]] = {}
+        """Since when, and the manifest that it stands for."""
+        self._pulls: dict[ImageRequest, asyncio.Task[None]] = {}
+        self._waiting: dict[ImageRequest, set[ReplicaKey]] = {}
+        self._away: dict[ReplicaKey, RuntimeUnavailable] = {}
+        """Those for whom the runtime did not answer, until they are told."""
+        self._interrupted: set[ImageRequest] = set()
+        """Those whose last pull ended without an answer of the runtime. Once may be its restart; twice is the image's fault."""
+        self._troubles: dict[ImageRequest, Trouble] = {}
+        self._disappointed: dict[ImageRequest, set[ReplicaKey]] = {}
+        """Those that waited for a pull that failed. Only they keep its pause: the image may be there for the next one."""
+        self._slots = asyncio.Semaphore(PULLS_AT_ONCE)
+
+    def ensure(self, wanted: ImageRequest, key: ReplicaKey) -> ImageState:
+        """Have it pulled if need be.
+
+        FAILED: :meth:`trouble` says why and until when it is not tried again. What the cluster does not allow is FAILED too,
+        once it is here and its manifest known. Raises RuntimeUnavailable when the runtime did not answer while ``key`` waited.
+        """
+        if (away := self._away.pop(key, None)) is not None:
+            raise away
+        since_s, manifest = self._present.get(wanted, (None, ""))
+        if since_s is not None and self._clock.monotonic_s() - since_s < PRESENT_FOR_S:
+            return self._judged(wanted, manifest)
+        trouble = self._troubles.get(wanted)
+        if wanted not in self._pulls:
+            if trouble is not None and trouble.holds(self._clock.now_s()) and self._keeps(trouble, wanted, key):
+                return ImageState.FAILED
+            self._pulls[wanted] = asyncio.get_running_loop().create_task(self._pull(wanted), name=f"pull {wanted.image}")
+        self._waiting.setdefault(wanted, set()).add(key)
+        return ImageState.PULLING
+
+    def _keeps(self, trouble: Trouble, wanted: ImageRequest, key: ReplicaKey) -> bool:
+        """Whether its pause is that of ``key``, too."""
+        return trouble.reason != IMAGE_PULL or key in self._disappointed.get(wanted, ())
+
+    async def may_start(self, wanted: ImageRequest, key: ReplicaKey, id: str) -> bool:
+        """Whether the container ``id``, which is there, may be started; false also while that is not known yet.
+
+        What counts is the manifest that it was made from: its image's name may stand for another by now.
+        """
+        if not self._policy.restricts:
+            return True
+        manifest = (await self._runtime.state(id)).manifest
+        if not manifest:
+            return self.ensure(wanted, key) is ImageState.PRESENT
+        if wanted in self._pulls:  # for another Instance; what is wrong is told once it is over
+            self._waiting.setdefault(wanted, set()).add(key)
+        return self._judged(wanted, manifest) is ImageState.PRESENT
+
+    def _judged(self, wanted: ImageRequest, manifest: str) -> ImageState:
+        refusal = self._policy.refusal(wanted.image, manifest)
+        if refusal is None:
+            self._troubles.pop(wanted, None)
+            return ImageState.PRESENT
+        if wanted not in self._troubles:
+            log.warning("image %s may not run: %s", wanted.image, refusal.reason)
+        until_s = self._clock.now_s() + REFUSED_FOR_S
+        self._troubles[wanted] = Trouble(reason=refusal.reason, message=refusal.message, attempts=1, until_s=until_s)
+        return ImageState.FAILED
+
+    def trouble(self, wanted: ImageRequest) -> Trouble | None:
+        """Why it is not here, from the first failure until a pull succeeds; None also while it is on its way."""
+        return None if wanted in self._pulls else self._troubles.get(wanted)
+
+    @property
+    def pulling(self) -> frozenset[str]:
+        return frozenset(wanted.image for wanted in self._pulls)
+
+    def forget(self, key: ReplicaKey) -> None:
+        """It is not to be run any more."""
+        self._away.pop(key, None)
+        self._disappointed = {wanted: left for wanted, waited in self._disappointed.items() if (left := waited - {key})}
+        template = key.object_id, key.generation
+        self._troubles = {wanted: trouble for wanted, trouble in self._troubles.items() if wanted.template != template}
+        self._interrupted = {wanted for wanted in self._interrupted if wanted.template != template}
+
+    def missing(self, image: str) -> None:
+        """It was thought present and is not."""
+        self._present = {wanted: what for wanted, what in self._present.items() if wanted.image != image}
+
+    async def loaded(self) -> set[ReplicaKey]:
+        """Instances whose pause is over because somebody has loaded their image into this node since. Raises VeilError."""
+        failed = [wanted for wanted, trouble in self._troubles.items() if trouble.reason == IMAGE_PULL]
+        if not failed:
+            return set()
+        here = {image.name for image in await self._runtime.images() if not image.pulled}
+        found = [wanted for wanted in failed if _will_do(wanted, here)]
+        for wanted in found:
+            self._troubles.pop(wanted, None)
+        return {key for wanted in found for key in self._disappointed.pop(wanted, ())}
+
+    def some_removed(self) -> None:
+        """Nothing is thought present any more: those that are cost a look each."""
+        self._present.clear()
+
+    async def close(self) -> None:
+        pulls = list(self._pulls.values())
+        for pull in pulls:
+            pull.cancel()
+        await asyncio.gather(*pulls, return_exceptions=True)
+
+    def _failed(self, wanted: ImageRequest, message: str) -> None:
+        """An attempt for a newcomer, made before the pause of the others was over, does not make it longer."""
+        before, now_s = self._troubles.get(wanted), self._clock.now_s()
+        if before is not None and before.reason == IMAGE_PULL and before.holds(now_s):
+            self._troubles[wanted] = replace(before, message=message)
+        else:
+            self._troubles[wanted] = again(before, reason=IMAGE_PULL, message=message, now_s=now_s)
+
+    async def _pull(self, wanted: ImageRequest) -> None:
+        image = wanted.image
+        try:
+            async with self._slots:
+                manifest = await self._runtime.pull(image, wanted.login, wanted.policy, trusted=wanted.own)
+            now_s = self._clock.monotonic_s()
+            self._present = {one: what for one, what in self._present.items() if now_s - what[0] < PRESENT_FOR_S}
+            self._present[wanted] = (now_s, manifest)
+            self._troubles.pop(wanted, None)
+            self._disappointed.pop(wanted, None)
+            self._interrupted.discard(wanted)
+        except RuntimeUnavailable as error:
+            log.warning("image %s: %s", image, error.message)
+            if wanted in self._interrupted:
+                self._failed(wanted, f"image {image} cannot be fetched: the runtime does not end it")
+            else:
+                self._away |= dict.fromkeys(self._waiting.get(wanted, ()), error)
+            self._interrupted.add(wanted)
+        except VeilError as error:
+            log.warning("image %s: %s: %s", image, error.reason, error.message)
+            own_words = isinstance(error, (ImageUnavailable, DigestMismatch))
+            self._failed(wanted, error.message if own_words else f"image {image} cannot be fetched: {error.reason}")
+        except Exception as error:
+            log.error("image %s cannot be read", image, exc_info=error)
+            self._failed(wanted, f"image {image} cannot be read: {type(error).__name__}")
+        finally:
+            del self._pulls[wanted]
+            waited = self._waiting.pop(wanted, set())
+            if wanted in self._troubles:
+                self._disappointed.setdefault(wanted, set()).update(waited)
+            for key in waited:
+                self._wake(key)

@@ -1,0 +1,239 @@
+"""What Instances reach, as the rules of one nftables table. Pure.
+
+Each Instance is at the end of a link of its own, so all that it says to anybody comes by here: by ``forward`` when it is for
+others, by ``input`` when it is for the node. An accept is this table's word alone, and others' tables still count; a refusal is
+final, whatever Docker or ufw accept. Source: nft(8).
+
+Each packet is judged, also of a connection that was let through once: ``ct state established`` would keep open for good what
+rules of before allowed, or what came by while there were none.
+"""
+
+from collections.abc import Callable, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv4Network, collapse_addresses
+from string import Template
+
+from veil.agent.network.policy_rules import narrowed
+from veil.runtime.ports import PortMapping
+from veil.services.addresses import NAMES_PORT, POOL, SERVICES_PORT
+from veil.services.policies import Policies
+from veil.setting_values import Destination
+
+CLOSED = tuple(
+    map(
+        IPv4Network,
+        (
+            "0.0.0.0/8",
+            "10.0.0.0/8",
+            "100.64.0.0/10",
+            "127.0.0.0/8",
+            "168.63.129.16/32",  # looks public, and is the platform of Azure's machines
+            "169.254.0.0/16",
+            "172.16.0.0/12",
+            "192.0.0.0/24",
+            "192.168.0.0/16",
+            "198.18.0.0/15",
+            "224.0.0.0/3",
+        ),
+    )
+)
+"""What is not the internet. Source: IANA IPv4 Special-Purpose Address Registry, without the documentation's networks."""
+
+REFUSED = "refused"
+"""The set of who was refused whom: source, destination, protocol and port."""
+
+LAN_BITS = 8
+"""A direct route to more than such a network is a VPN's way to the internet, and no LAN."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Attached:
+    """One Instance. ``interface`` is the node's end of its link; empty for one on the shared bridge."""
+
+    interface: str
+    address: IPv4Address
+    namespace: str
+    own: bool
+    """Whether it is of a namespace of the node's operator."""
+    names: tuple[str, ...] = ()
+    """By which its neighbours know it."""
+    instance: str = ""
+    """How the agent calls it."""
+    listens: tuple[int, ...] = ()
+    """Its own TCP ports for them."""
+    datagrams: tuple[int, ...] = ()
+    """Those for UDP."""
+    ports: tuple[PortMapping, ...] = ()
+
+    @property
+    def workload(self) -> str:
+        """Its name."""
+        return self.names[1] if self.names[1:] else ""
+
+
+RULES = Template("""\
+set links { type ifname; $links }
+set closed { type ipv4_addr; flags interval; $closed }
+set own { type ipv4_addr; $own }
+set refused {                                     # what Instances asked for lately, so that their owners can be told
+  type ipv4_addr . ipv4_addr . inet_proto . inet_service; size 4096; flags dynamic,timeout; timeout 10m;
+}
+$members
+map neighbours { type ipv4_addr : verdict; $neighbours }
+$narrowed
+map narrow_leaving { type ipv4_addr : verdict; $narrow_leaving }    # what NetworkPolicies let through goes on
+map narrow_entering { type ipv4_addr : verdict; $narrow_entering }
+
+chain sources {
+  type filter hook prerouting priority raw; policy accept;
+  iifname @links meta nfproto ipv6 drop           # Instances have no such addresses but the link's own
+  iifname @links fib saddr . iif oif missing drop # nor any but the one behind the link
+}
+chain forward {
+  type filter hook forward priority filter - 10; policy accept;
+  iifname @links goto leaving
+  oifname @links goto arriving
+  ip saddr $subnet iifname != "$bridge" drop      # iptables lets these addresses pass, and here they are nobody's
+  ip daddr $subnet oifname != "$bridge" drop
+}
+chain leaving {
+  ct direction reply accept
+  meta l4proto icmp ct state related accept
+  ip saddr vmap @narrow_leaving
+  ip daddr vmap @narrow_entering
+  ip saddr vmap @neighbours
+  ip daddr $subnet goto refuse                    # all others, by their published ports too
+  ip saddr @own jump allowed
+  ip daddr @closed goto refuse
+}
+chain arriving {
+  ct direction reply accept
+  meta l4proto icmp ct state related accept
+  ip daddr vmap @narrow_entering
+  ct status dnat accept                           # a published port
+  iifname "$bridge" ip saddr vmap @neighbours
+  drop
+}
+chain input {
+  type filter hook input priority filter - 10; policy accept;
+  iifname @links goto node
+}
+chain node {
+  ct direction reply accept
+  meta l4proto icmp ct state related accept
+  ip daddr $gateway meta l4proto { tcp, udp } th dport $names_port accept
+  ip daddr $gateway meta l4proto { tcp, udp } th dport $services_port accept
+  ip saddr vmap @narrow_leaving
+  ip saddr @own jump allowed
+  goto refuse
+}
+chain allowed {
+$allowed
+}
+chain keep_out {
+  iifname @links goto refuse
+  drop                                            # who is outside is told nothing, and not noted
+}
+chain refuse {
+  meta l4proto { tcp, udp } update @$refused { ip saddr . ip daddr . meta l4proto . th dport }
+  meta l4proto tcp reject with tcp reset          # the kernel is sparing with ICMP: most clients would wait in vain
+  reject with icmpx admin-prohibited
+}
+
+chain published {
+$published
+}
+chain from_outside {
+  type nat hook prerouting priority dstnat; policy accept;
+  iifname @links ip daddr $gateway meta l4proto { tcp, udp } th dport 53 redirect to :$names_port
+  iifname @links ip daddr $services meta l4proto { tcp, udp } redirect to :$services_port
+  fib daddr type local jump published
+}
+chain from_node {
+  type nat hook output priority -100; policy accept;
+  fib daddr type local jump published
+}
+chain way_out {
+  type nat hook postrouting priority srcnat; policy accept;
+  ip saddr $subnet ip daddr != $subnet masquerade
+  ip saddr { $subnet, 127.0.0.0/8 } ip daddr $subnet ct status dnat masquerade  # who asks itself, and who asks 127.0.0.1
+}
+""")
+
+
+def rules(
+    attached: Iterable[Attached],
+    *,
+    subnet: IPv4Network,
+    bridge: str,
+    lans: Iterable[IPv4Network] = (),
+    allowed: Iterable[Destination] = (),
+    policies: Mapping[str, Policies] | None = None,
+    on_closed: Callable[[tuple[str, ...]], None] = lambda namespaces: None,
+) -> str:
+    """The table's text, without its name: the same for the same Instances, in whatever order.
+
+    ``lans`` are networks that the machine is in; they may have public addresses. What is ``allowed`` is open to the operator's
+    own namespaces. ``policies`` are those of namespaces, by their names. ``on_closed`` is called with the namespaces that are
+    closed, because theirs need more rules than there is room for.
+    """
+    everyone = sorted(attached, key=lambda one: one.address)
+    members: dict[str, list[IPv4Address]] = {}
+    for one in everyone:
+        members.setdefault(one.namespace, []).append(one.address)
+    number = {namespace: position for position, namespace in enumerate(sorted(members))}
+    workloads: dict[str, dict[str, list[IPv4Address]]] = {}
+    for one in everyone:
+        workloads.setdefault(one.namespace, {}).setdefault(one.workload, []).append(one.address)
+    narrow = narrowed(workloads, policies or {}, subnet, {one.namespace for one in everyone if one.own})
+    on_closed(narrow.closed)
+    closed = collapse_addresses([*CLOSED, subnet, *(lan for lan in lans if lan.prefixlen >= LAN_BITS)])
+    return RULES.substitute(
+        subnet=subnet,
+        bridge=bridge,
+        links=_elements(f'"{one.interface}"' for one in everyone if one.interface),
+        closed=_elements(closed),
+        own=_elements(one.address for one in everyone if one.own),
+        members="\n".join(f"chain members{at} {{ ip daddr {_set(members[name])} accept; }}" for name, at in number.items()),
+        neighbours=_elements(f"{one.address} : jump members{number[one.namespace]}" for one in everyone),
+        narrowed=narrow.chains,
+        narrow_leaving=_elements(narrow.leaving),
+        narrow_entering=_elements(narrow.entering),
+        gateway=gateway_of(subnet),
+        names_port=NAMES_PORT,
+        services=POOL,
+        services_port=SERVICES_PORT,
+        allowed="\n".join(map(_allow, allowed)),
+        published="\n".join(_publish(everyone)),
+        refused=REFUSED,
+    )
+
+
+def gateway_of(subnet: IPv4Network) -> IPv4Address:
+    """The address of the node's end of each link."""
+    return subnet[1]
+
+
+def _set(elements: Iterable[object]) -> str:
+    return f"{{ {', '.join(map(str, elements))} }}"
+
+
+def _elements(elements: Iterable[object]) -> str:
+    """Of a named set, which may have none."""
+    listed = list(elements)
+    return f"elements = {_set(listed)}" if listed else ""
+
+
+def _allow(to: Destination) -> str:
+    if to.ports is None:
+        return f"  ip daddr {to.network} accept"
+    protocols = _set([to.protocol] if to.protocol else ["tcp", "udp"])
+    return f"  ip daddr {to.network} meta l4proto {protocols} th dport {to.ports[0]}-{to.ports[-1]} accept"
+
+
+def _publish(everyone: Iterable[Attached]) -> Iterator[str]:
+    listed = [(port, one.address) for one in everyone if one.interface for port in one.ports]
+    for protocol in ("tcp", "udp"):
+        leads = [f"{port.host_port} : {to} . {port.container_port}" for port, to in listed if port.protocol == protocol]
+        if leads:
+            yield f"  dnat ip to {protocol} dport map {_set(leads)}"

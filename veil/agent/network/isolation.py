@@ -1,0 +1,125 @@
+"""Keeps the machine's firewall as the Instances of one node need it, whoever else changes it."""
+
+import asyncio
+import contextlib
+import logging
+from collections.abc import Awaitable, Callable, Iterable, Iterator, Mapping
+from ipaddress import IPv4Network
+from typing import NamedTuple
+
+from veil.agent.network.firewall import REFUSED, Attached, rules
+from veil.errors import NotFound, VeilError
+from veil.runtime.machine.forwarding import answer_for_others, let_pass, let_pass_no_more
+from veil.runtime.machine.nft import FirewallTable, Removals
+from veil.runtime.machine.routes import ROUTES, routes
+from veil.services.addresses import NAMES_PORT, SERVICES_PORT
+from veil.services.policies import Policies
+from veil.setting_values import Destination
+
+log = logging.getLogger(__name__)
+
+LOOK_S = 10.0
+"""How often it is looked at without a reason: what iptables lost, and other networks of the machine, are noticed then."""
+
+
+OWN_PORTS = (NAMES_PORT, SERVICES_PORT)
+"""The machine's, at which its Instances ask for names and connect to services."""
+
+
+class RefusedConnection(NamedTuple):
+    """What somebody was refused lately."""
+
+    source: str
+    address: str
+    protocol: str
+    port: int
+
+
+class Isolation:
+    """``name`` is that of the node's bridge; ``allowed`` is what its operator's own namespaces may reach besides."""
+
+    def __init__(self, *, name: str, subnet: IPv4Network, allowed: Iterable[Destination] = ()) -> None:
+        self._name = name
+        self._subnet = subnet
+        self._allowed = tuple(allowed)
+        self._table = FirewallTable(name)
+        self.works = False
+        """Whether the rules could be had when they were last asked for."""
+        self.problem: VeilError | None = None
+        """Why not."""
+        self._closed: tuple[str, ...] = ()
+
+    async def put(self, attached: Iterable[Attached], policies: Mapping[str, Policies] | None = None) -> bool:
+        """Exactly these are attached from now on, with these policies of their namespaces; gives back whether that was new.
+
+        Raises NotFound without nft, ContainerFailed.
+        """
+        text = await asyncio.to_thread(self._text, [*attached], policies or {})
+        try:
+            is_new = await self._table.put(text)
+        except VeilError as error:
+            self.works, self.problem = False, error
+            raise
+        self.works, self.problem = True, None
+        return is_new
+
+    def _text(self, attached: Iterable[Attached], policies: Mapping[str, Policies]) -> str:
+        direct = [route.to for route in routes(ROUTES.read_text()) if route.direct]
+        return rules(
+            attached,
+            subnet=self._subnet,
+            bridge=self._name,
+            lans=[network for network in direct if not network.subnet_of(self._subnet)],
+            allowed=self._allowed,
+            policies=policies,
+            on_closed=self._tell_closed,
+        )
+
+    def _tell_closed(self, namespaces: tuple[str, ...]) -> None:
+        """Once, and not at each look."""
+        for name in sorted({*namespaces} - {*self._closed}):
+            log.warning("instances of %s reach nobody: its NetworkPolicies need more rules than this node has room for", name)
+        self._closed = namespaces
+
+    async def refused(self) -> list[RefusedConnection]:
+        """By everybody attached. Raises ContainerFailed, NotFound."""
+        return [
+            RefusedConnection(source, address, protocol, port)
+            for source, address, protocol, port in await self._table.elements(REFUSED)
+        ]
+
+    async def let_pass(self) -> None:
+        """See that nobody else's rules keep back what these let through."""
+        await let_pass(self._subnet, OWN_PORTS)
+        answer_for_others(self._name)  # who is still on the bridge finds neighbours that have a link
+
+    async def remove(self) -> None:
+        """All of it. Without nft there is none. Raises ContainerFailed."""
+        await let_pass_no_more(self._subnet, OWN_PORTS)
+        with contextlib.suppress(NotFound):
+            await self._table.remove()
+
+    @contextlib.contextmanager
+    def watched(self) -> Iterator[Callable[[], Awaitable[bool]]]:
+        """Gives a function that returns True as soon as somebody has removed rules, and False after LOOK_S without that."""
+        try:
+            removals = Removals()
+        except OSError:
+            removals = None
+
+        async def removed() -> bool:
+            if removals is None:
+                await asyncio.sleep(LOOK_S)
+                return False
+            try:
+                async with asyncio.timeout(LOOK_S):
+                    await removals.next()
+            except TimeoutError:
+                return False
+            return True
+
+        try:
+            yield removed
+        finally:
+            if removals is not None:
+                removals.close()

@@ -1,0 +1,494 @@
+"""Networks of Instances: a namespace for all containers of one, with a link of its own to the node.
+
+Below the node's directory each Instance that asks for a network has a directory: the namespace (a mounted file, so that it and
+its address outlive restarts of containers), what attaching it gave, and the files that containers find as /etc/hosts and
+/etc/resolv.conf. ``hosts`` has the Instances of the same Veil namespace on this node, by their own name and their workload's.
+It is written in place, because containers have the file itself mounted. After the machine was restarted all is made anew.
+
+What an Instance reaches is the firewall's affair (:mod:`veil.agent.network.firewall`), whose rules follow from these directories.
+Where the machine has none, the operator's own Instances share a bridge, and others get no network. Those of earlier versions stay
+on the bridge until they are made anew.
+"""
+
+import asyncio
+import contextlib
+import hashlib
+import logging
+import os
+import shutil
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
+from typing import Any
+
+import msgspec
+
+from veil.agent.network.firewall import Attached, gateway_of
+from veil.agent.network.isolation import Isolation
+from veil.agent.plan.addresses import Addresses
+from veil.agent.plan.network_spec import ALIASES, HOSTS, NAMESPACE, RESOLV, Network
+from veil.agent.plan.resolvers import names_conf, resolv_conf
+from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
+from veil.errors import Conflict, ContainerFailed, VeilError
+from veil.runtime.locks import Locks
+from veil.runtime.machine import cni
+from veil.runtime.machine.mounts import unmount_below
+from veil.runtime.machine.netns import make_namespace
+from veil.runtime.ports import PortMapping
+from veil.services.policies import FREE, Policies
+from veil.setting_values import Destination
+from veil.wire.names import is_host_name
+
+log = logging.getLogger(__name__)
+
+RECORD = "network.json"
+LINKED = "linked"
+"""There from before a link is made; plugins take nothing back that others attached."""
+
+
+REFUSED_NAMED = 3
+REACHED = "Instances reach the internet, and their namespace by name; its node can open more (VEIL_NETWORK_ALLOW)"
+
+
+class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+    """What is remembered of an attached network."""
+
+    namespace: str
+    names: tuple[str, ...]
+    ports: tuple[PortMapping, ...]
+    address: str
+    result: dict[str, Any]
+    own: bool = False
+    listens: tuple[int, ...] = ()
+    datagrams: bool | tuple[int, ...] = True
+    """Its ports for UDP. Earlier versions wrote down only whether there are some."""
+
+    @property
+    def interface(self) -> str:
+        """The machine's end of the link, or the bridge."""
+        return str(self.result["interfaces"][0]["name"])
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Ways:
+    """How Instances are attached: each by a link of its own, or all to one bridge."""
+
+    links: cni.Plugins
+    bridge: cni.Plugins
+    isolation: Isolation
+    name: str
+    """The bridge's."""
+    gateway: IPv4Address
+    """The node's address on all links."""
+
+
+def networks_in(
+    root: Path,
+    *,
+    subnet: IPv4Network,
+    plugins: Path,
+    allowed: Iterable[Destination] = (),
+    tell: Callable[[Sequence[Attached]], None] = lambda attached: None,
+    policies: Callable[[str], Policies] = lambda namespace: FREE,
+) -> "Networks":
+    """Those of one node, with rules of its own: several nodes can be on one machine.
+
+    ``tell`` hears who is attached, before a new one starts. ``policies`` gives those of a namespace, as they are known now.
+    """
+    name = bridge_name(root)
+    ways = Ways(
+        links=cni.links(root, name=name, subnet=subnet, plugins=plugins),
+        bridge=cni.bridge(root, name=name, subnet=subnet, plugins=plugins),
+        isolation=Isolation(name=name, subnet=subnet, allowed=allowed),
+        name=name,
+        gateway=gateway_of(subnet),
+    )
+    return Networks(root / "instances", ways, tell=tell, policies=policies)
+
+
+def bridge_name(root: Path) -> str:
+    """Of the interface, and of the table."""
+    return f"veil{hashlib.sha256(bytes(root.resolve())).hexdigest()[:8]}"
+
+
+def interfaces(root: Path) -> set[str]:
+    """The machine's ends of all links, and the bridge."""
+    found = {bridge_name(root)}
+    for path in (root / "instances").glob(f"*/{RECORD}"):
+        with contextlib.suppress(OSError, msgspec.DecodeError):
+            found.add(msgspec.json.decode(path.read_bytes(), type=_Record).interface)
+    return found
+
+
+class RuntimeNetworks:
+    """Networks that the runtime makes with its containers: nothing is made here, and an Instance has one container."""
+
+    by_runtime = True
+    problem: VeilError | None = None
+
+    def home(self, instance: str) -> Path:
+        """Nothing is there."""
+        return Path(instance)
+
+    async def prepare(self, network: Network) -> None:
+        """Raises ContainerFailed for what the runtime has not: it keeps nobody from the machine's own networks."""
+        if not network.own:
+            raise ContainerFailed(
+                "this node's runtime cannot keep others' instances out of its operator's networks",
+                hint="run it on a node with containerd",
+            )
+        if network.shared:
+            raise ContainerFailed(
+                "this node's runtime gives each container a network of its own, and several are to share one",
+                hint="run it on a node with containerd, or with one container or hostNetwork",
+            )
+
+    async def remove(self, instance: str) -> None:
+        """It went with its container."""
+
+    async def tend(self) -> None:
+        """There is nothing to tend."""
+
+    def addresses(self, instance: str) -> Addresses:
+        """Raises ContainerFailed: they are there once a container is."""
+        raise ContainerFailed(
+            "this node's runtime gives an address to a container that is made, and its programs ask for it before",
+            hint="run it on a node with containerd, or without status.podIP and status.hostIP",
+        )
+
+    def is_shared(self, instance: str) -> bool:
+        """Known to the runtime alone."""
+        return False
+
+    def refused(self, instance: str) -> str:
+        """Known to nobody."""
+        return ""
+
+    def instances(self) -> set[str]:
+        """None has anything here."""
+        return set()
+
+
+class Networks:
+    """The networks below one directory."""
+
+    by_runtime = False
+
+    def __init__(
+        self,
+        root: Path,
+        ways: Ways,
+        *,
+        tell: Callable[[Sequence[Attached]], None] = lambda attached: None,
+        policies: Callable[[str], Policies] = lambda namespace: FREE,
+        make_namespace: Callable[[Path], None] = make_namespace,
+        is_made: Callable[[Path], bool] = os.path.ismount,
+        unmake_below: Callable[[Path], None] = unmount_below,
+    ) -> None:
+        self._root = root.resolve()  # as mountinfo has it
+        self._ways = ways
+        self._tell = tell
+        self._policies = policies
+        self._make_namespace = make_namespace
+        self._is_made = is_made
+        self._unmake_below = unmake_below
+        self._locks = Locks()
+        """Of Instances. Different ones do not wait for each other: what several start takes is mostly waiting for plugins."""
+        self._records: dict[str, _Record] = {}
+        """What is attached, by Instance."""
+        self._taking: dict[str, tuple[PortMapping, ...]] = {}
+        """The ports of those that are being attached."""
+        self._is_read = False
+        self._reading, self._ruling, self._naming = asyncio.Lock(), asyncio.Lock(), asyncio.Lock()
+        self._changes = self._ruled = 0
+        """How often the records have changed, and how many of these changes the rules have."""
+        self._told: list[Attached] | None = None
+        self._narrowing: asyncio.Task[None] | None = None
+        self._refused: dict[str, list[str]] = {}
+        """Whom Instances did not reach lately, by their addresses."""
+
+    def home(self, instance: str) -> Path:
+        """Where an Instance's network is."""
+        return self._root / instance
+
+    @property
+    def problem(self) -> VeilError | None:
+        """Why Instances are not kept apart now."""
+        return self._ways.isolation.problem
+
+    def addresses(self, instance: str) -> Addresses:
+        """Of one that was prepared."""
+        return Addresses(self._records[instance].address, str(self._ways.gateway))
+
+    def is_shared(self, instance: str) -> bool:
+        """Whether it is on the bridge, where others reach it."""
+        record = self._records.get(instance)
+        return record is not None and self._is_on_bridge(record)
+
+    def refused(self, instance: str) -> str:
+        """What to say of the connections that an Instance was refused lately; empty when there were none."""
+        record = self._records.get(instance)
+        whom = self._refused.get(record.address, []) if record is not None else []
+        if not whom:
+            return ""
+        others = f" and {len(whom) - REFUSED_NAMED} others" if len(whom) > REFUSED_NAMED else ""
+        return f"refused: {', '.join(whom[:REFUSED_NAMED])}{others}. {REACHED}"
+
+    def _is_on_bridge(self, record: _Record) -> bool:
+        return record.interface == self._ways.name
+
+    async def prepare(self, network: Network) -> None:
+        """Make what is not there. Raises Conflict for another Instance's port, ContainerFailed, NotFound, OSError."""
+        async with self._locks[network.home.name]:
+            await self._read()
+            record = self._records.get(network.home.name)
+            if record is not None and self._is_made(network.home / NAMESPACE):
+                if record.own != network.own:  # its namespace has another owner now
+                    await self._remember(network.home, msgspec.structs.replace(record, own=network.own))
+                return
+            self._check(network)
+            self._taking[network.home.name] = network.ports
+            try:
+                await self._attach(network, await self._way(network))
+            finally:
+                del self._taking[network.home.name]
+            await self._name(network.namespace)
+
+    async def remove(self, instance: str) -> None:
+        """Forget everything. Nothing there = done. Raises ContainerFailed, NotFound."""
+        home = self.home(instance)
+        if not home.exists():
+            return
+        async with self._locks[instance]:
+            await self._read()
+            record = self._forget(instance)
+            with contextlib.suppress(VeilError):  # is told by the node's condition, and tried again by tend
+                await self._isolate()
+            await self._detach(home, record)
+            await asyncio.to_thread(self._clear, home)
+            if record is not None:
+                await self._name(record.namespace)
+
+    async def clear(self) -> None:
+        """Forget all of them, the rules and the bridge. Raises ContainerFailed, NotFound."""
+        for instance in self.instances():
+            await self.remove(instance)
+        await cni.remove_interface(self._ways.name)
+        await self._ways.isolation.remove()
+
+    async def narrow(self) -> None:
+        """Policies are others than before. What cannot be done now is told by the node's condition, and done by :meth:`tend`."""
+        await self._read()
+        with contextlib.suppress(VeilError):
+            await self._isolate(anyway=True)
+
+    def narrow_soon(self) -> None:
+        """While other rules are loaded, that waits, and who asks is not to."""
+        self._narrowing = asyncio.create_task(self.narrow())
+
+    async def tend(self) -> None:
+        """Put back what others remove of the rules."""
+        with self._ways.isolation.watched() as removed:
+            somebody_did = False
+            while True:
+                await self._read()
+                is_new = False
+                with contextlib.suppress(VeilError):
+                    is_new = await self._isolate(anyway=True)
+                if is_new or not somebody_did:  # also without a reason now and then; the node's own changes are none
+                    await self._ways.isolation.let_pass()
+                await self._learn_refused()
+                somebody_did = await removed()
+
+    async def _learn_refused(self) -> None:
+        """Sorted, so that the same ones make the same words."""
+        found: dict[str, list[str]] = {}
+        with contextlib.suppress(VeilError):
+            for one in sorted(await self._ways.isolation.refused()):
+                found.setdefault(one.source, []).append(f"{one.address}:{one.port}{'' if one.protocol == 'tcp' else '/udp'}")
+        self._refused = found
+
+    def instances(self) -> set[str]:
+        """Those that have something here."""
+        return {path.name for path in self._root.iterdir() if path.is_dir()} if self._root.is_dir() else set()
+
+    def _check(self, network: Network) -> None:
+        published = {instance: record.ports for instance, record in self._records.items()} | self._taking
+        taken = {
+            (port.protocol, port.host_port)
+            for instance, ports in published.items()
+            if instance != network.home.name
+            for port in ports
+        }
+        for port in network.ports:
+            if (port.protocol, port.host_port) in taken:
+                raise Conflict(
+                    f"port {port.host_port}/{port.protocol} of this node is another instance's",
+                    hint="use another hostPort, or antiAffinity, so that replicas go to different nodes",
+                )
+
+    async def _way(self, network: Network) -> cni.Plugins:
+        """Raises ContainerFailed, NotFound for an Instance that could not be kept apart."""
+        try:
+            if not self._ways.isolation.works:
+                await self._isolate()
+        except VeilError as error:
+            if not network.own:
+                raise
+            log.warning("%s gets a network that others on it reach: %s", network.home.name, error.message)
+            return self._ways.bridge
+        return self._ways.links
+
+    async def _isolate(self, *, anyway: bool = False) -> bool:
+        """Bring the rules up to date; gives back whether they were not. Who comes while that is done shares the next time.
+
+        ``anyway``: also when nothing has changed here since.
+        """
+        wanted = self._changes
+        async with self._ruling:
+            if self._ruled >= wanted and self._ways.isolation.works and not anyway:
+                return False
+            changes, attached = self._changes, await asyncio.to_thread(self._attached, dict(self._records))
+            if attached != self._told:
+                await asyncio.to_thread(self._tell, attached)
+                self._told = attached
+            policies = {name: self._policies(name) for name in {one.namespace for one in attached}}
+            is_new = await self._ways.isolation.put(attached, policies)
+            self._ruled = changes
+            return is_new
+
+    def _attached(self, records: Mapping[str, _Record]) -> list[Attached]:
+        """Without those of before the machine's last start."""
+        return [
+            Attached(
+                interface="" if self._is_on_bridge(record) else record.interface,
+                address=IPv4Address(record.address),
+                namespace=record.namespace,
+                own=record.own,
+                names=record.names,
+                instance=instance,
+                listens=record.listens,
+                datagrams=record.datagrams if isinstance(record.datagrams, tuple) else (),
+                ports=record.ports,
+            )
+            for instance, record in records.items()
+            if self._is_made(self.home(instance) / NAMESPACE)
+        ]
+
+    async def _attach(self, network: Network, way: cni.Plugins) -> None:
+        """What an attempt that was killed left is taken away first: plugins do not attach twice."""
+        home = network.home
+        if home.exists():
+            await self._detach(home, self._forget(home.name))
+            await asyncio.to_thread(self._clear, home)
+        await asyncio.to_thread(self._make, network, way)
+        try:
+            attached = await way.attach(home.name, home / NAMESPACE, network.ports)
+            record = _Record(
+                network.namespace,
+                network.names,
+                network.ports,
+                attached.address,
+                dict(attached.result),
+                network.own,
+                network.listens,
+                network.datagrams,
+            )
+            await self._remember(home, record)
+        except BaseException:
+            self._forget(home.name)
+            await asyncio.shield(self._give_up(home, network.ports, way))
+            raise
+
+    async def _remember(self, home: Path, record: _Record) -> None:
+        """Nothing of it starts before the rules know it. Raises ContainerFailed, NotFound."""
+        await asyncio.to_thread(_write, home / RECORD, msgspec.json.encode(record))
+        self._records[home.name] = record
+        self._changes += 1
+        if not self.is_shared(home.name):
+            await self._isolate()
+
+    def _forget(self, instance: str) -> _Record | None:
+        self._changes += 1
+        return self._records.pop(instance, None)
+
+    async def _give_up(self, home: Path, ports: tuple[PortMapping, ...], way: cni.Plugins) -> None:
+        """Of an attempt that failed; the next one does not begin on what it left."""
+        try:
+            await way.detach(home.name, home / NAMESPACE, ports, None)
+        except VeilError as error:
+            log.warning("network of %s: %s", home.name, error.message)
+        await asyncio.to_thread(self._clear, home)
+
+    async def _detach(self, home: Path, record: _Record | None) -> None:
+        namespace = home / NAMESPACE
+        way = self._ways.links if (home / LINKED).exists() else self._ways.bridge
+        ports, result = (record.ports, record.result) if record is not None else ((), None)
+        await way.detach(home.name, namespace if self._is_made(namespace) else None, ports, result)
+
+    async def _read(self) -> None:
+        """What an agent before this one attached: once, before anything is attached here."""
+        async with self._reading:
+            if not self._is_read:
+                self._records = await asyncio.to_thread(self._load)
+                self._is_read, self._changes = True, self._changes + 1
+
+    def _load(self) -> dict[str, _Record]:
+        found = {}
+        for instance in self.instances():
+            path = self.home(instance) / RECORD
+            try:
+                found[instance] = msgspec.json.decode(path.read_bytes(), type=_Record)
+            except (OSError, msgspec.DecodeError):
+                continue  # killed before it was written: attached anew, or detached without it
+        return found
+
+    def _make(self, network: Network, way: cni.Plugins) -> None:
+        home, by_link = network.home, way is self._ways.links
+        home.mkdir(parents=True, mode=0o755)
+        if by_link:
+            (home / LINKED).touch()
+        (home / HOSTS).write_text(LOOPBACK_HOSTS)
+        asked = names_conf(self._ways.gateway, network.namespace, own=network.own) if by_link else resolv_conf()
+        (home / RESOLV).write_text(network.wishes.applied(asked))
+        (home / ALIASES).write_text(network.aliases)
+        self._make_namespace(home / NAMESPACE)
+
+    def _clear(self, home: Path) -> None:
+        self._unmake_below(home)
+        shutil.rmtree(home, ignore_errors=True)
+
+    async def _name(self, namespace: str) -> None:
+        """Have those of a namespace find each other."""
+        async with self._naming:
+            neighbours = {instance: record for instance, record in self._records.items() if record.namespace == namespace}
+            await asyncio.to_thread(self._write_hosts, neighbours)
+
+    def _write_hosts(self, neighbours: Mapping[str, _Record]) -> None:
+        """Who has a link asks its node for workloads' names, which lead to every node. One of an earlier version that lists ports
+        for UDP is known here, too: nobody remembers which."""
+        for instance, reader in neighbours.items():
+            lines = []
+            for one in neighbours.values():
+                asked = () if one.datagrams is True or self._is_on_bridge(reader) else one.names[1:2]
+                called = [name for name in one.names if name not in asked and is_host_name(name)]
+                lines += [host_line(one.address, *(_in_full(one, name) if one is reader else (name,))) for name in called]
+            aliases = self.home(instance) / ALIASES  # not there of earlier versions
+            lines = [LOOPBACK_HOSTS, *sorted(lines), aliases.read_text() if aliases.exists() else ""]
+            with contextlib.suppress(FileNotFoundError), (self.home(instance) / HOSTS).open("r+") as file:  # gone meanwhile
+                file.write("".join(lines))
+                file.truncate()
+
+
+def _in_full(record: _Record, name: str) -> tuple[str, ...]:
+    """A replica that is known by its number has its name as `hostname -f` says it first: programs make their peers' of it."""
+    if name not in record.names[2:]:
+        return (name,)
+    return f"{name}.{record.names[1]}.{record.namespace}.svc.cluster.local", name
+
+
+def _write(path: Path, content: bytes) -> None:
+    new = path.with_name(f".{path.name}.new")
+    new.write_bytes(content)
+    new.replace(path)

@@ -1,0 +1,1 @@
+"""Turns a template into the values that say what to create, probe and run."""

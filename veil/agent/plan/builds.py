@@ -1,0 +1,115 @@
+"""Which build of its images a template runs: a tag can be pushed again between the starts of two replicas.
+
+The node that admits a template asks the registries once what its tags stand for. The digests go beside the template, where nobody
+reads them who does not read that, and each node fetches its images by them.
+
+Nodes that run replicas show themselves to a registry anyway. The one that admits a template is its owner's: for a confidential
+one it asks only where the workload brings a login, so that the registry knows whose it is. Whatever is not found out here each
+node asks for itself.
+"""
+
+import asyncio
+import logging
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+
+from veil.agent.plan.references import in_place
+from veil.agent.volumes.directories import volumes_of
+from veil.errors import VeilError
+from veil.manifest.references import Objects
+from veil.manifest.validation.rules import LOGIN_FILE
+from veil.runtime.images.credentials import Logins, usable
+from veil.runtime.images.oci import sha256
+from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.images.reference import ImageReference, has_registry, parse_reference
+from veil.runtime.images.registries import Registries
+from veil.runtime.images.registry import RegistrySource
+from veil.runtime.ports import Runtime
+from veil.types import Obj, Secret
+
+log = logging.getLogger(__name__)
+
+ASK_TIMEOUT_S = 3.0
+"""For all images of a template together: whoever applies it waits for so long at most."""
+
+PULLING = ("containerd", "docker")
+"""Runtimes that fetch images. With others no registry is asked anything."""
+
+
+class Builds:
+    """``registries``: what the node's operator gives of them."""
+
+    def __init__(self, runtime: Runtime, registries: Registries) -> None:
+        self._runtime = runtime
+        self._runtime_pulls = runtime.name in PULLING
+        self._registries = registries
+
+    async def of(self, template: Obj, contents: Objects, *, confidential: bool, own: bool) -> dict[str, str]:
+        """Digests (``sha256:…``) by the images that ``template``, a valid one, names. Raises nothing.
+
+        ``contents``: those of the objects that it names. ``own``: it is of a namespace of this node's operator.
+        """
+        if not self._runtime_pulls:
+            return {}
+        try:
+            logins = Logins(tuple(_login_files(in_place(template, contents))))
+            async with asyncio.timeout(ASK_TIMEOUT_S):
+                loaded = {image.name for image in await self._runtime.images() if not image.pulled}
+            wanted = {image: reference for image, reference in _moving(template) if str(reference) not in loaded}
+        except (VeilError, TimeoutError, KeyError, TypeError, ValueError, AttributeError) as error:
+            log.warning("each node asks for itself what tags stand for: %s", error)
+            return {}
+        tasks = {
+            image: asyncio.create_task(self._ask(reference, logins, confidential=confidential, own=own))
+            for image, reference in wanted.items()
+        }
+        if not tasks:
+            return {}
+        done, late = await asyncio.wait(tasks.values(), timeout=ASK_TIMEOUT_S)
+        for task in late:
+            task.cancel()
+        await asyncio.gather(*late, return_exceptions=True)
+        return {image: task.result() for image, task in tasks.items() if task in done and task.result()}
+
+    async def _ask(self, reference: ImageReference, logins: Logins, *, confidential: bool, own: bool) -> str:
+        """What the tag stands for now; empty where that is not found out."""
+        try:
+            given = logins.find(reference.registry, reference.repository)
+            if confidential and usable(given) is None:
+                return ""
+            login = await asyncio.to_thread(self._registries.login, given, reference, trusted=own)
+            async with RegistrySource(reference, login, self._registries.hosts(trusted=own)) as source:
+                return sha256((await source.root())[0])
+        except VeilError as error:
+            log.info("each node asks for itself: %s", error.message)
+        except Exception as error:
+            log.error("what %s stands for cannot be read", reference, exc_info=error)
+        return ""
+
+
+def by_digest(template: Obj, images: Mapping[str, str]) -> Obj:
+    """``template`` with the images that its tags stood for when it was admitted. Raises TypeError for what is no template."""
+    new = dict(template)
+    for kind in ("containers", "initContainers"):
+        if images and kind in template:
+            new[kind] = [{**one, "image": _exactly(one, images)} for one in template[kind]]
+    return new
+
+
+def _exactly(container: Obj, images: Mapping[str, str]) -> str:
+    image = str(container["image"])
+    follows = image in images and container.get("imagePullPolicy") != PullPolicy.NEVER
+    return f"{image}@{images[image]}" if follows else image
+
+
+def _moving(template: Obj) -> Iterable[tuple[str, ImageReference]]:
+    """The images whose tags a registry can move while replicas start."""
+    for container in (*template["containers"], *template.get("initContainers", ())):
+        reference = parse_reference(container["image"])
+        if not reference.digest and has_registry(reference) and container.get("imagePullPolicy") != PullPolicy.NEVER:
+            yield container["image"], reference
+
+
+def _login_files(template: Obj) -> Iterable[Secret]:
+    volumes = volumes_of(template, Path(), claims=Path("nowhere"))
+    return (Secret(volumes[named["name"]].files[LOGIN_FILE]) for named in template.get("imagePullSecrets", ()))

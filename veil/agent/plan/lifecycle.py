@@ -1,0 +1,42 @@
+"""What a container does once it has begun, and before it is told to end: ``lifecycle``, as a template says it. Pure."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Any
+
+from veil.agent.plan.probes import ExecAction, HttpAction, action_of, port_names
+
+
+class Hook(StrEnum):
+    """The values are the template's fields."""
+
+    POST_START = "postStart"
+    PRE_STOP = "preStop"
+
+    @property
+    def words(self) -> str:
+        return self.value
+
+
+@dataclass(frozen=True, slots=True)
+class SleepAction:
+    """Some time in which others learn that it has begun, or is about to end."""
+
+    seconds: int
+
+
+HookAction = ExecAction | HttpAction | SleepAction
+
+
+def hook_of(container: Mapping[str, Any], hook: Hook) -> HookAction | None:
+    """Raises KeyError, TypeError, ValueError for what admission would have refused."""
+    given = (container.get("lifecycle") or {}).get(hook.value)
+    if not given:
+        return None
+    if "sleep" in given:
+        return SleepAction(int(given["sleep"]["seconds"]))
+    action = action_of(given, port_names(container))
+    if not isinstance(action, ExecAction | HttpAction):
+        raise ValueError(hook.value)
+    return action

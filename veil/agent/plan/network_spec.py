@@ -1,0 +1,109 @@
+"""What a template asks for of the network. Pure."""
+
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Literal
+
+from veil.agent.plan.resolvers import NO_WISHES, Wishes, wishes_of
+from veil.agent.volumes.host_lines import host_line
+from veil.manifest.sidecars import lasting
+from veil.runtime.ports import BRIDGE, Mount, PortMapping
+
+NAMESPACE, HOSTS, RESOLV, ALIASES = "netns", "hosts", "resolv.conf", "aliases"
+"""Files in an Instance's directory."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Network:
+    """What one Instance asks for. ``namespace`` is Veil's; ``names`` are those by which its neighbours know it."""
+
+    home: Path
+    namespace: str
+    names: tuple[str, ...]
+    own: bool = False
+    """Whether that is one of the node's operator."""
+    ports: tuple[PortMapping, ...] = ()
+    listens: tuple[int, ...] = ()
+    """At which of its own ports others of its namespace may connect to it, by TCP. Without any for UDP either, at all."""
+    datagrams: tuple[int, ...] = ()
+    """The same for UDP."""
+    aliases: str = ""
+    """What its template adds to its hosts file: whole lines."""
+    wishes: Wishes = NO_WISHES
+    """What it wants of how names are resolved."""
+    shared: bool = False
+    """Whether it is that of several containers."""
+    by_runtime: bool = False
+    """Whether the runtime makes it, for each container its own."""
+
+    @property
+    def asked(self) -> str:
+        """What the runtime is asked for: the network namespace's path, or one that it makes."""
+        return BRIDGE if self.by_runtime else str(self.home / NAMESPACE)
+
+    @property
+    def published(self) -> tuple[PortMapping, ...]:
+        """The ports that the runtime has to publish."""
+        return self.ports if self.by_runtime else ()
+
+    @property
+    def mounts(self) -> tuple[Mount, ...]:
+        """How containers resolve names."""
+        if self.by_runtime:
+            return ()
+        return tuple(Mount(source=self.home / name, destination=f"/etc/{name}", read_only=True) for name in (HOSTS, RESOLV))
+
+
+def network_of(
+    template: Mapping[str, Any],
+    home: Path | None,
+    namespace: str,
+    names: Iterable[str],
+    *,
+    own: bool = False,
+    by_runtime: bool = False,
+) -> Network | None:
+    """What a template asks for; None for the machine's network or loopback alone, or where there are none (``home`` None).
+
+    Raises KeyError, TypeError, ValueError.
+    """
+    if home is None:
+        return None
+    listed = [port for container in lasting(template) for port in container.get("ports") or ()]
+    asked = template.get("network", "none")
+    if template.get("hostNetwork", False) or (asked == "none" and not listed):
+        return None
+    if asked not in ("none", "bridge"):
+        raise ValueError("a network")
+    ports = tuple(_mapping(port) for port in listed if port.get("hostPort"))
+    shared = len(lasting(template)) > 1
+    tcp, udp = (
+        tuple(sorted({int(port["containerPort"]) for port in listed if port.get("protocol", "TCP") == protocol}))
+        for protocol in ("TCP", "UDP")
+    )
+    return Network(
+        home=home,
+        namespace=namespace,
+        names=tuple(names),
+        own=own,
+        ports=ports,
+        listens=tcp,
+        datagrams=udp,
+        aliases=aliases_of(template),
+        wishes=wishes_of(template),
+        shared=shared,
+        by_runtime=by_runtime,
+    )
+
+
+def aliases_of(template: Mapping[str, Any]) -> str:
+    """``hostAliases`` as lines of a hosts file. Raises KeyError, ValueError."""
+    given = template.get("hostAliases") or ()
+    return "".join(host_line(str(one["ip"]), *map(str, one["hostnames"])) for one in given)
+
+
+def _mapping(port: Mapping[str, Any]) -> PortMapping:
+    protocols: dict[str, Literal["tcp", "udp"]] = {"TCP": "tcp", "UDP": "udp"}
+    protocol = protocols[str(port.get("protocol", "TCP"))]
+    return PortMapping(host_port=int(port["hostPort"]), container_port=int(port["containerPort"]), protocol=protocol)

@@ -1,0 +1,149 @@
+"""A template whose ConfigMaps and Secrets stand in their places, as files and variables. Pure.
+
+What came sealed was validated by nobody but its author's node: a wrong form raises KeyError, TypeError, ValueError or
+AttributeError, as everything that reads a template does.
+"""
+
+import json
+from collections.abc import Iterator, Mapping
+from typing import Any
+
+from veil.agent.plan import addresses, resource_fields
+from veil.agent.plan.expansion import literal
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.references import LOGIN_KEY, ObjectReference, Objects, missing, references, text_of
+from veil.manifest.validation.rules import LOGIN_FILE
+from veil.types import Obj
+
+MISSING = "missing"
+"""The field of a template that lists what it names and nobody has."""
+
+_FIELDS = {
+    "metadata.name": "$(VEIL_INSTANCE)",
+    "metadata.namespace": "$(VEIL_NAMESPACE)",
+    "spec.nodeName": "$(VEIL_NODE)",
+    **{field: f"$({field})" for field in addresses.FIELDS},
+}
+"""What ``fieldRef`` can name, by what the agent replaces in every container."""
+
+
+def in_place(template: Obj, objects: Objects) -> Obj:
+    """``template`` without references."""
+    if absent := [str(one) for one in missing(template, objects)]:
+        return {**template, MISSING: absent}
+    new = {**template, "volumes": [_volume(volume, objects, template) for volume in template.get("volumes") or ()]}
+    for kind in ("containers", "initContainers"):
+        if kind in template:
+            new[kind] = [_container(container, objects, template) for container in template[kind]]
+    if "imagePullSecrets" in template:
+        new["volumes"], new["imagePullSecrets"] = _logins(template, new["volumes"], objects)
+    return new if new["volumes"] or "volumes" in template else {key: value for key, value in new.items() if key != "volumes"}
+
+
+def _volume(volume: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
+    if claim := volume.get("persistentVolumeClaim"):
+        read_only = {"readOnly": True} if claim.get("readOnly") else {}
+        found = objects[CLAIM][claim["claimName"]]
+        return {"name": volume["name"], "claim": {"name": claim["claimName"], **found, **read_only}}
+    sources = (volume.get("projected") or {}).get("sources") or [volume]
+    if not any(_named(source) or "downwardAPI" in source for source in sources):
+        return dict(volume)
+    files: dict[str, Obj] = {"files": {}, "binary": {}}
+    modes: dict[str, int] = {}
+    for source in sources:
+        for path, form, content in _files(source, objects):
+            files[form][path] = content
+        for item in (source.get("downwardAPI") or {}).get("items") or ():
+            files["files"][str(item["path"])] = _own_text(str(item["fieldRef"]["fieldPath"]), template)
+        modes |= {str(item["path"]): int(item["mode"]) for item in _items(source) if "mode" in item}
+    kinds = ("projected", "configMap", "secret", "downwardAPI")
+    given: Obj = next((volume[kind] for kind in kinds if volume.get(kind)), {})
+    mode = {"defaultMode": given["defaultMode"]} if "defaultMode" in given else {}
+    return {"name": volume["name"], "secret": {**files, **mode, **({"modes": modes} if modes else {})}}
+
+
+def _items(source: Mapping[str, Any]) -> list[Obj]:
+    """The files that a volume, or a part of a projected one, names one by one."""
+    return next((source[kind].get("items") or [] for kind in ("configMap", "secret", "downwardAPI") if source.get(kind)), [])
+
+
+def _own_text(path: str, template: Obj) -> str:
+    """Of one label or annotation its value, of all a line for each, as Kubernetes writes them."""
+    kind, _, name = path.removeprefix("metadata.").partition("['")
+    own = (template.get("metadata") or {}).get(kind) or {}
+    if name:
+        return str(own.get(name.removesuffix("']"), ""))
+    return "\n".join(f"{key}={json.dumps(str(value), ensure_ascii=False)}" for key, value in sorted(own.items()))
+
+
+def _named(source: Mapping[str, Any]) -> ObjectReference | None:
+    return next(references({"volumes": [{"name": "", **source}]}), None)
+
+
+def _files(source: Mapping[str, Any], objects: Objects) -> Iterator[tuple[str, str, str]]:
+    """Path, form and content of each file."""
+    named = _named(source)
+    if named is None:
+        return
+    found = objects.get(named.kind, {}).get(named.name, {})
+    given = source.get("configMap") or source.get("secret") or {}
+    wanted = {str(item["key"]): str(item["path"]) for item in given.get("items") or ()}
+    for form, contents in (("files", found.get("texts") or {}), ("binary", found.get("binary") or {})):
+        for key, content in contents.items():
+            if not wanted or key in wanted:
+                yield wanted.get(key, key), form, str(content)
+
+
+def _container(container: Mapping[str, Any], objects: Objects, template: Obj) -> Obj:
+    variables: dict[str, str] = {}
+    for source in container.get("envFrom") or ():
+        for field, kind in (("configMapRef", "ConfigMap"), ("secretRef", "Secret")):
+            if field in source:
+                texts = objects.get(kind, {}).get(str(source[field]["name"]), {}).get("texts") or {}
+                variables |= {f"{source.get('prefix', '')}{name}": literal(str(text)) for name, text in texts.items()}
+    for entry in container.get("env") or ():
+        value = _value(entry, objects, template)
+        if value is not None:
+            variables.pop(str(entry["name"]), None)  # its place is here: it may name the ones before it
+            variables[str(entry["name"])] = value
+    new = {key: value for key, value in container.items() if key not in ("envFrom", "env")}
+    return new | ({"env": [{"name": name, "value": value} for name, value in variables.items()]} if variables else {})
+
+
+def _value(entry: Mapping[str, Any], objects: Objects, template: Obj) -> str | None:
+    """None for an optional one that is not there."""
+    if "valueFrom" not in entry:
+        return str(entry.get("value", ""))
+    source = entry["valueFrom"]
+    if "resourceFieldRef" in source:
+        return resource_fields.reference(source["resourceFieldRef"])
+    if "fieldRef" in source:
+        return _field(str(source["fieldRef"]["fieldPath"]), template)
+    for field, kind in (("configMapKeyRef", "ConfigMap"), ("secretKeyRef", "Secret")):
+        if field in source:
+            found = text_of(objects, kind, source[field])
+            if found is None and not source[field].get("optional", False):
+                raise KeyError(f"{kind} {source[field]['name']} has no {source[field]['key']}")
+            return None if found is None else literal(found)
+    raise ValueError("valueFrom")
+
+
+def _field(path: str, template: Obj) -> str:
+    for kind in ("labels", "annotations"):
+        if path.startswith(f"metadata.{kind}['"):
+            return literal(str(((template.get("metadata") or {}).get(kind) or {}).get(path.split("'")[1], "")))
+    return "$(HOSTNAME)" if path == "metadata.name" and template.get("identity") in (NUMBER, OWN_NAME) else _FIELDS[path]
+
+
+def _logins(template: Obj, volumes: list[Obj], objects: Objects) -> tuple[list[Obj], list[Obj]]:
+    """Secrets that hold logins become volumes, as a Workload's own do; a dot is in no volume's name."""
+    known, named, found = {volume["name"] for volume in volumes}, [], list(volumes)
+    for entry in template["imagePullSecrets"]:
+        name = str(entry["name"])
+        if name not in known:
+            login = text_of(objects, "Secret", {"name": name, "key": LOGIN_KEY})
+            name = f"login.{name}"
+            found.append({"name": name, "secret": {"files": {LOGIN_FILE: login or "{}"}}})
+        named.append({"name": name})
+    return found, named

@@ -1,0 +1,336 @@
+"""From a Workload's template to what the runtime is asked to create. Pure.
+
+A template that was sealed could be validated by nobody but its author's node, so everything is checked here as it is read: a
+wrong one is one Instance's failure, never the agent's.
+"""
+
+import hashlib
+import json
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, replace
+from enum import StrEnum
+from pathlib import Path
+from typing import Any
+
+from veil.agent.plan import addresses
+from veil.agent.plan.expansion import environment, expanded
+from veil.agent.plan.keys import DesiredInstance, container_id, container_labels
+from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
+from veil.agent.plan.network_spec import Network, aliases_of, network_of
+from veil.agent.plan.probes import Probes, probes_of
+from veil.agent.plan.resource_fields import asked
+from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
+from veil.agent.plan.security import security_of
+from veil.agent.volumes.directories import HostsFile, Volume, VolumeKind, mounts_of, volumes_of
+from veil.errors import InvalidInput
+from veil.manifest.job_policies import Rule, rules_of
+from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
+from veil.manifest.runtime_class import class_of
+from veil.manifest.sidecars import is_sidecar, lasting
+from veil.manifest.validation.rules import CONTAINERS_MAX, LOGIN_FILE
+from veil.rollout.names import instance_name
+from veil.runtime.classes import RuntimeClass
+from veil.runtime.images.credentials import Logins
+from veil.runtime.images.pull_policy import PullPolicy
+from veil.runtime.isolation import MAX_HOSTNAME_CHARS
+from veil.runtime.ports import ContainerSpec, Mount
+from veil.types import Secret
+from veil.wire.names import is_dotted, is_label
+from veil.wire.objects import ContainerResources
+
+GRACE_DEFAULT_S = 30
+GRACE_MAX_S = 3600
+PIDS_MAX = 4096
+"""Processes in one container: enough for any server, not enough for a fork bomb to take the machine along."""
+
+
+class RestartPolicy(StrEnum):
+    ALWAYS = "Always"
+    ON_FAILURE = "OnFailure"
+    NEVER = "Never"
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Planned:
+    """One container as it should be, and its name inside the template."""
+
+    name: str
+    spec: ContainerSpec
+    digest: str
+    """Of all that the container was made from: another one means that it has to be made anew."""
+    disk_bytes: int = 0
+    """What it may hold of the node's disk; 0 = no limit."""
+    gpu_count: int = 0
+    pull: PullPolicy | None = None
+    """What its author says of asking for the image; None for nothing."""
+    probes: Probes = Probes()
+    post_start: HookAction | None = None
+    pre_stop: HookAction | None = None
+    init: bool = False
+    sidecar: bool = False
+    """An init container that stays: the next one begins once it has started, and it ends after the others."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InstancePlan:
+    """One Instance as it should be."""
+
+    policy: RestartPolicy
+    grace_s: int
+    containers: tuple[Planned, ...]
+    restarts_max: int | None = None
+    """How often a container that failed is started again; None for what the policy says."""
+    failure_rules: tuple[Rule, ...] = ()
+    """Which failures are no tries, and which the last."""
+    deadline_s: int = 0
+    """How long it may take since its node began with it; 0 = as long as it likes."""
+    inits: tuple[Planned, ...] = ()
+    """Run one after the other, each to its end unless it is a sidecar, before the others are made."""
+    volumes: tuple[Volume, ...] = ()
+    hosts: HostsFile | None = None
+    network: Network | None = None
+    """One for all containers; None for loopback alone or the machine's."""
+    host_network: bool = False
+    """Whether it wants the machine's."""
+    host_pid: bool = False
+    """Whether it wants to see the machine's processes."""
+    host_ipc: bool = False
+    """Whether it wants to share memory with them."""
+    own: bool = False
+    """Whether it is of a namespace of this node's operator."""
+    memory_bytes: int = 0
+    """What all containers may use together; 0 = no limit."""
+    disk_bytes: int = 0
+    """What all containers and volumes may hold of the node's disk together; 0 = no limit."""
+    logins: Logins = Logins()
+    """Its own, for the registries of its images."""
+    missing_class: str = ""
+    """The runtime class that it asks for and that this node does not offer."""
+
+    @property
+    def everything(self) -> tuple[Planned, ...]:
+        return (*self.inits, *self.containers)
+
+    @property
+    def sidecars(self) -> tuple[Planned, ...]:
+        """In the order of their start."""
+        return tuple(init for init in self.inits if init.sidecar)
+
+    @property
+    def lasting(self) -> tuple[Planned, ...]:
+        """Those that run together for as long as the Instance does."""
+        return (*self.sidecars, *self.containers)
+
+
+def plan_instance(
+    desired: DesiredInstance,
+    *,
+    node: str,
+    log_paths: "LogPaths",
+    volumes_home: Path,
+    network_home: Path | None,
+    claims_home: Path = Path("claims"),
+    network_by_runtime: bool = False,
+    classes: RuntimeClasses = RUNC_ALONE,
+    nfs: Callable[[str], Path | None] = lambda export: None,
+) -> InstancePlan:
+    """What the runtime should have; without ``network_home`` its containers have the network that the runtime gives them.
+
+    Raises InvalidInput for a template that cannot be run.
+    """
+    template = desired.spec
+    try:
+        policy = RestartPolicy(template.get("restartPolicy", RestartPolicy.ALWAYS))
+        grace_s = min(GRACE_MAX_S, max(0, int(template.get("terminationGracePeriodSeconds", GRACE_DEFAULT_S))))
+        restarts_max = None if template.get("backoffLimit") is None else int(template["backoffLimit"])
+        deadline_s = int(template.get("activeDeadlineSeconds") or 0)
+        failure_rules = rules_of(template)
+        if not is_label(desired.namespace) or not is_label(desired.workload):
+            raise ValueError("its name")
+        containers, inits = template["containers"], template.get("initContainers") or []
+        called = [str(container["name"]) for container in (*containers, *inits)]
+        if not containers or len(called) > CONTAINERS_MAX or len(set(called)) != len(called) or not all(map(is_dotted, called)):
+            raise ValueError("names of containers")
+        runs, asked = classes.find(class_of(template)), class_of(template)
+        figures = desired.resources.containers
+        limits = {str(one["name"]): figures.get(str(one["name"]), ContainerResources()) for one in lasting(template)}
+        alone = _together([limits[str(container["name"])] for container in containers])
+        whole = _together(list(limits.values()))
+        volumes = volumes_of(
+            template,
+            volumes_home,
+            claims=claims_home,
+            replica=desired.key.replica,
+            namespace=desired.namespace,
+            nfs=nfs if desired.own else lambda export: None,
+        )
+        mounted = {str(mount["name"]) for one in (*containers, *inits) for mount in one.get("volumeMounts") or ()}
+        own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
+        others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
+        hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")
+        names = tuple(dict.fromkeys((own_name, desired.workload, hostname)))
+        network = network_of(template, network_home, desired.namespace, names, own=desired.own, by_runtime=network_by_runtime)
+        host_network = bool(template.get("hostNetwork", False))
+        is_apart = network is None and network_home is not None and not network_by_runtime and not host_network
+        hosts = HostsFile(volumes_home, hostname, aliases_of(template)) if is_apart else None
+        found = network.mounts if network is not None else (hosts.mount,) if hosts is not None else ()
+        logins = Logins(tuple(_login_file(volumes[str(named["name"])]) for named in template.get("imagePullSecrets") or ()))
+        sidecars = [str(init["name"]) for init in inits if is_sidecar(init)]
+
+        def planned(container: Mapping[str, Any]) -> Planned:
+            name = str(container["name"])
+            place = sidecars.index(name) + 1 if name in sidecars else 0
+            asked = limits.get(name, alone)
+            return _planned(
+                desired, container, asked, volumes, found, network, hostname, node, grace_s, log_paths, runs, sidecar=place
+            )
+
+        stay, first = tuple(map(planned, containers)), tuple(map(planned, inits))
+    except (KeyError, TypeError, ValueError, AttributeError) as error:
+        raise InvalidInput(
+            f"the template of {desired.namespace}/{desired.workload} cannot be run: {type(error).__name__}",
+            hint="apply the manifest again: admission says which field is wrong",
+        ) from error
+    return InstancePlan(
+        policy=policy,
+        grace_s=grace_s,
+        containers=stay,
+        restarts_max=restarts_max,
+        failure_rules=failure_rules,
+        deadline_s=deadline_s,
+        inits=tuple(replace(one, init=True, spec=replace(one.spec, ports=())) for one in first),
+        volumes=tuple(volume for volume in volumes.values() if volume.name in mounted),
+        hosts=hosts,
+        network=network,
+        host_network=host_network,
+        host_pid=bool(template.get("hostPID", False)),
+        host_ipc=bool(template.get("hostIPC", False)),
+        own=desired.own,
+        memory_bytes=whole.memory_bytes,
+        disk_bytes=whole.disk_bytes,
+        logins=logins,
+        missing_class=asked if runs is None else "",
+    )
+
+
+def _login_file(volume: Volume) -> Secret:
+    if volume.kind is not VolumeKind.SECRET:
+        raise ValueError("logins that are no secret")
+    return Secret(volume.files[LOGIN_FILE])
+
+
+def _together(limits: list[ContainerResources]) -> ContainerResources:
+    """What all have: an init container, too, runs before them. One without a limit leaves it without."""
+
+    def total(figures: list[int]) -> int:
+        return sum(figures) if all(figures) else 0
+
+    return ContainerResources(
+        cpu_milli=total([limit.cpu_milli for limit in limits]),
+        memory_bytes=total([limit.memory_bytes for limit in limits]),
+        disk_bytes=total([limit.disk_bytes for limit in limits]),
+    )
+
+
+class LogPaths:
+    """Where a container's output goes: ``<root>/<instance>/<container>/<stream>.log``."""
+
+    def __init__(self, root: Path) -> None:
+        self.root = root
+
+    def instance(self, instance: str) -> Path:
+        return self.root / instance
+
+    def container(self, instance: str, container: str) -> Path:
+        return self.root / instance / container
+
+    def stream(self, instance: str, container: str, stream: str) -> Path:
+        return self.container(instance, container) / f"{stream}.log"
+
+
+def _planned(
+    desired: DesiredInstance,
+    container: Mapping[str, Any],
+    limits: ContainerResources,
+    volumes: Mapping[str, Volume],
+    found: Sequence[Mount],
+    network: Network | None,
+    hostname: str,
+    node: str,
+    grace_s: int,
+    log_paths: LogPaths,
+    runs: RuntimeClass | None,
+    *,
+    sidecar: int,
+) -> Planned:
+    name = str(container["name"])
+    host_network = bool(desired.spec.get("hostNetwork", False))
+    made_from = [dict(container), host_network, limits.cpu_milli, limits.memory_bytes]
+    made_from += [desired.spec["volumes"]] if desired.spec.get("volumes") else []
+    made_from += ["bridge"] if network is not None else []
+    made_from += [desired.spec["securityContext"]] if desired.spec.get("securityContext") else []
+    runtime_class = "" if runs is None or runs.is_runc else runs.name
+    made_from += [f"class {runtime_class}"] if runtime_class else []
+    made_from += [name for name in ("hostPID", "hostIPC") if desired.spec.get(name)]
+    digest = hashlib.sha256(json.dumps(made_from, sort_keys=True).encode()).hexdigest()[:32]
+    variables = {"HOSTNAME": hostname, **_number(desired), **_environment(desired, container, node, hostname)}
+    spec = ContainerSpec(
+        id=container_id(desired.key, name),
+        image=str(container["image"]),
+        command=tuple(expanded(word, variables) for word in _words(container.get("command"))),
+        args=tuple(expanded(word, variables) for word in _words(container.get("args"))),
+        env=variables,
+        hostname=hostname,
+        workdir=str(container.get("workingDir", "")),
+        cpu_milli=limits.cpu_milli,
+        memory_bytes=limits.memory_bytes,
+        pids=PIDS_MAX,
+        network="host" if host_network else "none" if network is None else network.asked,
+        ports=network.published if network is not None else (),
+        host_pid=bool(desired.spec.get("hostPID", False)),
+        host_ipc=bool(desired.spec.get("hostIPC", False)),
+        runtime_class=runtime_class,
+        read_only_root=bool(container.get("readOnlyRootFilesystem", False)),
+        **security_of(desired.spec, container)._asdict(),
+        mounts=(*found, *mounts_of(container, volumes)),
+        stdout=log_paths.stream(desired.key.text, name, "stdout"),
+        stderr=log_paths.stream(desired.key.text, name, "stderr"),
+        labels=container_labels(desired.key, name, node=node, grace_s=grace_s, spec_digest=digest, sidecar=sidecar),
+    )
+    return Planned(
+        name=name,
+        spec=spec,
+        digest=digest,
+        disk_bytes=limits.disk_bytes,
+        gpu_count=limits.gpu_count,
+        pull=PullPolicy(container["imagePullPolicy"]) if "imagePullPolicy" in container else None,
+        probes=probes_of(container),
+        post_start=hook_of(container, Hook.POST_START),
+        pre_stop=hook_of(container, Hook.PRE_STOP),
+        sidecar=sidecar > 0,
+    )
+
+
+def _words(value: Any) -> tuple[str, ...]:
+    if isinstance(value, str):
+        raise TypeError("a list of words, not one")
+    return tuple(str(word) for word in value or ())
+
+
+def _number(desired: DesiredInstance) -> dict[str, str]:
+    """Which part of the work is its own, as programs of Kubernetes' indexed Jobs ask for it."""
+    ends = desired.spec.get("restartPolicy", RestartPolicy.ALWAYS) != RestartPolicy.ALWAYS
+    return {"JOB_COMPLETION_INDEX": str(desired.key.replica)} if ends else {}
+
+
+def _environment(desired: DesiredInstance, container: Mapping[str, Any], node: str, hostname: str) -> dict[str, str]:
+    """The template's variables; the three of Veil's own cannot be replaced by it."""
+    key = desired.key
+    own = {
+        "VEIL_NODE": node,
+        "VEIL_INSTANCE": instance_name(desired.workload, key.generation, key.replica),
+        "VEIL_NAMESPACE": desired.namespace,
+    }
+    given = [(str(entry["name"]), str(entry.get("value", ""))) for entry in container.get("env") or ()]
+    figures = asked((value for _, value in given), str(container["name"]), desired.resources.containers)
+    return environment(given, {"HOSTNAME": hostname, **addresses.FIELDS, **figures, **own}) | own

@@ -1,0 +1,1 @@
+"""Runs probes and lifecycle hooks in containers."""

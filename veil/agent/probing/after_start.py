@@ -1,0 +1,75 @@
+"""What a container does once it has begun (``lifecycle.postStart``), once in each run. The semantics are the kubelet's.
+
+Which runs have done it is in the journal. One that a node was killed in the middle of does it again.
+"""
+
+import asyncio
+import logging
+
+from veil.agent.executor import RestartTable
+from veil.agent.plan.lifecycle import Hook, HookAction, SleepAction
+from veil.agent.probing.probe_calls import Asks
+from veil.errors import NotFound, RuntimeUnavailable, VeilError
+from veil.runtime.ports import Container, ContainerState, Runtime
+from veil.store.journal import RestartRow
+from veil.types import ReplicaKey
+
+log = logging.getLogger(__name__)
+
+MOST_S = 3600.0
+"""Whoever takes longer has failed: a container does not count as started meanwhile."""
+
+AGAIN_S = 1.0
+"""Between two attempts while the runtime does not answer."""
+
+
+class AfterStart:
+    """Does it, and knows who has done it."""
+
+    def __init__(self, runtime: Runtime, asks: Asks, runs: RestartTable) -> None:
+        self._runtime = runtime
+        self._asks = asks
+        self._runs = runs
+
+    def is_due(self, key: ReplicaKey, name: str, container: Container) -> bool:
+        """Whether this run of the container called ``name`` has not done it."""
+        return self._runs.get(key.text, _row(name)).last_s != container.started_s
+
+    async def run(self, key: ReplicaKey, name: str, container: Container, action: HookAction) -> bool | None:
+        """Whether it succeeded; None when the container has ended by itself, which is no failure of this."""
+        succeeded = await self._done(container.id, action)
+        if not await self._runs_still(container):
+            return None
+        if succeeded:
+            self._runs.put(key.text, _row(name), RestartRow(last_s=container.started_s))
+        return succeeded
+
+    async def _done(self, id: str, action: HookAction) -> bool:
+        while True:
+            try:
+                if not isinstance(action, SleepAction):
+                    return await self._asks.ask(id, action, MOST_S)
+                await asyncio.sleep(action.seconds)
+            except RuntimeUnavailable:
+                await asyncio.sleep(AGAIN_S)
+            except VeilError as error:
+                log.warning("%s: its postStart: %s", id, error.message)
+                return False
+            else:
+                return True
+
+    async def _runs_still(self, container: Container) -> bool:
+        while True:
+            try:
+                now = await self._runtime.state(container.id)
+            except NotFound:
+                return False
+            except RuntimeUnavailable:
+                await asyncio.sleep(AGAIN_S)
+            else:
+                return now.state is ContainerState.RUNNING and now.started_s == container.started_s
+
+
+def _row(name: str) -> str:
+    """Among the rows of its containers. None of them has such a name."""
+    return f"{name}/{Hook.POST_START}"

@@ -1,0 +1,54 @@
+"""What a container does before it is told to end (``lifecycle.preStop``), as a part of its grace period.
+
+It is known from the plans of this agent: a container whose Instance was given up while no agent ran ends without it.
+"""
+
+import asyncio
+import logging
+from collections.abc import Iterable
+
+from veil.agent.plan.lifecycle import HookAction, SleepAction
+from veil.agent.probing.probe_calls import Asks
+from veil.errors import VeilError
+
+log = logging.getLogger(__name__)
+
+LEAST_S = 2.0
+"""What is left of the grace period at least, for the program to end: the kubelet's."""
+
+
+class BeforeStop:
+    """Those of the containers that are here, by id."""
+
+    def __init__(self, asks: Asks) -> None:
+        self._asks = asks
+        self._known: dict[str, HookAction] = {}
+
+    def know(self, wanted: Iterable[tuple[str, HookAction | None]]) -> None:
+        for id, action in wanted:
+            if action is None:
+                self._known.pop(id, None)
+            else:
+                self._known[id] = action
+
+    def forget(self, id: str) -> None:
+        self._known.pop(id, None)
+
+    def __contains__(self, id: str) -> bool:
+        return id in self._known
+
+    async def run(self, id: str, grace_s: float) -> float:
+        """Gives back what is left of ``grace_s``. Whatever comes of it, the container is stopped."""
+        action = self._known.get(id)
+        if action is None or grace_s <= 0:
+            return grace_s
+        loop = asyncio.get_running_loop()
+        began_s = loop.time()
+        try:
+            if isinstance(action, SleepAction):
+                await asyncio.sleep(min(action.seconds, grace_s))
+            elif not await self._asks.ask(id, action, grace_s):
+                log.warning("%s: its preStop has failed", id)
+        except VeilError as error:
+            log.info("%s: its preStop could not be done: %s", id, error.message)
+        return max(LEAST_S, grace_s - (loop.time() - began_s))

@@ -1,0 +1,164 @@
+"""Asks the containers of this node, and remembers what followed for each run.
+
+One task for each run of a container that has probes, or something to do at its start: it ends with the run. A run is known by
+when it began, so a container that is started again begins with a new Health, and a new agent, which knows nothing, asks anew.
+"""
+
+import asyncio
+import logging
+import math
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, replace
+
+from veil.agent.plan.lifecycle import Hook
+from veil.agent.plan.probes import Check, ContainerHealth, Probe, ProbeTally
+from veil.agent.plan.spec import Planned
+from veil.agent.probing.after_start import AfterStart
+from veil.agent.probing.probe_calls import Asks
+from veil.errors import VeilError
+from veil.loops import kept_up
+from veil.runtime.ports import Container, ContainerState
+from veil.types import Clock, ReplicaKey
+
+log = logging.getLogger(__name__)
+
+BEGINNING = ContainerHealth(begun=False, started=False, ready=False)
+
+EARLY_FIRST_S = 0.2
+"""Until a container has been up once it is also asked between two periods, after pauses that double from this one. Programs take
+a moment to open their ports: whoever waits for them would wait for a period more, and a StatefulSet for one with each replica."""
+
+PROBES_AT_ONCE = 32
+"""More wait: after a restart of the agent all are due at once, and slow answers would look like failures."""
+
+
+@dataclass(slots=True)
+class _Run:
+    key: ReplicaKey
+    container: Container
+    planned: Planned
+    health: ContainerHealth
+    task: asyncio.Task[None] | None = None
+
+
+class Probing:
+    """Runs the probes. ``wake`` is called with the Instance whenever the Health of one of its containers changed."""
+
+    def __init__(self, asks: Asks, after_start: AfterStart, clock: Clock, wake: Callable[[ReplicaKey], None]) -> None:
+        self._asks = asks
+        self._after_start = after_start
+        self._clock = clock
+        self._wake = wake
+        self._runs: dict[ReplicaKey, dict[str, _Run]] = {}
+        self._slots = asyncio.Semaphore(PROBES_AT_ONCE)
+
+    def watch(self, key: ReplicaKey, planned: Iterable[Planned], actual: Iterable[Container]) -> dict[str, ContainerHealth]:
+        """Ask those that run, stop asking others. Gives back the Health of each container's present or last run, by name."""
+        there = {container.id: container for container in actual}
+        runs = self._runs.setdefault(key, {})
+        found: dict[str, ContainerHealth] = {}
+        for one in planned:
+            container, run = there.get(one.spec.id), runs.get(one.name)
+            if run is not None and (container is None or container.started_s != run.container.started_s):
+                self._end(runs.pop(one.name))
+                run = None
+            if container is None:
+                continue
+            if container.state is not ContainerState.RUNNING:
+                if run is not None:
+                    self._end(run)
+            elif run is None and (one.probes or one.post_start):
+                is_due = one.post_start is not None and self._after_start.is_due(key, one.name, container)
+                run = runs[one.name] = _Run(key, container, one, BEGINNING if is_due else one.probes.at_start())
+                run.task = asyncio.get_running_loop().create_task(self._keep_asking(run), name=f"probes of {container.id}")
+            found[one.name] = run.health if run is not None else one.probes.at_start()
+        if not runs:
+            del self._runs[key]
+        return found
+
+    def forget(self, key: ReplicaKey) -> None:
+        """Stop asking its containers."""
+        for run in self._runs.pop(key, {}).values():
+            self._end(run)
+
+    async def close(self) -> None:
+        tasks = [run.task for runs in self._runs.values() for run in runs.values() if run.task is not None]
+        for key in list(self._runs):
+            self.forget(key)
+        await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _end(self, run: _Run) -> None:
+        if run.task is not None:
+            run.task.cancel()
+
+    async def _keep_asking(self, run: _Run) -> None:
+        await kept_up(f"probes of {run.container.id}", lambda: self._ask(run))
+
+    async def _ask(self, run: _Run) -> None:
+        """What it does at its start, the startup probe until it has succeeded, then the other two; all until one wants the run to
+        be stopped."""
+        if not run.health.begun and not await self._begin(run):
+            return
+        probes = run.planned.probes.by_check
+        if Check.STARTUP in probes:
+            await self._repeat(run, Check.STARTUP, probes[Check.STARTUP])
+        async with asyncio.TaskGroup() as group:
+            for check in (Check.READINESS, Check.LIVENESS):
+                if check in probes:
+                    group.create_task(self._repeat(run, check, probes[check]))
+
+    async def _begin(self, run: _Run) -> bool:
+        """Whether it goes on."""
+        assert run.planned.post_start is not None
+        succeeded = await self._after_start.run(run.key, run.planned.name, run.container, run.planned.post_start)
+        if succeeded is not None:
+            run.health = run.planned.probes.at_start() if succeeded else replace(run.health, failed=Hook.POST_START)
+            self._wake(run.key)
+        return bool(succeeded)
+
+    async def _repeat(self, run: _Run, check: Check, probe: Probe) -> None:
+        """Returns once a startup probe has succeeded, or when the run is to be stopped.
+
+        Of what is asked early a success alone counts: failures are counted by periods.
+        """
+        tally, is_early = ProbeTally(probe), False
+        early_s = EARLY_FIRST_S if check is not Check.LIVENESS and probe.successes == 1 else math.inf
+        left_s = run.container.started_s + probe.initial_delay_s - self._clock.now_s()
+        await asyncio.sleep(min(max(0.0, left_s), probe.initial_delay_s))  # the clock may have been set back
+        due_s = 0.0
+        while run.health.failed is None:
+            if not is_early:
+                due_s = self._clock.monotonic_s() + probe.period_s
+            answer = await self._answer(run, check, probe)
+            verdict = tally.add(answer) if answer or (answer is False and not is_early) else None
+            if verdict is not None:
+                self._conclude(run, check, verdict, probe)
+            if verdict:
+                if check is Check.STARTUP:
+                    return
+                early_s = math.inf
+            left_s = due_s - self._clock.monotonic_s()
+            is_early = early_s < left_s
+            await asyncio.sleep(early_s if is_early else max(0.0, left_s))
+            early_s *= 2 if is_early else 1
+
+    async def _answer(self, run: _Run, check: Check, probe: Probe) -> bool | None:
+        """What cannot be asked has no answer: a runtime that is away or a disk that is full is no fault of the container."""
+        try:
+            async with self._slots:
+                return await self._asks.ask(run.container.id, probe.action, probe.timeout_s)
+        except (VeilError, OSError) as error:
+            words = error.message if isinstance(error, VeilError) else error.strerror or ""
+            log.warning("%s: the %s cannot be made: %s", run.container.id, check.words, words)
+            return None
+
+    def _conclude(self, run: _Run, check: Check, success: bool, probe: Probe) -> None:
+        before = run.health
+        if check is Check.READINESS:
+            run.health = replace(before, ready=success)
+        elif success:
+            run.health = replace(before, started=True, ready=before.ready or Check.READINESS not in run.planned.probes.by_check)
+        else:
+            run.health = replace(before, ready=False, failed=check, grace_s=probe.grace_s)
+        if run.health != before:
+            self._wake(run.key)

@@ -1,0 +1,61 @@
+"""Instances that somebody wants to begin anew, and those who wait until nothing of the old ones runs."""
+
+import asyncio
+
+from veil.types import ReplicaKey
+
+
+class RestartSession:
+    """Implements ExecSession: says nothing, and has ended with 0 once nothing of the old Instance runs.
+
+    ``grace_s``: the most that its containers are given to end; None for what their template says.
+    """
+
+    def __init__(self, grace_s: float | None) -> None:
+        self.grace_s = grace_s
+        self._over = asyncio.Event()
+
+    def allows(self, template_s: float) -> float:
+        """The grace period, in place of the template's."""
+        return template_s if self.grace_s is None else min(self.grace_s, template_s)
+
+    def end(self) -> None:
+        self._over.set()
+
+    async def write(self, data: bytes) -> None:
+        """There is nobody to read it."""
+
+    async def end_input(self) -> None:
+        """It has none."""
+
+    async def read(self) -> tuple[int, bytes] | None:
+        await self._over.wait()
+        return None
+
+    async def resize(self, columns: int, rows: int) -> None:
+        """It has no terminal."""
+
+    async def wait(self) -> int:
+        await self._over.wait()
+        return 0
+
+    async def close(self) -> None:
+        """What was begun goes on."""
+
+
+class RestartRequests:
+    """Who asks for one that is ending already waits with the others."""
+
+    def __init__(self) -> None:
+        self._endings: dict[ReplicaKey, RestartSession] = {}
+
+    def want(self, key: ReplicaKey, grace_s: float | None) -> RestartSession:
+        return self._endings.setdefault(key, RestartSession(grace_s))
+
+    def wanted(self, key: ReplicaKey) -> RestartSession | None:
+        return self._endings.get(key)
+
+    def done(self, key: ReplicaKey) -> None:
+        """Nothing of the old one runs any more."""
+        if (ending := self._endings.pop(key, None)) is not None:
+            ending.end()

@@ -1,0 +1,1 @@
+"""Makes and removes the directories that containers find under their mount paths."""

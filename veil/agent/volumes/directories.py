@@ -1,0 +1,322 @@
+"""Volumes of Instances: what containers find under their mount paths, made before they start and removed with their Instance.
+
+Below the node's directory each Instance has ``disk`` (emptyDir) and ``memory``, one tmpfs of its own for what must not reach a
+disk: configuration, secrets, emptyDir in memory. The tmpfs is as large as the Instance's memory figure, so one Instance cannot
+fill another's; what is written there counts for the container that writes it. After the machine was restarted it is made and
+filled anew. A path of the machine is mounted only if the node's operator listed exactly that path: nothing a container does
+inside a mount can change where a listed path leads.
+"""
+
+import base64
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass, field
+from enum import StrEnum
+from pathlib import Path
+from threading import Lock
+from typing import Any
+from uuid import UUID
+
+from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
+from veil.agent.volumes.nested import make_places, places_in
+from veil.agent.volumes.nfs import NfsMounts
+from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
+from veil.errors import Forbidden, NotFound
+from veil.manifest.values.quantity import parse_bytes
+from veil.runtime.machine.disk_use import remove_tree
+from veil.runtime.machine.mounts import bind, mount_tmpfs, unmount_below
+from veil.runtime.ports import Mount
+from veil.types import ObjectId
+from veil.wire.codec import sha256
+from veil.wire.objects import object_id
+
+MEMORY_DEFAULT_BYTES = 64 << 20
+"""The tmpfs of an Instance whose containers have no memory figure."""
+
+
+CLAIMS = "claims"
+"""The directory beside the one of volumes."""
+
+PARTS = "parts"
+"""Of an Instance's directory: where parts of volumes are mounted."""
+
+FILE_MODE = 0o444
+"""Of the files of a config or secret, unless their template says otherwise."""
+
+
+NOWHERE = Path("/dev/null/nowhere")
+"""Of what this node does not have for an Instance."""
+
+_TYPES: Mapping[str, Callable[[Path], bool]] = {
+    "Directory": Path.is_dir,
+    "File": Path.is_file,
+    "Socket": Path.is_socket,
+    "CharDevice": Path.is_char_device,
+    "BlockDevice": Path.is_block_device,
+}
+
+
+class VolumeKind(StrEnum):
+    """The values are the template's fields."""
+
+    CLAIM = "claim"
+    EMPTY_DIR = "emptyDir"
+    HOST_PATH = "hostPath"
+    NFS = "nfs"
+    CONFIG = "config"
+    SECRET = "secret"  # noqa: S105 - a field
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Volume:
+    """One volume of an Instance, and where it is on the machine."""
+
+    name: str
+    kind: VolumeKind
+    source: Path
+    files: Mapping[str, bytes]
+    """Of a config or secret: contents by name, which may have folders."""
+    in_memory: bool
+    limit_bytes: int = 0
+    """Of an emptyDir and a claim: what it may hold; 0 = no limit of its own."""
+    file_mode: int = FILE_MODE
+    file_modes: Mapping[str, int] = field(default_factory=dict)
+    """Of files that have another one, by name."""
+    read_only: bool = False
+    export: str = ""
+    """Of an nfs: what it is, as SERVER:/DIRECTORY."""
+    must_be: str = ""
+    """Of a hostPath: its ``type``."""
+    image_files: bool = False
+    """Of a claim: whether it begins with what the first image has where it is mounted."""
+    places: Mapping[str, bool] = field(default_factory=dict)
+    """Where containers have other volumes inside of it, as far as it is read-only (:mod:`veil.agent.volumes.nested`)."""
+    parts: Mapping[str, Path] = field(default_factory=dict)
+    """By their paths in it: where those are mounted that containers have instead of the whole."""
+
+
+def volumes_of(
+    template: Mapping[str, Any],
+    home: Path,
+    *,
+    claims: Path = Path(),
+    replica: int = 0,
+    namespace: str = "",
+    nfs: Callable[[str], Path | None] = lambda export: None,
+) -> dict[str, Volume]:
+    """The template's volumes by name; ``home`` is the Instance's directory, ``claims`` the one of its workload's data. ``nfs``
+    says where the node has what an NFS server gives, as far as the Instance may have it.
+
+    PersistentVolumeClaims that it names are those of ``namespace``, whatever it says.
+
+    Raises KeyError, TypeError, ValueError, InvalidInput.
+    """
+    found: dict[str, Volume] = {}
+    mounts = [one for kind in ("containers", "initContainers") for one in template.get(kind) or ()]
+    mounts = [mount for container in mounts for mount in container.get("volumeMounts") or () if mount.get("subPath")]
+    for given in template.get("volumes") or ():
+        name = str(given["name"])
+        (kind,) = [kind for kind in VolumeKind if kind.value in given]
+        what = given[kind.value]
+        in_memory = kind in (VolumeKind.CONFIG, VolumeKind.SECRET) or what.get("medium") == "Memory"
+        source = Path(what["path"]) if kind is VolumeKind.HOST_PATH else home / ("memory" if in_memory else "disk") / name
+        export = f"{what['server']}:{what['path']}" if kind is VolumeKind.NFS else ""
+        source = nfs(export) or NOWHERE if export else source
+        if kind is VolumeKind.CLAIM:
+            source = _named_claim(claims, what, namespace) if "name" in what else claims / f"{name}-{replica}"
+        files = {str(file): str(content).encode() for file, content in (what.get("files") or {}).items()}
+        files |= {str(file): base64.b64decode(content) for file, content in (what.get("binary") or {}).items()}
+        parts = [part for file in files for part in file.split("/")]
+        if name in found or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
+            raise ValueError("names of volumes or files")
+        size = what.get("size") if kind is VolumeKind.CLAIM else what.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
+        limit = 0 if size is None else parse_bytes(size)
+        found[name] = Volume(
+            name=name,
+            kind=kind,
+            source=source,
+            files=files,
+            in_memory=in_memory,
+            limit_bytes=limit,
+            file_mode=int(what.get("defaultMode", FILE_MODE)) & 0o777,
+            file_modes={str(file): int(mode) & 0o777 for file, mode in (what.get("modes") or {}).items()},
+            read_only=bool(files) or bool(what.get("readOnly", False)),
+            export=export,
+            must_be=str(what.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
+            image_files=kind is VolumeKind.CLAIM and bool(what.get("imageFiles", False)),
+            places=places_in(template, name) if files else {},
+            parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
+        )
+    return found
+
+
+def _parts(home: Path, volume: str, paths: Iterable[str]) -> dict[str, Path]:
+    """A mount point for each."""
+    return {path: home / PARTS / f"{volume}-{sha256('/'.join(parts_of(path)).encode()).hex()[:16]}" for path in paths}
+
+
+def _named_claim(claims: Path, what: Mapping[str, Any], namespace: str) -> Path:
+    """The directory of a PersistentVolumeClaim, beside those of workloads."""
+    return claims.with_name(claims_name(object_id(namespace, str(what["name"])), UUID(str(what["uid"])).hex)) / "data"
+
+
+@dataclass(frozen=True, slots=True)
+class HostsFile:
+    """For an Instance without a network: it finds itself and localhost, whatever its image has."""
+
+    home: Path
+    hostname: str
+    aliases: str = ""
+    """Further lines."""
+
+    @property
+    def mount(self) -> Mount:
+        """Where programs look for it."""
+        return Mount(source=self.home / "hosts", destination="/etc/hosts", read_only=True)
+
+
+def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tuple[Mount, ...]:
+    """Where a container has them, the outer before the inner. Raises KeyError, TypeError, ValueError."""
+    mounts = []
+    for given in container.get("volumeMounts") or ():
+        volume, path = volumes[str(given["name"])], str(given["mountPath"])
+        if not path.startswith("/") or ".." in path.split("/"):
+            raise ValueError("a mount path")
+        read_only = bool(given.get("readOnly", False)) or volume.read_only
+        source = volume.source
+        if sub_path := str(given.get("subPath", "")):
+            if volume.files and not any(file == sub_path or file.startswith(f"{sub_path}/") for file in volume.files):
+                raise ValueError("a sub-path")
+            source = source / sub_path if volume.files else volume.parts[sub_path]
+        follows = given.get("mountPropagation", "None") == "HostToContainer"
+        begins = volume.image_files and not sub_path
+        mounts.append(Mount(source=source, destination=path, read_only=read_only, follows=follows, image_files=begins))
+    return tuple(sorted(mounts, key=lambda mount: mount.destination))
+
+
+def claims_name(object_id: ObjectId, uid: str) -> str:
+    """Of the directory with a workload's data."""
+    return f"{object_id.hex()}.{uid}"
+
+
+class Volumes:
+    """The volumes below one directory. Every method blocks, and but for one none is for the event loop."""
+
+    def __init__(
+        self,
+        root: Path,
+        *,
+        host_paths: Sequence[Path] = (),
+        nfs: NfsMounts | None = None,
+        make_memory: Callable[[Path, int], None] = mount_tmpfs,
+        unmake_memory: Callable[[Path], None] = unmount_below,
+        bind: Callable[[Path, Path], None] = bind,
+    ) -> None:
+        self._root = root.resolve()  # as mountinfo has it
+        self._host_paths = frozenset(host_paths)
+        self.nfs = nfs or NfsMounts()
+        self._make_memory = make_memory
+        self._unmake_memory = unmake_memory
+        self._bind = bind
+        self._lock = Lock()
+
+    def home(self, instance: str) -> Path:
+        """Where an Instance's volumes are."""
+        return self._root / instance
+
+    def claims(self, object_id: ObjectId, uid: str) -> Path:
+        """Where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
+        return self._root.with_name(CLAIMS) / claims_name(object_id, uid)
+
+    def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
+        """Make what is not there. Raises Forbidden, NotFound for paths of the machine; OSError."""
+        self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
+        volumes = tuple(volumes)
+        for volume in [volume for volume in volumes if volume.kind is VolumeKind.NFS]:
+            self._check(volume)  # before the lock: nobody else waits for a silent server
+        with self._lock:
+            self._prepare(instance, volumes, memory_bytes)
+
+    def write_hosts(self, file: HostsFile) -> None:
+        """A few bytes, so the event loop may. Raises OSError."""
+        self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
+        file.home.mkdir(exist_ok=True)
+        lines = (LOOPBACK_HOSTS, host_line("127.0.0.1", file.hostname), file.aliases)
+        _write(file.mount.source, "".join(lines).encode(), FILE_MODE)
+
+    def _prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
+        for volume in volumes:
+            if volume.kind is VolumeKind.HOST_PATH:
+                self._check(volume)
+            if volume.kind in (VolumeKind.HOST_PATH, VolumeKind.NFS):
+                self._mount_parts(volume)
+                continue
+            if volume.in_memory:
+                self._memory(instance, memory_bytes)
+            if not volume.source.is_dir():
+                volume.source.mkdir(parents=True)
+                volume.source.chmod(0o755 if volume.files else 0o777)
+            for name, content in volume.files.items():
+                (volume.source / name).parent.mkdir(parents=True, exist_ok=True)
+                _write(volume.source / name, content, volume.file_modes.get(name, volume.file_mode))
+            make_places(volume.source, volume.places)
+            self._mount_parts(volume)
+
+    def _mount_parts(self, volume: Volume) -> None:
+        for path, point in volume.parts.items():
+            mount_part(volume.source, path, point, self._bind)
+
+    def remove(self, instance: str) -> None:
+        """Forget everything. Nothing there = done."""
+        home = self.home(instance)
+        with self._lock:
+            if home.exists():
+                self._unmake_memory(home)
+                forget_parts(home / PARTS)  # with what is in one it would be data that stays
+                remove_tree(home)
+
+    def instances(self) -> set[str]:
+        """Those that have something here."""
+        return {path.name for path in self._root.iterdir()} if self._root.is_dir() else set()
+
+    def are_allowed(self, volumes: Iterable[Volume]) -> bool:
+        """Whether they want no path of the machine but those that its operator listed."""
+        return all(
+            volume.source != NOWHERE and (volume.kind is not VolumeKind.HOST_PATH or volume.source in self._host_paths)
+            for volume in volumes
+        )
+
+    def _check(self, volume: Volume) -> None:
+        if volume.source == NOWHERE:
+            raise Forbidden(
+                f"volume {volume.name}: this node has not mounted {volume.export} for this namespace",
+                hint="set VEIL_NFS_MOUNTS on a node of the namespace's owner, or use a persistentVolumeClaim",
+            )
+        if volume.kind is VolumeKind.NFS:
+            return self.nfs.check(volume.source)
+        if not self.are_allowed((volume,)):
+            raise Forbidden(f"volume {volume.name}: this node does not allow its path", hint="set VEIL_HOST_PATHS on the node")
+        if not volume.source.exists():
+            raise NotFound(f"volume {volume.name}: its path is not there on this node", hint="make it")
+        if volume.must_be and not _TYPES[volume.must_be](volume.source):
+            raise NotFound(
+                f"volume {volume.name}: its path is no {volume.must_be} on this node", hint="name another type, or none"
+            )
+        return None
+
+    def _memory(self, instance: str, memory_bytes: int) -> None:
+        point = self.home(instance) / "memory"
+        point.mkdir(parents=True, exist_ok=True, mode=0o700)
+        marker = point / ".mounted"
+        if not marker.exists():  # inside the file system: gone with it
+            self._make_memory(point, memory_bytes or MEMORY_DEFAULT_BYTES)
+            marker.touch()
+
+
+def _write(path: Path, content: bytes, mode: int) -> None:
+    """Whole or not at all; left alone when it is so already, because containers may be reading it."""
+    if path.exists() and path.read_bytes() == content:
+        return
+    new = path.with_name(f".{path.name}.new")
+    new.write_bytes(content)
+    new.chmod(mode)
+    new.replace(path)

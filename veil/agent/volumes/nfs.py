@@ -1,0 +1,59 @@
+"""Directories of NFS servers, as this node's operator has mounted them, for the operator's own namespaces.
+
+Veil mounts none itself. A mount is the machine's, reaches private addresses, and is to outlive an agent; the machine's own tools
+keep it and put it back. What is left is to hand it to a container only while it is there and its server answers: whoever touches
+the directory of a silent one waits with it.
+"""
+
+import contextlib
+import subprocess
+from collections.abc import Callable, Iterable, Mapping
+from pathlib import Path
+
+from veil.child import environment
+from veil.errors import NotFound
+from veil.runtime.machine.mounts import mounts
+
+LABEL = "veil.dev/nfs"
+"""Of a node that has any."""
+
+ANSWER_S = 5.0
+"""How long a server may take."""
+
+
+def answers(point: Path) -> bool:
+    """Whether its file system says how full it is, which is never answered from memory. Asked by a process that can be killed."""
+    command, quiet = ("stat", "--file-system", str(point)), subprocess.DEVNULL
+    asking = subprocess.Popen(command, env=environment(), stdin=quiet, stdout=quiet, stderr=quiet)
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        return asking.wait(ANSWER_S) == 0
+    asking.kill()
+    with contextlib.suppress(subprocess.TimeoutExpired):
+        asking.wait(1.0)
+    return False
+
+
+class NfsMounts:
+    """``given``: where each ``SERVER:/DIRECTORY`` is."""
+
+    def __init__(
+        self,
+        given: Iterable[tuple[str, Path]] = (),
+        *,
+        mounted: Callable[[], Iterable[tuple[Path, str]]] = mounts,
+        answers: Callable[[Path], bool] = answers,
+    ) -> None:
+        self._given: Mapping[str, Path] = dict(given)
+        self._mounted = mounted
+        self._answers = answers
+
+    def find(self, export: str) -> Path | None:
+        """Where it is on this machine; None for nowhere."""
+        return self._given.get(export)
+
+    def check(self, point: Path) -> None:
+        """Blocks for ANSWER_S at most, or little more. Raises NotFound for what no container may have now."""
+        if point not in [path for path, _ in self._mounted()]:
+            raise NotFound(f"nothing is mounted at {point} on this node", hint="mount it there, as VEIL_NFS_MOUNTS says")
+        if not self._answers(point):
+            raise NotFound(f"the server of {point} does not answer", hint="see whether it runs; it is asked again")

@@ -1,0 +1,75 @@
+"""What this node's operator has to know of the Instances here: which go on with what they would not be given now."""
+
+from collections.abc import Callable
+
+from veil.agent.assignments import Assigned
+from veil.agent.machine.consent import Consent
+from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.plan.spec import InstancePlan
+from veil.agent.plans import Plans
+from veil.agent.volumes.directories import VolumeKind, Volumes
+from veil.runtime.images.credentials import usable
+from veil.runtime.images.reference import ImageReference, has_registry, parse_reference
+from veil.types import ReplicaKey
+
+
+class InstanceWarnings:
+    """Of one agent. Whoever is named goes on until it is started anew."""
+
+    def __init__(
+        self,
+        assigned: Assigned,
+        plans: Plans,
+        *,
+        consent: Consent,
+        volumes: Volumes,
+        networks: Networks | RuntimeNetworks | None,
+    ) -> None:
+        self._assigned = assigned
+        self._plans = plans
+        self._consent = consent
+        self._volumes = volumes
+        self.networks = networks
+        """None where containers have whatever network the runtime gives them."""
+
+    def forbidden(self) -> list[str]:
+        """Those with more of the network than they would get."""
+        return self._would_wait(self._consent.is_given)
+
+    def without_place(self) -> list[str]:
+        """Those whose ``hostPath`` or runtime class the node does not have any more, or that see more of it than they would."""
+
+        def has_place(plan: InstancePlan) -> bool:
+            return self._volumes.are_allowed(plan.volumes) and not plan.missing_class and self._consent.shows_processes(plan)
+
+        return self._would_wait(has_place)
+
+    def others_images(self) -> dict[ImageReference, list[str]]:
+        """Images that Instances of other operators' namespaces fetched without a login of their own, each with their names."""
+        found: dict[ImageReference, list[str]] = {}
+        for key, plan in self.plans().items():
+            references = {parse_reference(planned.spec.image) for planned in plan.everything} if not plan.own else set()
+            for one in references:
+                if has_registry(one) and usable(plan.logins.find(one.registry, one.repository)) is None:
+                    found.setdefault(one, []).append(self._assigned.name(key))
+        return found
+
+    def not_apart(self) -> list[str]:
+        """Those that share a bridge with others."""
+
+        def is_apart(plan: InstancePlan) -> bool:
+            return self.networks is None or plan.network is None or not self.networks.is_shared(plan.network.home.name)
+
+        return self._would_wait(is_apart)
+
+    def plans(self) -> dict[ReplicaKey, InstancePlan]:
+        """Of all that have not ended for good."""
+        return {key: plan for key, plan in self._plans.made().items() if self._assigned.goes_on(key)}
+
+    def claims(self) -> set[str]:
+        """The directories with data that Instances here have, whatever has become of what names them."""
+        volumes = [volume for plan in self._plans.made().values() for volume in plan.volumes]
+        return {volume.source.parent.name for volume in volumes if volume.kind is VolumeKind.CLAIM}
+
+    def _would_wait(self, may_start: Callable[[InstancePlan], bool]) -> list[str]:
+        return sorted(self._assigned.name(key) for key, plan in self.plans().items() if not may_start(plan))

@@ -1,0 +1,1 @@
+"""Stores images in containerd and unpacks them to root file systems."""

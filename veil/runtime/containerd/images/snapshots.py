@@ -1,0 +1,155 @@
+"""Root file systems: image layers unpacked one on the other, and a writable snapshot on top for each container.
+
+A committed snapshot is named by its chain id (OCI image specification), so that images share their layers on disk. A
+container's snapshot has the container's id as key and exists only below the container's record, see ``driver``.
+
+2 MiB of an image can be 2 GiB on the disk, and nothing says so before. So the disk is watched while its layers are unpacked.
+"""
+
+import asyncio
+import contextlib
+import secrets
+from pathlib import Path
+from typing import Any
+
+import psutil
+
+from veil.errors import AlreadyExists, DigestMismatch, ImageUnavailable, NotFound, RuntimeUnavailable
+from veil.runtime.containerd.connection import ContainerdConnection
+from veil.runtime.containerd.images import content
+from veil.runtime.containerd.schema import message
+from veil.runtime.images.oci import Descriptor, sha256
+from veil.runtime.machine.disk_use import with_inodes
+
+UNPACK_DEADLINE_S = 3600.0
+"""For one layer: 64 GiB at 20 MB/s."""
+
+IMAGE_MAX_BYTES = 64 << 30
+"""Of the layers of one image that are not here yet, unpacked: more than images with a large model in them have."""
+
+SPARED_BYTES = 1 << 30
+"""What an image leaves free on the disk; half of it where there is little."""
+
+LOOK_S = 0.25
+"""Between two looks at the disk: some 100 MB are written in that time."""
+
+
+class Snapshots:
+    """The snapshots of one snapshotter (``overlayfs`` or ``native``)."""
+
+    def __init__(self, connection: ContainerdConnection, snapshotter: str, image_max_bytes: int = IMAGE_MAX_BYTES) -> None:
+        self._connection = connection
+        self._image_max_bytes = image_max_bytes
+        self.snapshotter = snapshotter
+
+    async def root(self) -> Path:
+        """Where the snapshotter keeps them on the machine's disk. Raises RuntimeUnavailable."""
+        kind = "io.containerd.snapshotter.v1"
+        filters = [f"type=={kind},id=={self.snapshotter}", "type==io.containerd.content.v1"]
+        found = (await self._connection.call("introspection", "Plugins", filters=filters)).plugins
+        roots = {plugin.type: plugin.exports.get("root", "") for plugin in found}
+        if roots.get(kind):
+            return Path(roots[kind])
+        if kind in roots and (content_root := roots.get("io.containerd.content.v1")):  # native does not say: it is beside it
+            return Path(content_root).parent / f"{kind}.{self.snapshotter}"
+        raise RuntimeUnavailable(f"containerd has no snapshotter {self.snapshotter}", hint="set VEIL_CONTAINERD_SNAPSHOTTER")
+
+    async def exists(self, key: str) -> bool:
+        try:
+            await self._call("Stat", key=key)
+        except NotFound:
+            return False
+        return True
+
+    async def prepare(self, key: str, parent: str) -> Any:
+        """A writable snapshot on ``parent``; gives its mounts. There already = its mounts."""
+        try:
+            return (await self._call("Prepare", key=key, parent=parent)).mounts
+        except AlreadyExists:
+            return (await self._call("Mounts", key=key)).mounts
+
+    async def mounts(self, key: str) -> Any | None:
+        """None when there is no such snapshot."""
+        try:
+            return (await self._call("Mounts", key=key)).mounts
+        except NotFound:
+            return None
+
+    async def usage(self, key: str) -> int:
+        """Bytes that the snapshot itself takes, without those below it; 0 when there is none. Many empty files count, too."""
+        try:
+            found = await self._call("Usage", key=key)
+        except NotFound:
+            return 0
+        return with_inodes(found.size, found.inodes)
+
+    async def remove(self, key: str) -> None:
+        with contextlib.suppress(NotFound):
+            await self._call("Remove", key=key)
+
+    async def least_free_bytes(self) -> int:
+        """What has to be free on the disk until an image is unpacked on it, by what is free now."""
+        return least_free_bytes(await self._free_bytes(), self._image_max_bytes)
+
+    async def _free_bytes(self) -> int:
+        return (await asyncio.to_thread(psutil.disk_usage, str(await self.root()))).free
+
+    async def unpack(self, layer: Descriptor, diff_id: str, parent: str, *, lease: str, least_free_bytes: int) -> str:
+        """Unpack ``layer`` on ``parent`` if nobody has yet; gives the chain id. Raises DigestMismatch, ImageUnavailable."""
+        chain = chain_id(parent, diff_id)
+        await content.keep(self._connection, lease, chain, f"snapshots/{self.snapshotter}")
+        if await self.exists(chain):
+            return chain
+        key = f"extract-{secrets.token_hex(8)} {chain}"
+        labels = {"containerd.io/snapshot.ref": chain}
+        prepared = await self._call("Prepare", lease=lease, key=key, parent=parent, labels=labels)
+        try:
+            applying = asyncio.create_task(self._apply(layer, diff_id, prepared.mounts, lease))
+            await self._watched(applying, least_free_bytes)
+            await self._call("Commit", lease=lease, name=chain, key=key)
+        except AlreadyExists:
+            await self.remove(key)
+        except BaseException:
+            await self.remove(key)
+            raise
+        return chain
+
+    async def _watched(self, applying: asyncio.Task[None], least_free_bytes: int) -> None:
+        """Let it end, unless it takes too much of the disk. Raises ImageUnavailable."""
+        try:
+            while not (await asyncio.wait((applying,), timeout=LOOK_S))[0]:
+                if await self._free_bytes() < least_free_bytes:
+                    raise ImageUnavailable(
+                        "unpacked, the image is too large for this node's disk", hint="make it smaller, or see VEIL_IMAGE_MAX_GIB"
+                    )
+        finally:
+            applying.cancel()
+            await asyncio.gather(applying, return_exceptions=True)
+        applying.result()
+
+    async def _apply(self, layer: Descriptor, diff_id: str, mounts: Any, lease: str) -> None:
+        descriptor = message("containerd.types.Descriptor")(
+            media_type=layer.media_type, digest=layer.digest, size=layer.size_bytes
+        )
+        applied = await self._connection.call(
+            "diff", "Apply", deadline_s=UNPACK_DEADLINE_S, lease=lease, diff=descriptor, mounts=mounts
+        )
+        if applied.applied.digest != diff_id:
+            raise DigestMismatch(
+                f"layer {layer.digest} unpacks to {applied.applied.digest}, its image says {diff_id}",
+                hint="the image is broken: build it anew",
+            )
+        await content.label(self._connection, layer.digest, {"containerd.io/uncompressed": diff_id})
+
+    async def _call(self, method: str, /, *, lease: str = "", **fields: Any) -> Any:
+        return await self._connection.call("snapshots", method, lease=lease, snapshotter=self.snapshotter, **fields)
+
+
+def least_free_bytes(free_bytes: int, image_max_bytes: int = IMAGE_MAX_BYTES) -> int:
+    """What has to be free while an image is unpacked on a disk that had ``free_bytes``. Pure."""
+    return max(min(SPARED_BYTES, free_bytes // 2), free_bytes - image_max_bytes)
+
+
+def chain_id(parent: str, diff_id: str) -> str:
+    """The name of a layer together with all below it (``parent`` is empty for the lowest)."""
+    return sha256(f"{parent} {diff_id}".encode()) if parent else diff_id

@@ -1,0 +1,85 @@
+"""Mounts through which files belong to somebody else: the system calls behind containers whose root is nobody outside.
+
+An idmapped mount shows what id 0 owns as owned by FIRST, what 1 owns as the next one's, and writes what these write as 0's and
+1's. Nothing is copied or changed on the disk.
+Source: open_tree(2), mount_setattr(2), move_mount(2).
+"""
+
+import ctypes
+import errno
+import os
+from pathlib import Path
+
+from veil.runtime.machine.userns import any_namespace
+
+_OPEN_TREE, _MOVE_MOUNT, _MOUNT_SETATTR = 428, 429, 442
+"""The same on every architecture."""
+_AT_FDCWD = -100
+_AT_EMPTY_PATH, _AT_RECURSIVE = 0x1000, 0x8000
+_OPEN_TREE_CLONE = 1
+_MOVE_MOUNT_F_EMPTY_PATH = 4
+_NOSUID, _NODEV, _NOEXEC, _IDMAP = 0x2, 0x4, 0x8, 0x100000
+
+
+class _Attributes(ctypes.Structure):
+    """``struct mount_attr``."""
+
+    _fields_ = [(name, ctypes.c_uint64) for name in ("set", "clear", "propagation", "namespace")]
+
+
+def can_map(source: Path) -> bool:
+    """Whether the file systems at and below ``source`` can be mounted so: those over a network cannot, mostly. Raises OSError."""
+    try:
+        os.close(_mapped(source))
+    except FileNotFoundError:
+        return True  # found out when it is mounted
+    except OSError as error:
+        if error.errno in (errno.EINVAL, errno.EPERM):
+            return False
+        raise
+    return True
+
+
+def mount_mapped(source: Path, point: Path) -> None:
+    """``source`` with all that is mounted below it, at ``point`` as well. Raises OSError."""
+    _move(_mapped(source), point)
+
+
+def mount_as_it_is(source: Path, point: Path) -> None:
+    """``source`` without what is mounted below it. Raises OSError."""
+    _move(_clone(source, 0), point)
+
+
+def _mapped(source: Path) -> int:
+    tree = _clone(source, _AT_RECURSIVE)
+    try:
+        _change(source, tree, _Attributes(set=_IDMAP, namespace=any_namespace()), _AT_RECURSIVE)
+        # inside a user namespace flags can only be added, and containers may run what is in their volumes
+        _change(source, tree, _Attributes(set=_NOSUID | _NODEV, clear=_NOEXEC), 0)
+    except BaseException:
+        os.close(tree)
+        raise
+    return tree
+
+
+def _clone(source: Path, flags: int) -> int:
+    return _call(_OPEN_TREE, source, _AT_FDCWD, bytes(source), _OPEN_TREE_CLONE | os.O_CLOEXEC | flags)
+
+
+def _change(source: Path, tree: int, attributes: _Attributes, flags: int) -> None:
+    _call(_MOUNT_SETATTR, source, tree, b"", _AT_EMPTY_PATH | flags, ctypes.byref(attributes), ctypes.sizeof(attributes))
+
+
+def _move(tree: int, point: Path) -> None:
+    try:
+        _call(_MOVE_MOUNT, point, tree, b"", _AT_FDCWD, bytes(point), _MOVE_MOUNT_F_EMPTY_PATH)
+    finally:
+        os.close(tree)
+
+
+def _call(number: int, what: Path, *arguments: object) -> int:
+    libc = ctypes.CDLL(None, use_errno=True)
+    result = int(libc.syscall(number, *arguments))
+    if result < 0:
+        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(what))
+    return result

@@ -1,0 +1,1 @@
+"""Reads and pulls OCI images, whatever driver stores them."""

@@ -1,0 +1,110 @@
+"""A small image out of the machine's own static busybox: containers without any registry or network.
+
+Deterministic: the same busybox gives the same bytes and so the same digests on every node.
+"""
+
+import gzip
+import io
+import subprocess
+import tarfile
+from collections.abc import Iterable, Mapping
+from pathlib import Path
+from typing import NamedTuple
+
+from veil.child import environment
+from veil.errors import ImageUnavailable
+from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
+from veil.runtime.images.oci import architecture, sha256
+from veil.runtime.ports import Runtime
+
+BUSYBOX_IMAGE = "veil.dev/busybox:1"
+"""On no registry: manifests that were written for development clusters name it."""
+EXAMPLES_IMAGE = "docker.io/library/busybox:1.36"
+"""What Veil's own manifests name. Where this image was loaded under that name, nothing is pulled for them."""
+_PLACES = (Path("/bin/busybox"), Path("/usr/bin/busybox"))
+_DIRECTORIES = {"bin": 0o755, "dev": 0o755, "etc": 0o755, "proc": 0o555, "root": 0o700, "sys": 0o555, "tmp": 0o1777, "var": 0o755}
+_FILES = {
+    "etc/passwd": b"root:x:0:0:root:/root:/bin/sh\nnobody:x:65534:65534:nobody:/:/bin/false\n",
+    "etc/group": b"root:x:0:\nnogroup:x:65534:\n",
+}
+_CONFIG = {"Entrypoint": ["/bin/sh"], "Env": ["PATH=/bin"], "WorkingDir": "/"}
+
+
+def find_busybox() -> Path:
+    """The machine's own, which runs without anything else. Raises ImageUnavailable."""
+    busybox = next((place for place in _PLACES if place.exists()), None)
+    if busybox is None:
+        raise ImageUnavailable("there is no busybox on this machine", hint="install the package busybox-static")
+    with busybox.open("rb") as file:
+        head = file.read(4096)
+    if b"/lib64/ld-linux" in head or b"/lib/ld-" in head:
+        raise ImageUnavailable(f"{busybox} needs shared libraries", hint="install the package busybox-static")
+    return busybox
+
+
+class PackedLayer(NamedTuple):
+    """``diff_id``: the digest of what is packed."""
+
+    diff_id: str
+    gzipped: bytes
+
+
+def build_busybox(path: Path) -> str:
+    """Write the image as an OCI layout tar to ``path``; gives the name to import it under. Raises ImageUnavailable."""
+    write_image(path, busybox_layer())
+    return BUSYBOX_IMAGE
+
+
+def busybox_layer(programs: Mapping[str, bytes] | None = None) -> PackedLayer:
+    """All of busybox's programs, and further files that can be run, by their paths. Raises ImageUnavailable."""
+    busybox = find_busybox()
+    applets = subprocess.run(
+        [str(busybox), "--list"], env=environment(), check=True, capture_output=True, text=True, timeout=10
+    ).stdout.split()
+    layer = _layer(busybox.read_bytes(), sorted({*applets, "sh"} - {"busybox"}), programs or {})
+    return PackedLayer(sha256(layer), gzip.compress(layer, compresslevel=6, mtime=0))
+
+
+def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | None = None) -> None:
+    """An image of this one layer, as an OCI layout tar. ``config``: what it begins with, and how, besides busybox' own."""
+    platform = {"architecture": architecture(), "os": "linux"}
+    whole = {**platform, "config": {**_CONFIG, **(config or {})}, "rootfs": {"type": "layers", "diff_ids": [layer.diff_id]}}
+    new = path.with_name(path.name + ".new")
+    with new.open("wb") as file, LayoutWriter(file) as out:
+        described = out.add_json(CONFIG_TYPE, whole)
+        packed = out.add(f"{LAYER_TYPE}+gzip", io.BytesIO(layer.gzipped))
+        out.finish(described, [packed], platform=platform)
+    new.rename(path)
+
+
+async def load_busybox(runtime: Runtime, archive: Path) -> list[str]:
+    """Load what :func:`build_busybox` wrote under each name that manifests have for it, unless there is an image of that name.
+
+    Gives back the names that are new.
+    """
+    there = {image.name for image in await runtime.images()}
+    new = [name for name in (EXAMPLES_IMAGE, BUSYBOX_IMAGE) if name not in there]
+    for name in new:
+        await runtime.import_image(name, archive)
+    return new
+
+
+def _layer(program: bytes, applets: Iterable[str], programs: Mapping[str, bytes]) -> bytes:
+    buffer = io.BytesIO()
+    with tarfile.open(fileobj=buffer, mode="w", format=tarfile.USTAR_FORMAT) as tar:
+        for name, mode in _DIRECTORIES.items():
+            tar.addfile(_entry(name, mode, tarfile.DIRTYPE))
+        for name, data in _FILES.items():
+            tar.addfile(_entry(name, 0o644, tarfile.REGTYPE, size=len(data)), io.BytesIO(data))
+        tar.addfile(_entry("bin/busybox", 0o755, tarfile.REGTYPE, size=len(program)), io.BytesIO(program))
+        for applet in applets:
+            tar.addfile(_entry(f"bin/{applet}", 0o777, tarfile.SYMTYPE, link="busybox"))
+        for name, data in sorted(programs.items()):
+            tar.addfile(_entry(name.strip("/"), 0o755, tarfile.REGTYPE, size=len(data)), io.BytesIO(data))
+    return buffer.getvalue()
+
+
+def _entry(name: str, mode: int, kind: bytes, *, size: int = 0, link: str = "") -> tarfile.TarInfo:
+    entry = tarfile.TarInfo(name)
+    entry.mode, entry.type, entry.size, entry.linkname = mode, kind, size, link
+    return entry

@@ -1,0 +1,148 @@
+"""Logins of registries in the form that ``docker login`` writes: ``{"auths": {registry: {"auth": base64 of user:password}}}``.
+
+The node's are in a file, which is read for each pull, so that a change needs no restart; one that others may read is refused.
+A workload's own come with its sealed template. A login is used for the registry it stands under and for no other. Programs that
+keep logins (``credsStore``, ``credHelpers``) are not run; who is refused an image hears of them.
+"""
+
+import base64
+import binascii
+import json
+import re
+from dataclasses import dataclass, field, replace
+from fnmatch import fnmatchcase
+from pathlib import Path
+from typing import Any
+
+from veil.errors import ImageUnavailable
+from veil.types import Secret
+
+FILE_MAX_BYTES = 1 << 20
+_MALFORMED = (ValueError, AttributeError, TypeError, binascii.Error)
+_DOCKER_HUB = ("docker.io", "index.docker.io", "registry-1.docker.io")
+
+
+NONE = Secret(b"")
+
+
+@dataclass(frozen=True, slots=True)
+class RegistryLogin:
+    """A name and a password, or an identity token (a refresh token of OAuth 2) instead of the password."""
+
+    username: str = field(repr=False)
+    password: Secret = NONE
+    identity_token: Secret = NONE
+    sealed: bool = False
+    """A workload's own: not even its name is told."""
+    program: str = ""
+    """That keeps the login: there is none here."""
+
+    @property
+    def words(self) -> str:
+        """Whose it is, for a message."""
+        return "the workload's own login" if self.sealed else self.username or "the identity token"
+
+    @property
+    def basic(self) -> str:
+        """The header for basic authentication (RFC 7617)."""
+        return "Basic " + base64.b64encode(self.username.encode() + b":" + self.password.reveal()).decode()
+
+
+def usable(login: RegistryLogin | None) -> RegistryLogin | None:
+    """None for one that is not here."""
+    return None if login is None or login.program else login
+
+
+def elsewhere(login: RegistryLogin | None) -> str:
+    """For the message to who is refused without a login: where there is one. Empty for nowhere."""
+    if login is None or not login.program:
+        return ""
+    return f" (its login is with the program docker-credential-{login.program}, which is not asked: write the login out)"
+
+
+@dataclass(frozen=True, slots=True)
+class Logins:
+    """The logins that a workload brings: the texts of such files, of which the first that has a registry counts."""
+
+    texts: tuple[Secret, ...] = ()
+
+    def find(self, registry: str, repository: str = "") -> RegistryLogin | None:
+        """The one for an image of ``registry`` (host[:port]), or who keeps it. Raises ImageUnavailable for a text of no use."""
+        try:
+            found = (_find(text.reveal(), registry, repository) for text in self.texts)
+            logins = [login for login in found if login is not None]
+            login = next(filter(usable, logins), logins[0] if logins else None)
+        except _MALFORMED as error:
+            raise ImageUnavailable(
+                "the workload's registry logins are of no use: they are not as docker login writes them",
+                hint="correct config.json in the secret that imagePullSecrets names",
+            ) from error
+        return None if login is None else replace(login, sealed=True)
+
+
+def login_for(path: Path | None, registry: str, repository: str = "") -> RegistryLogin | None:
+    """The login for an image of ``registry`` (host[:port]), or who keeps it; None when there is none.
+
+    Blocks. Raises ImageUnavailable for a file of no use.
+    """
+    if path is None:
+        return None
+    try:
+        if path.stat().st_mode & 0o077:
+            raise _useless("others may read it", "chmod 600 it")
+        return _find(path.read_bytes()[:FILE_MAX_BYTES], registry, repository)
+    except OSError as error:
+        raise _useless(error.strerror or "it cannot be read", "see VEIL_REGISTRY_CREDENTIALS") from error
+    except _MALFORMED as error:
+        raise _useless("it is not as docker login writes it", "see VEIL_REGISTRY_CREDENTIALS") from error
+
+
+def login_to_use(own: RegistryLogin | None, path: Path | None, registry: str, repository: str) -> RegistryLogin | None:
+    """The caller's own before that of the node's file ``path``. Blocks. Raises ImageUnavailable for a file of no use."""
+    if usable(own):
+        return own
+    nodes = login_for(path, registry, repository)
+    return nodes if usable(nodes) or own is None else own
+
+
+def _find(text: bytes, registry: str, repository: str) -> RegistryLogin | None:
+    """The entry whose name says most of where the image is; one without a login means that there is none."""
+    document = json.loads(text)
+    image = f"{registry}/{repository}"
+    fitting = [(name, entry) for name, entry in (document.get("auths") or {}).items() if _is_for(_place(name), image)]
+    entry = max(fitting, key=lambda one: len(_place(one[0])), default=("", None))[1]
+    if entry:
+        return _login(entry)
+    helper = (document.get("credHelpers") or {}).get(registry) or (document.get("credsStore") if entry is not None else None)
+    return RegistryLogin("", program=str(helper)) if helper else None
+
+
+def _place(name: str) -> str:
+    """Of an entry's name as docker, podman and people write it: with a scheme, with the API's version, with a path."""
+    place = re.sub(r"/v[12]/?$", "", name.partition("://")[2] if "://" in name else name).rstrip("/")
+    host, slash, path = place.partition("/")
+    return f"{'docker.io' if host in _DOCKER_HUB else host}{slash}{path}"
+
+
+def _is_for(place: str, image: str) -> bool:
+    """``registry``, ``registry/team`` (podman) and ``*.registry`` (Kubernetes; one label for each star)."""
+    wanted, parts = place.split("/"), image.split("/")
+    hosts = wanted[0].split("."), parts[0].split(".")
+    same_host = len(hosts[0]) == len(hosts[1]) and all(map(fnmatchcase, hosts[1], hosts[0]))
+    return same_host and wanted[1:] == parts[1 : len(wanted)]
+
+
+def _login(entry: dict[str, Any]) -> RegistryLogin:
+    text = str(entry.get("auth", "")).rstrip("=")
+    decoded = base64.b64decode(text + "=" * (-len(text) % 4), validate=True).decode().rstrip("\0")
+    name, colon, password = decoded.partition(":")
+    name = str(entry.get("username", name))
+    password = str(entry.get("password", password))
+    token = str(entry.get("identitytoken", ""))
+    if not token and not (name and (colon or password)):
+        raise ValueError("neither a password nor a token")
+    return RegistryLogin(name, Secret(password.encode()), Secret(token.encode()))
+
+
+def _useless(why: str, hint: str) -> ImageUnavailable:
+    return ImageUnavailable(f"the node's file of registry logins is of no use: {why}", hint=hint)

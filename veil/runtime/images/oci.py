@@ -1,0 +1,196 @@
+"""OCI image documents: which manifest of an index is ours, and what a manifest points at.
+
+Pure. Whatever a registry or an archive says is checked here for shape and limits before anything is fetched by it.
+Source: the OCI image specification 1.1 and Docker's schema 2, which uses other media types for the same things.
+"""
+
+import base64
+import hashlib
+import json
+import platform
+import re
+from collections.abc import AsyncIterator, Mapping
+from dataclasses import dataclass, field
+from typing import Any, Protocol
+
+from veil.errors import DigestMismatch, ImageUnavailable
+
+MAX_MANIFEST_BYTES = 4 << 20
+MAX_CONFIG_BYTES = 4 << 20
+MAX_LAYERS = 127
+MAX_LAYER_BYTES = 64 << 30
+MAX_INDEXES = 4
+"""One in the other, with the one that an archive begins with."""
+
+INDEX_TYPES = ("application/vnd.oci.image.index.v1+json", "application/vnd.docker.distribution.manifest.list.v2+json")
+MANIFEST_TYPES = ("application/vnd.oci.image.manifest.v1+json", "application/vnd.docker.distribution.manifest.v2+json")
+
+CONFIG_TYPES = (
+    "application/vnd.oci.image.config.v1+json",
+    "application/vnd.docker.container.image.v1+json",
+    "application/octet-stream",
+    "application/json",
+    "text/html",
+    "",
+)
+"""Of a config that describes a container. The last four are on images that old registries and Docker versions wrote."""
+
+_DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
+_OTHER_DIGEST = re.compile(r"([a-z0-9]+(?:[+._-][a-z0-9]+)*):[a-zA-Z0-9=_-]+")
+_MACHINES = {"x86_64": "amd64", "x86-64": "amd64", "aarch64": "arm64"}
+_PLAINEST = {"amd64": "v1", "arm64": "v8"}
+"""The variant that every machine of this architecture can run."""
+
+
+@dataclass(frozen=True, slots=True)
+class Descriptor:
+    """A content by digest, as one document names another."""
+
+    media_type: str
+    digest: str
+    size_bytes: int
+    data: bytes = field(default=b"", repr=False)
+    """The content itself, where the document has it and it is the right one."""
+
+
+@dataclass(frozen=True, slots=True)
+class Manifest:
+    """One platform's image: its own bytes and what it is made of, layers from the bottom up."""
+
+    descriptor: Descriptor
+    raw: bytes
+    config: Descriptor
+    layers: tuple[Descriptor, ...]
+
+
+class ImageSource(Protocol):
+    """Where an image comes from: a registry or an archive."""
+
+    async def root(self) -> tuple[bytes, str]:
+        """The document the image's name stands for, and its media type."""
+        ...
+
+    async def document(self, descriptor: Descriptor) -> bytes:
+        """A manifest or index by digest. Not yet verified."""
+        ...
+
+    def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
+        """A config or layer in pieces. Not yet verified."""
+        ...
+
+
+def sha256(data: bytes) -> str:
+    return "sha256:" + hashlib.sha256(data).hexdigest()
+
+
+async def resolve(source: ImageSource, name: str) -> Manifest:
+    """This machine's manifest of the image, through its indexes. Raises ImageUnavailable, DigestMismatch."""
+    raw, media_type = await source.root()
+    document = _parse(raw, name)
+    media_type = document.get("mediaType") or media_type
+    for _ in range(MAX_INDEXES):
+        if media_type not in INDEX_TYPES and "manifests" not in document:
+            break
+        chosen = _choose(document, name)
+        raw = chosen.data or await source.document(chosen)
+        if sha256(raw) != chosen.digest:
+            raise DigestMismatch(f"image {name}: manifest {chosen.digest} came as {sha256(raw)}", hint="do not use this registry")
+        document, media_type = _parse(raw, name), chosen.media_type
+    return _manifest(document, raw, media_type, name)
+
+
+def _manifest(document: dict[str, Any], raw: bytes, media_type: str, name: str) -> Manifest:
+    layers = document.get("layers")
+    if not isinstance(layers, list) or not isinstance(document.get("config"), dict):
+        raise ImageUnavailable(
+            f"image {name}: this is no image manifest ({media_type})", hint="use an OCI or Docker schema 2 image"
+        )
+    if (kind := str(document["config"].get("mediaType") or "")) not in CONFIG_TYPES:
+        raise ImageUnavailable(
+            f"image {name} is no container image, but {document.get('artifactType') or kind}", hint="name what a build made"
+        )
+    if len(layers) > MAX_LAYERS:
+        raise ImageUnavailable(f"image {name} has {len(layers)} layers", hint=f"at most {MAX_LAYERS} are possible")
+    return Manifest(
+        descriptor=Descriptor(media_type if media_type in MANIFEST_TYPES else MANIFEST_TYPES[0], sha256(raw), len(raw)),
+        raw=raw,
+        config=_descriptor(document["config"], name, MAX_CONFIG_BYTES),
+        layers=tuple(_descriptor(layer, name, MAX_LAYER_BYTES) for layer in layers),
+    )
+
+
+def _choose(index: dict[str, Any], name: str) -> Descriptor:
+    """The entry for linux on this machine; an entry without a platform will do if none says it is ours.
+
+    Of several variants of the processor the plainest: it runs on every machine of the architecture.
+    """
+    wanted = architecture()
+    entries = [entry for entry in index.get("manifests") or [] if isinstance(entry, dict) and _is_image(entry)]
+    fitting = [entry for entry in entries if _platform(entry) == f"linux/{wanted}"]
+    ours = sorted(fitting, key=lambda entry: _variant(entry, wanted)) or [one for one in entries if not one.get("platform")]
+    if not ours:
+        has = ", ".join(sorted({_platform(entry) for entry in entries})) or "nothing"
+        raise ImageUnavailable(
+            f"image {name} is not there for linux/{wanted}, only for {has}", hint="use an image for this machine"
+        )
+    return _descriptor(ours[0], name, MAX_MANIFEST_BYTES)
+
+
+def _is_image(entry: Mapping[str, Any]) -> bool:
+    """An index may list anything beside images: signatures, lists of contents, kinds that are yet to come."""
+    types = ("", *INDEX_TYPES, *MANIFEST_TYPES)
+    return (entry.get("mediaType") or "") in types and (entry.get("artifactType") or "") in CONFIG_TYPES
+
+
+def _platform(entry: Mapping[str, Any]) -> str:
+    """With the features that it needs: those of ``os.features`` must all be there, and linux here has none by name."""
+    said: Mapping[str, Any] = entry.get("platform") or {}
+    machine = str(said.get("architecture") or "unknown")
+    needs = said.get("os.features") or []
+    return f"{said.get('os') or 'linux'}/{_MACHINES.get(machine, machine)}" + (
+        f" with {', '.join(map(str, needs))}" if needs else ""
+    )
+
+
+def _variant(entry: Mapping[str, Any], machine: str) -> list[int]:
+    said = str(entry["platform"].get("variant") or "")
+    return [] if said == _PLAINEST.get(machine) else [int(part) for part in re.findall(r"\d+", said)]
+
+
+def architecture() -> str:
+    """This machine in the words of Go and OCI."""
+    return _MACHINES.get(platform.machine(), platform.machine())
+
+
+def _descriptor(value: Any, name: str, max_bytes: int) -> Descriptor:
+    try:
+        digest, size = value["digest"], value["size"]
+        if _DIGEST.fullmatch(digest) and isinstance(size, int) and 0 <= size <= max_bytes:
+            return Descriptor(str(value.get("mediaType") or ""), digest, size, _embedded(value.get("data"), digest, size))
+        other = _OTHER_DIGEST.fullmatch(digest)
+    except (KeyError, TypeError):
+        other = None
+    if other and other[1] != "sha256":
+        raise ImageUnavailable(f"image {name}: its digests are {other[1]}", hint="build the image with sha256, which Veil checks")
+    raise ImageUnavailable(f"image {name}: a descriptor is malformed or over {max_bytes} bytes", hint="build the image anew")
+
+
+def _embedded(text: Any, digest: str, size: int) -> bytes:
+    """Empty for what is not there, or not the content: that is fetched then."""
+    try:
+        data = base64.b64decode(text or "", validate=True)
+    except (TypeError, ValueError):
+        return b""
+    return data if len(data) == size and sha256(data) == digest else b""
+
+
+def _parse(raw: bytes, name: str) -> dict[str, Any]:
+    if len(raw) > MAX_MANIFEST_BYTES:
+        raise ImageUnavailable(f"image {name}: manifest over {MAX_MANIFEST_BYTES} bytes", hint="this is no usable image")
+    try:
+        document = json.loads(raw)
+    except ValueError:
+        document = None
+    if not isinstance(document, dict):
+        raise ImageUnavailable(f"image {name}: its manifest is no JSON object", hint="the registry or archive is broken")
+    return document

@@ -1,0 +1,63 @@
+"""What a machine's operator gives of registries: to the callers that it trusts, and to all others.
+
+The author of a workload names its images, and the machine fetches them. Unless the operator gives more, an untrusted caller has
+what everybody has: images of public registries, without the operator's logins.
+"""
+
+import contextlib
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from veil.errors import Forbidden, ImageUnavailable
+from veil.outbound.hosts import ANY, Hosts
+from veil.proxies import proxy_for
+from veil.runtime.images.credentials import RegistryLogin, login_for, login_to_use, usable
+from veil.runtime.images.reference import ImageReference
+
+HTTPS_PORT = 443
+
+_THIS_MACHINE = ("localhost", "127.0.0.0/8", "::1")
+"""Where an operator runs a registry of its own, without a certificate."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Registries:
+    """``logins``: the operator's file of them (:mod:`veil.runtime.images.credentials`), which all callers use if they are
+    ``shared``. ``listed``: registries beside public ones for all callers (:class:`veil.outbound.hosts.Hosts`)."""
+
+    logins: Path | None = None
+    shared: bool = False
+    listed: tuple[str, ...] = ()
+
+    def hosts(self, *, trusted: bool) -> Hosts:
+        """Where registries, and what they refer to, may be."""
+        listed = (*self.listed, *_THIS_MACHINE) if trusted else self.listed
+        return Hosts(listed, private=trusted, setting="VEIL_REGISTRY_HOSTS", on="this node")
+
+    def login(self, own: RegistryLogin | None, reference: ImageReference, *, trusted: bool) -> RegistryLogin | None:
+        """The caller's ``own``, or else the operator's if the caller may use it. Blocks. Raises ImageUnavailable for a file of no
+        use."""
+        logins = self.logins if trusted or self.shared else None
+        return login_to_use(own, logins, reference.registry, reference.repository)
+
+    def gives_to_all(self, reference: ImageReference) -> bool:
+        """Whether an image that is here may have come without anything that is the operator's alone. Blocks.
+
+        A registry whose name is not known now was public as far as anybody can tell.
+        """
+        try:
+            if not self.shared and usable(login_for(self.logins, reference.registry, reference.repository)) is not None:
+                return False
+            self.check(reference, trusted=False)
+        except (Forbidden, ImageUnavailable):
+            return False
+        return True
+
+    def check(self, reference: ImageReference, *, trusted: bool) -> None:
+        """Raises Forbidden where the registry's name leads to addresses that the caller may not have asked. Blocks."""
+        hosts, at = self.hosts(trusted=trusted), urlsplit(reference.endpoint)
+        hosts.check_address(at.hostname or "")
+        if ANY not in hosts.listed and proxy_for(reference.endpoint) is None:
+            with contextlib.suppress(OSError):
+                hosts.addresses_of(at.hostname or "", at.port or HTTPS_PORT)

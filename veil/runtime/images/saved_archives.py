@@ -1,0 +1,75 @@
+"""Archives as people have them become OCI image layouts: of `docker save` before Docker 25, of `podman save`, compressed ones.
+
+Source: the Docker image specification 1.2, "combined image JSON and filesystem changeset format".
+"""
+
+import json
+import tarfile
+from pathlib import Path
+from typing import IO, Any
+
+from veil.errors import ImageUnavailable
+from veil.runtime.images.layout_writer import CONFIG_TYPE, LAYER_TYPE, LayoutWriter
+
+HINT = "give one image as `docker save`, `podman save` or `ctr images export` writes it"
+_GZIP = b"\x1f\x8b"
+
+
+def as_layout(archive: Path, scratch: Path) -> Path:
+    """``archive`` itself if it is an OCI image layout, else one in the directory ``scratch``. Raises ImageUnavailable."""
+    try:
+        plain = archive if _is_plain(archive) else _unpacked(archive, scratch / "plain.tar")
+        with tarfile.open(plain, "r:") as tar:
+            if "index.json" in tar.getnames():
+                return plain
+            return _converted(archive, tar, scratch / "layout.tar")
+    except (OSError, EOFError, tarfile.TarError) as error:
+        raise ImageUnavailable(f"{archive}: {error}", hint=HINT) from error
+
+
+def _is_plain(archive: Path) -> bool:
+    try:
+        tarfile.open(archive, "r:").close()
+    except tarfile.ReadError:
+        return False
+    return True
+
+
+def _unpacked(archive: Path, into: Path) -> Path:
+    with tarfile.open(archive, "r|*") as tar, tarfile.open(into, "w") as out:
+        for member in tar:
+            out.addfile(member, tar.extractfile(member) if member.isfile() else None)
+    return into
+
+
+def _converted(archive: Path, tar: tarfile.TarFile, into: Path) -> Path:
+    try:
+        images = json.load(_member(tar, "manifest.json"))
+        if len(images) > 1:
+            names = ", ".join(name for image in images for name in image["RepoTags"] or ["one without a name"])
+            raise ImageUnavailable(f"{archive} holds several images: {names}", hint="save one at a time")
+        _write(tar, images[0], into)
+    except (KeyError, IndexError, TypeError, ValueError, AttributeError) as error:
+        raise ImageUnavailable(f"{archive} holds no image, or not all of one: {error}", hint=HINT) from error
+    return into
+
+
+def _write(tar: tarfile.TarFile, image: dict[str, Any], into: Path) -> None:
+    config = json.load(_member(tar, image["Config"]))
+    with into.open("wb") as file, LayoutWriter(file) as out:
+        described = out.add(CONFIG_TYPE, _member(tar, image["Config"]))
+        layers = []
+        for name in image["Layers"]:
+            layer = _member(tar, name)
+            packed = layer.read(len(_GZIP)) == _GZIP
+            layers.append(out.add(f"{LAYER_TYPE}+gzip" if packed else LAYER_TYPE, layer))
+        platform = {"architecture": config["architecture"], "os": config["os"]}
+        out.finish(described, layers, platform=platform, name=next(iter(image["RepoTags"] or ()), ""))
+
+
+def _member(tar: tarfile.TarFile, name: str) -> IO[bytes]:
+    """Layers that are there twice are links to each other."""
+    file = tar.extractfile(name)
+    if file is None:
+        raise KeyError(name)
+    return file

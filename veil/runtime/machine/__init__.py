@@ -1,0 +1,1 @@
+"""Works on the Linux machine itself: namespaces, mounts, routes, nftables, detached processes."""

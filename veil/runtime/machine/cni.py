@@ -1,0 +1,211 @@
+"""How containers are attached to this machine's network, by the plugins of the Container Network Interface.
+
+Each plugin is a program that reads its configuration from stdin and answers on stdout; one after the other they attach a
+network namespace, and backwards, with what they answered, they detach it. There are two chains, which share the addresses:
+
+- ``ptp`` gives it a link of its own to this machine. Ports, and the way out, are the firewall's
+  (:mod:`veil.agent.network.firewall`).
+- ``bridge`` (an address on the bridge, and the way out through this machine), ``portmap`` (published ports) and ``firewall``
+  (lets the traffic pass) are for machines without nftables. What is on a bridge reaches all that is there.
+
+Source: Container Network Interface specification 0.4.0.
+"""
+
+import asyncio
+import contextlib
+import json
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+from ipaddress import IPv4Network
+from pathlib import Path
+from typing import Any
+
+from veil.child import environment
+from veil.errors import ContainerFailed, NotFound
+from veil.runtime.machine.forwarding import lead_localhost
+from veil.runtime.ports import PortMapping
+
+VERSION = "0.4.0"
+IPAM_PLUGIN = "host-local"
+ADDRESSES = "addresses"
+"""The directory in which it keeps them."""
+
+INTERFACE = "eth0"
+PLUGIN_TIMEOUT_S = 30.0
+ANY_PORT = (PortMapping(host_port=1, container_port=1, protocol="tcp"),)
+"""``portmap`` takes back all that a container published, whichever ports it is told, and nothing when it is told none."""
+AT_ONCE = 2
+"""Plugins wait for each other at the locks of iptables and of addresses: more at a time are not faster."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Attachment:
+    """What attaching gave: needed to detach."""
+
+    address: str
+    """IPv4, without a prefix."""
+    interface: str
+    """This machine's end of it."""
+    result: Mapping[str, Any]
+
+
+class Plugins:
+    """A chain of plugins, by their configurations. ``name`` is the network's: those of one name share its ``addresses``."""
+
+    def __init__(self, configurations: Mapping[str, Mapping[str, Any]], *, name: str, directory: Path, addresses: Path) -> None:
+        self._configurations = configurations
+        self._addresses = addresses / name
+        self._name = name
+        self._directory = directory
+        self._turns = asyncio.Semaphore(AT_ONCE)
+
+    def check(self) -> None:
+        """Raises NotFound when a plugin is not on this machine."""
+        missing = [name for name in (*self._configurations, IPAM_PLUGIN) if not (self._directory / name).exists()]
+        if missing:
+            raise NotFound(
+                f"there is no CNI plugin {', '.join(missing)} in {self._directory}",
+                hint="install containernetworking-plugins, or set VEIL_CNI_PLUGINS to where they are",
+            )
+
+    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
+        """Give ``namespace`` an address. Not to be repeated without :meth:`detach`. Raises ContainerFailed, NotFound."""
+        self.check()
+        result: dict[str, Any] | None = None
+        async with self._turns:
+            for plugin in self._configurations:
+                result = await self._run(plugin, "ADD", id, namespace, ports, result)
+        try:
+            assert result is not None
+            address = str(result["ips"][0]["address"]).partition("/")[0]
+            interface = str(result["interfaces"][0]["name"])
+        except (KeyError, IndexError, TypeError) as error:
+            raise ContainerFailed(f"network of {id}: the plugins gave no address", hint="see their version") from error
+        return Attachment(address=address, interface=interface, result=result)
+
+    async def detach(
+        self, id: str, namespace: Path | None, ports: Sequence[PortMapping], result: Mapping[str, Any] | None
+    ) -> None:
+        """Take it all back; nothing there = done. ``namespace`` None: it is gone. Raises ContainerFailed, NotFound.
+
+        ``result`` None: attaching was cut short, and nobody knows how far it came.
+        """
+        self.check()
+        if result is None:
+            ports, result = ports or ANY_PORT, await asyncio.to_thread(self._begun, id)
+        async with self._turns:
+            for plugin in reversed([*self._configurations]):
+                await self._run(plugin, "DEL", id, namespace, ports, result)
+
+    def _begun(self, id: str) -> dict[str, Any] | None:
+        """What ``firewall`` needs to know the rules of an address that ``host-local`` gave."""
+        for path in self._addresses.glob("*.*.*.*"):
+            with contextlib.suppress(OSError):
+                if path.read_text().split()[:1] == [id]:
+                    return {"cniVersion": VERSION, "ips": [{"version": "4", "address": f"{path.name}/32"}]}
+        return None
+
+    async def _run(
+        self,
+        plugin: str,
+        command: str,
+        id: str,
+        namespace: Path | None,
+        ports: Sequence[PortMapping],
+        result: Mapping[str, Any] | None,
+    ) -> dict[str, Any] | None:
+        configuration = {**self._configurations[plugin], "type": plugin, "cniVersion": VERSION, "name": self._name}
+        if plugin == "portmap":
+            listed = [
+                {"hostPort": port.host_port, "containerPort": port.container_port, "protocol": port.protocol} for port in ports
+            ]
+            configuration["runtimeConfig"] = {"portMappings": listed}
+        if result is not None:
+            configuration["prevResult"] = result
+        variables = {
+            "CNI_COMMAND": command,
+            "CNI_CONTAINERID": id,
+            "CNI_NETNS": str(namespace or ""),
+            "CNI_IFNAME": INTERFACE,
+            "CNI_PATH": str(self._directory),
+            "PATH": os.environ.get("PATH", "/usr/sbin:/usr/bin:/sbin:/bin"),
+        }
+        output = await self._ask(plugin, command, json.dumps(configuration).encode(), variables)
+        return _document(output) if output.strip() else None
+
+    async def _ask(self, plugin: str, command: str, given: bytes, variables: Mapping[str, str]) -> bytes:
+        process = await asyncio.create_subprocess_exec(
+            str(self._directory / plugin),
+            stdin=asyncio.subprocess.PIPE,
+            stdout=asyncio.subprocess.PIPE,
+            stderr=asyncio.subprocess.PIPE,
+            env=dict(variables),
+        )
+        try:
+            async with asyncio.timeout(PLUGIN_TIMEOUT_S):
+                output, complaint = await process.communicate(given)
+        except BaseException as error:
+            with contextlib.suppress(ProcessLookupError):
+                process.kill()
+            await process.wait()
+            if isinstance(error, TimeoutError):
+                raise ContainerFailed(
+                    f"CNI plugin {plugin} {command} took over {PLUGIN_TIMEOUT_S:.0f} s",
+                    hint="something holds the lock of iptables",
+                ) from error
+            raise
+        if process.returncode:
+            words = str((_document(output) or {}).get("msg") or complaint.decode(errors="replace").strip() or "no word")
+            raise ContainerFailed(f"CNI plugin {plugin} {command}: {words}", hint="see the machine's interfaces and iptables")
+        return output
+
+
+class LinkPlugins(Plugins):
+    """A link for each."""
+
+    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
+        attached = await super().attach(id, namespace, ports)
+        if ports:
+            lead_localhost(attached.interface)  # ``portmap`` does the same for a bridge
+        return attached
+
+
+def links(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plugins:
+    """A link for each, with addresses of ``subnet``; ``home`` keeps which are taken."""
+    return LinkPlugins({"ptp": {"ipam": _addresses(home, subnet)}}, name=name, directory=plugins, addresses=home / ADDRESSES)
+
+
+def bridge(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plugins:
+    """The same on one bridge, an interface ``name`` of at most 15 characters."""
+    bridged = {"bridge": name, "isGateway": True, "ipMasq": True, "hairpinMode": True, "ipam": _addresses(home, subnet)}
+    configurations: dict[str, dict[str, Any]] = {
+        "bridge": bridged,
+        "portmap": {"snat": True},
+        "firewall": {"backend": "iptables"},
+    }
+    return Plugins(configurations, name=name, directory=plugins, addresses=home / ADDRESSES)
+
+
+def _addresses(home: Path, subnet: IPv4Network) -> dict[str, Any]:
+    return {
+        "type": IPAM_PLUGIN,
+        "ranges": [[{"subnet": str(subnet)}]],
+        "routes": [{"dst": "0.0.0.0/0"}],
+        "dataDir": str(home / ADDRESSES),
+    }
+
+
+async def remove_interface(name: str) -> None:
+    """Not there = done."""
+    quiet = asyncio.subprocess.DEVNULL
+    process = await asyncio.create_subprocess_exec("ip", "link", "delete", name, env=environment(), stderr=quiet)
+    await process.wait()
+
+
+def _document(output: bytes) -> dict[str, Any]:
+    try:
+        document = json.loads(output)
+    except ValueError:
+        return {}
+    return document if isinstance(document, dict) else {}
