@@ -163,7 +163,7 @@ bench-mesh: setup ## who is alive, 30 nodes beside 30 agents of HashiCorp's serf
 SOAK_MESH_MINUTES ?= 60
 SOAK_MESH_LOSS ?= 10
 soak-mesh: setup ## 10 nodes for an hour at 10 % packet loss; reports false deaths and leaks (root)
-	@$(SUDO) unshare --net $(CURDIR)/$(BIN)/python -m bench.mesh_soak --minutes $(SOAK_MESH_MINUTES) --loss $(SOAK_MESH_LOSS)
+	@$(SUDO) unshare --net $(CURDIR)/$(BIN)/python -m bench.mesh.soak --minutes $(SOAK_MESH_MINUTES) --loss $(SOAK_MESH_LOSS)
 
 .PHONY: bench-services
 bench-services: setup .setup/wireguard-go ## connections between instances of two nodes, by name, beside wireguard-go (two minutes; root)

@@ -25,7 +25,7 @@ from tests.doubles.api import FakeNode, a_workload, an_instance
 from veil.client.blocking import unix_config
 from veil.console.server import Console
 from veil.types import Obj
-from veil.wire.use import ContainerFigures, InstanceUse
+from veil.wire.peers.use import ContainerFigures, InstanceUse
 
 INSTANCES = 5000
 CHANGES_PER_S = 20

@@ -24,7 +24,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from bench.mesh_wires import Wire, wires
+from bench.mesh.wires import Wire, wires
 from veil.agent.network.firewall import Attached, rules
 from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import Network

@@ -17,17 +17,17 @@ from dataclasses import dataclass
 
 import msgspec
 
-from bench.packing import PROFILES, loss_of
+from bench.packing.__main__ import PROFILES, loss_of
 from bench.rounds import measure as measure_rounds
 from veil.errors import ConfigInvalid
-from veil.fhe.ceremony import CeremonyResult, hold_ceremony
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, lookups
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decryptor import ThresholdDecryptor
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.encoding import Encoding, default_encoding
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.evaluation.evaluator import ChildEvaluator
+from veil.fhe.keys.ceremony import CeremonyResult, hold_ceremony
 from veil.fhe.material import Profile
 from veil.identity import Identity
 from veil.types import Epoch, Figures, Secret

@@ -23,7 +23,7 @@ from pathlib import Path
 
 import psutil
 
-from bench.mesh_wires import Wire, wires
+from bench.mesh.wires import Wire, wires
 from bench.wireguard import tunnel
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import networks_in

@@ -21,7 +21,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import asdict, dataclass
 from pathlib import Path
 
-from bench.mesh_wires import Wire, wires
+from bench.mesh.wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
 from veil.agent.network.firewall import gateway_of
 from veil.services.state import Replica, Service, ServiceAddress, ServiceBackend, Space

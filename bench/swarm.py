@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from bench.mesh_wires import wires
+from bench.mesh.wires import wires
 from tests.integration.runtime import private_dockerd
 from veil.errors import NodeUnavailable
 from veil.runtime import daemon

@@ -15,7 +15,7 @@ from pathlib import Path
 import psutil
 from nacl.public import PrivateKey
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 from veil.errors import ConfigInvalid
 
 PROGRAM = "wireguard-go"

@@ -32,14 +32,14 @@ TURN_S = 1.0
 """How late a run may begin because nobody looked."""
 
 
-class Key(NamedTuple):
+class CronJobName(NamedTuple):
     """A CronJob by name."""
 
     namespace: str
     name: str
 
 
-class Api(Protocol):
+class CronJobApi(Protocol):
     """What is asked of the node's API (:class:`veil.client.api.ApiClient`)."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
@@ -63,11 +63,11 @@ class _Followed(NamedTuple):
 class Runs:
     """``mine`` is the API's door for those that this node acts for, ``everybody`` the one for all objects."""
 
-    def __init__(self, mine: Api, everybody: Api, *, now_s: Callable[[], float] = time.time) -> None:
+    def __init__(self, mine: CronJobApi, everybody: CronJobApi, *, now_s: Callable[[], float] = time.time) -> None:
         self._mine = mine
         self._everybody = everybody
         self._now_s = now_s
-        self._followed: dict[Key, _Followed] = {}
+        self._followed: dict[CronJobName, _Followed] = {}
 
     def seen(self, cronjob: Obj) -> None:
         """It is there, maybe changed."""
@@ -87,7 +87,7 @@ class Runs:
                     await self._look(key, followed.since_s)
             await asyncio.sleep(TURN_S)
 
-    async def _look(self, key: Key, since_s: float) -> None:
+    async def _look(self, key: CronJobName, since_s: float) -> None:
         look_s = self._now_s() + LOOK_S
         try:
             cronjob = await self._mine.find(CRONJOBS, key.name, key.namespace)
@@ -106,7 +106,7 @@ class Runs:
         if key in self._followed:
             self._followed[key] = _Followed(since_s, look_s)
 
-    async def _act(self, key: Key, cronjob: Obj, since_s: float) -> None:
+    async def _act(self, key: CronJobName, cronjob: Obj, since_s: float) -> None:
         runs, now_s = await self._runs(key), self._now_s()
         last_s = _seconds((cronjob.get("status") or {}).get("lastScheduleTime", ""))
         found = step(cronjob["spec"], runs, since_s=last_s or (0.0 if any(run.due_s for run in runs) else since_s), now_s=now_s)
@@ -121,18 +121,18 @@ class Runs:
         change = {"status": {"lastScheduleTime": rfc3339(found.begin_s)}}
         await self._mine.patch(CRONJOBS, key.name, change, key.namespace, subresource="status")
 
-    async def _runs(self, key: Key) -> list[Run]:
+    async def _runs(self, key: CronJobName) -> list[Run]:
         found = await self._everybody.list(WORKLOADS, key.namespace, labels=f"{LABEL_CRONJOB}={key.name}")
         return [run_of(one) for one in found["items"]]
 
-    async def _remove(self, key: Key, run: Run) -> None:
+    async def _remove(self, key: CronJobName, run: Run) -> None:
         """Gone already, or another one under the same name by now: nothing to remove."""
         with contextlib.suppress(NotFound, Conflict):
             await self._everybody.delete(WORKLOADS, run.name, key.namespace, uid=run.uid)
 
 
-def _key_of(cronjob: Obj) -> Key:
-    return Key(cronjob["metadata"]["namespace"], cronjob["metadata"]["name"])
+def _key_of(cronjob: Obj) -> CronJobName:
+    return CronJobName(cronjob["metadata"]["namespace"], cronjob["metadata"]["name"])
 
 
 def _seconds(text: str) -> float:

@@ -48,7 +48,7 @@ RETRY_MAX_S = 300.0
 """After failures that may be over soon; with a longer interval that is the longest."""
 
 
-class Key(NamedTuple):
+class GitSourceName(NamedTuple):
     """A GitSource by name."""
 
     namespace: str
@@ -79,7 +79,7 @@ class Followers:
         self._syncer = syncer
         self._ending = ending
         self._chance = chance
-        self._followed: dict[Key, Followed] = {}
+        self._followed: dict[GitSourceName, Followed] = {}
 
     def seen(self, source: Obj) -> None:
         """The source is there, maybe changed: what is under way for another spec ends."""
@@ -106,18 +106,18 @@ class Followers:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
-    def _start(self, key: Key, facts: object, ended: asyncio.Task[None] | None) -> None:
+    def _start(self, key: GitSourceName, facts: object, ended: asyncio.Task[None] | None) -> None:
         task = asyncio.create_task(self._follow(key, ended), name=f"follow {key.namespace}/{key.name}")
         self._followed[key] = Followed(facts, task)
 
-    def _end(self, key: Key) -> asyncio.Task[None] | None:
+    def _end(self, key: GitSourceName) -> asyncio.Task[None] | None:
         known = self._followed.pop(key, None)
         if known is None:
             return None
         known.task.cancel()
         return known.task
 
-    async def _follow(self, key: Key, ended: asyncio.Task[None] | None) -> None:
+    async def _follow(self, key: GitSourceName, ended: asyncio.Task[None] | None) -> None:
         """Sync, wait, and so on, until the source is not this node's any more."""
         if ended is not None:
             await asyncio.wait([ended])
@@ -126,7 +126,7 @@ class Followers:
             failures = failures + 1 if turn.retry_soon else 0
             await asyncio.sleep(self._pause_s(turn.interval_s, failures))
 
-    async def _turn(self, key: Key) -> Turn | None:
+    async def _turn(self, key: GitSourceName) -> Turn | None:
         """Sync the source once, or end it when it is being deleted; None when nothing is left to do for it here."""
         interval_s = INTERVAL_DEFAULT_S
         try:
@@ -151,8 +151,8 @@ class Followers:
         return pause_s * (1 - EARLIER_MAX * self._chance())
 
 
-def _key_of(source: Obj) -> Key:
-    return Key(source["metadata"]["namespace"], source["metadata"]["name"])
+def _key_of(source: Obj) -> GitSourceName:
+    return GitSourceName(source["metadata"]["namespace"], source["metadata"]["name"])
 
 
 def _is_at_rest(source: Obj) -> bool:

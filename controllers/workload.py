@@ -41,14 +41,14 @@ ATTEMPTS_MAX = 6
 RETRY_MAX_S = 2.0
 
 
-class Key(NamedTuple):
+class WorkloadName(NamedTuple):
     """A Workload by name."""
 
     namespace: str
     name: str
 
 
-class Api(Protocol):
+class WorkloadApi(Protocol):
     """What is asked of the node's API (:class:`veil.client.api.ApiClient`)."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
@@ -63,26 +63,28 @@ class Api(Protocol):
 class Reconciler:
     """Brings Workloads to rest, each by itself: never two looks at one at once, and one more look after changes during one."""
 
-    def __init__(self, api: Api, *, now_s: Callable[[], float] = time.monotonic, wall_s: Callable[[], float] = time.time) -> None:
+    def __init__(
+        self, api: WorkloadApi, *, now_s: Callable[[], float] = time.monotonic, wall_s: Callable[[], float] = time.time
+    ) -> None:
         self._api = api
         self._now_s = now_s
         self._wall_s = wall_s
-        self._locks: dict[Key, asyncio.Lock] = {}
-        self._next: set[Key] = set()
-        self._deleted: set[Key] = set()
-        self._missing_s: dict[Key, float] = {}
-        self._timers: dict[Key, asyncio.TimerHandle] = {}
+        self._locks: dict[WorkloadName, asyncio.Lock] = {}
+        self._next: set[WorkloadName] = set()
+        self._deleted: set[WorkloadName] = set()
+        self._missing_s: dict[WorkloadName, float] = {}
+        self._timers: dict[WorkloadName, asyncio.TimerHandle] = {}
         self._tasks: set[asyncio.Task[None]] = set()
 
-    def deleted(self, key: Key) -> None:
+    def deleted(self, key: WorkloadName) -> None:
         """The Workload was seen to be deleted."""
         self._deleted.add(key)
 
-    def exists(self, key: Key) -> None:
+    def exists(self, key: WorkloadName) -> None:
         """The Workload was seen."""
         self._deleted.discard(key)
 
-    async def reconcile(self, key: Key) -> None:
+    async def reconcile(self, key: WorkloadName) -> None:
         """Do what is to be done now for one Workload. Failures are tried again a few times, then left to the next sweep."""
         if key in self._next:
             return
@@ -102,7 +104,7 @@ class Reconciler:
     async def sweep(self) -> None:
         """Look at every Workload that is not at rest, and at Instances without one. Raises what the API raises."""
         workloads = {_key_of(obj): obj for obj in (await self._api.list(WORKLOADS))["items"]}
-        instances: dict[Key, list[Obj]] = {key: [] for key in workloads}
+        instances: dict[WorkloadName, list[Obj]] = {key: [] for key in workloads}
         for obj in (await self._api.list(INSTANCES))["items"]:
             instances.setdefault(_owner_of(obj), []).append(obj)
         for key in self._missing_s.keys() - (instances.keys() - workloads.keys()):
@@ -114,7 +116,7 @@ class Reconciler:
         ]
         await asyncio.gather(*(self.reconcile(key) for key in restless))
 
-    async def _look(self, key: Key) -> None:
+    async def _look(self, key: WorkloadName) -> None:
         workload = await self._api.find(WORKLOADS, key.name, key.namespace)
         found = await self._api.list(INSTANCES, key.namespace, labels=f"{LABEL_WORKLOAD}={key.name}")
         instances: list[Obj] = found["items"]
@@ -133,7 +135,7 @@ class Reconciler:
             log.info("workload %s/%s: %d made, %d removed", key.namespace, key.name, len(step.create), len(step.remove))
         self._look_again(key, [settles_s(workload, obj) for obj in instances])
 
-    def _look_again(self, key: Key, times_s: list[float]) -> None:
+    def _look_again(self, key: WorkloadName, times_s: list[float]) -> None:
         """At the first of ``times_s`` that is still to come."""
         if (timer := self._timers.pop(key, None)) is not None:
             timer.cancel()
@@ -141,13 +143,13 @@ class Reconciler:
         if coming := [at_s for at_s in times_s if at_s > now_s]:
             self._timers[key] = asyncio.get_running_loop().call_later(min(coming) - now_s, self._wake, key)
 
-    def _wake(self, key: Key) -> None:
+    def _wake(self, key: WorkloadName) -> None:
         self._timers.pop(key, None)
         task = asyncio.create_task(self.reconcile(key))
         self._tasks.add(task)
         task.add_done_callback(self._tasks.discard)
 
-    async def _orphaned(self, key: Key, instances: list[Obj]) -> None:
+    async def _orphaned(self, key: WorkloadName, instances: list[Obj]) -> None:
         if instances and key not in self._deleted:
             since_s = self._missing_s.setdefault(key, self._now_s())
             if self._now_s() - since_s < ORPHAN_GRACE_S:
@@ -157,7 +159,7 @@ class Reconciler:
         self._missing_s.pop(key, None)
         self._deleted.discard(key)
 
-    async def _remove(self, key: Key, name: str, uid: str) -> None:
+    async def _remove(self, key: WorkloadName, name: str, uid: str) -> None:
         """Gone already, or another object under the same name by now: nothing to remove."""
         with contextlib.suppress(NotFound, Conflict):
             await self._api.delete(INSTANCES, name, key.namespace, uid=uid)
@@ -172,12 +174,12 @@ def _attempts() -> AsyncRetrying:
     )
 
 
-def _key_of(workload: Obj) -> Key:
-    return Key(workload["metadata"]["namespace"], workload["metadata"]["name"])
+def _key_of(workload: Obj) -> WorkloadName:
+    return WorkloadName(workload["metadata"]["namespace"], workload["metadata"]["name"])
 
 
-def _owner_of(instance: Obj) -> Key:
-    return Key(instance["metadata"]["namespace"], instance["spec"]["workload"])
+def _owner_of(instance: Obj) -> WorkloadName:
+    return WorkloadName(instance["metadata"]["namespace"], instance["spec"]["workload"])
 
 
 class Watcher:

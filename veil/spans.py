@@ -17,7 +17,7 @@ from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import BatchSpanProcessor
 
 from veil import __version__
-from veil.traces import Ended
+from veil.traces import EndedRound
 
 PATH = "/v1/traces"
 """Where collectors take traces over HTTP."""
@@ -61,7 +61,7 @@ class Spans:
         self._provider.add_span_processor(BatchSpanProcessor(exporter))
         self._tracer = self._provider.get_tracer("veil", __version__)
 
-    def tell(self, ended: Ended) -> None:
+    def tell(self, ended: EndedRound) -> None:
         ended_ns = time.time_ns()
         began_ns = ended_ns - round(ended.took_s * 1000) * NS_IN_MS
         whole = int.from_bytes(hashlib.sha256(ended.round).digest()[:SPAN_ID_BYTES])

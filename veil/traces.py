@@ -9,7 +9,7 @@ from typing import NamedTuple
 from veil.errors import ConfigInvalid
 
 
-class Ended(NamedTuple):
+class EndedRound(NamedTuple):
     """A round that ended just now for this node. There is no figure of anybody's in it, and no other member."""
 
     round: bytes
@@ -21,7 +21,7 @@ class Ended(NamedTuple):
     facts: Mapping[str, str | int]
 
 
-_tell: Callable[[Ended], None] | None = None
+_tell: Callable[[EndedRound], None] | None = None
 _close: Callable[[], None] | None = None
 
 
@@ -49,4 +49,4 @@ def end() -> None:
 def round_ended(round: bytes, role: str, took_s: float, steps_ms: Mapping[str, int], **facts: str | int) -> None:
     """Nothing where there is no collector."""
     if _tell is not None:
-        _tell(Ended(round, role, took_s, steps_ms, facts))
+        _tell(EndedRound(round, role, took_s, steps_ms, facts))

@@ -54,7 +54,7 @@ def main() -> None:
     if Layout(directory).record.exists():
         asyncio.run(start.start(Layout(directory), Steps(), ""))
     else:
-        asyncio.run(up.up(Layout(directory), up.Plan(nodes=arguments.nodes, runtime="containerd"), Steps()))
+        asyncio.run(up.up(Layout(directory), up.DevPlan(nodes=arguments.nodes, runtime="containerd"), Steps()))
 
 
 def _start_node(layout: Layout, record: ClusterRecord, name: str) -> None:

@@ -7,11 +7,11 @@ from typing import Any
 
 from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_instance
 from veil import __version__
-from veil.console.entrance import Visitor
+from veil.console.login import Visitor
 from veil.errors import Forbidden
 from veil.objects.assemble import API_VERSION
 from veil.types import Obj, rfc3339
-from veil.wire.use import ContainerFigures, InstanceUse
+from veil.wire.peers.use import ContainerFigures, InstanceUse
 
 PEERS = {name: f"12D3KooW{letter * 44}" for name, letter in (("berlin", "b"), ("paris", "p"), ("oslo", "o"), ("lisbon", "l"))}
 OPERATORS = {"berlin": "0x" + "b1" * 20, "paris": "0x" + "9a" * 20, "oslo": "0x" + "05" * 20, "lisbon": "0x" + "15" * 20}

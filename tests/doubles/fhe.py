@@ -15,11 +15,11 @@ import numpy as np
 from veil.errors import CiphertextInvalid, FheUnavailable, PartialInvalid, VeilError
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.decryption.quorum import Subset, answered, check_quorum, subsets, verdict
 from veil.fhe.encoding import SELECTED_MAX, SLOTS, Encoding, Table, default_encoding
+from veil.fhe.encryption.selection import selecting
 from veil.fhe.pads.batch import Made
 from veil.fhe.ports import Evaluation, Opened
-from veil.fhe.quorum import Subset, answered, check_quorum, subsets, verdict
-from veil.fhe.selection import selecting
 from veil.types import Digest, Epoch, Figures
 
 TELEMETRY, DEMAND, RESULT, PARTIAL = 1, 2, 3, 4

@@ -11,7 +11,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.rounds import Transcript
+from veil.wire.placement.rounds import Transcript
 
 pytestmark = pytest.mark.e2e
 

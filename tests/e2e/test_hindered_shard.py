@@ -18,7 +18,7 @@ from veil.chain.endpoints.rpc import Rpc
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, NotYet
 from veil.identity import Identity
-from veil.placement.ranking import shard_of
+from veil.placement.rules.ranking import shard_of
 from veil.types import Address, Digest, Shard
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id

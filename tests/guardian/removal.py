@@ -10,7 +10,7 @@ from dataclasses import dataclass, field
 from ipaddress import IPv4Address, IPv4Network
 from pathlib import Path
 
-from bench.mesh_wires import NAMESPACES, prefix_of
+from bench.mesh.wires import NAMESPACES, prefix_of
 from tests.guardian.runs import Run
 from veil.agent.network.networks import bridge_name, networks_in
 from veil.errors import VeilError

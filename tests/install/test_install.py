@@ -87,7 +87,8 @@ def test_a_node_and_then_a_member_of_a_committee(version: str, wheel: Path, tmp_
         return
     environment.timed("a member, with the evaluator,", MEMBER_MB, "veil", "evaluator", "install")
     evaluate = (
-        "import asyncio; from veil.fhe.probe import reachable_classes; print(asyncio.run(reachable_classes('plain')).classes)"
+        "import asyncio; from veil.fhe.evaluation.probe import reachable_classes; "
+        "print(asyncio.run(reachable_classes('plain')).classes)"
     )
     assert environment.run("python", "-c", evaluate)
     assert not list(environment.directory.glob("lib/*/site-packages/torch"))

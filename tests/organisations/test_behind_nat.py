@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager
 
 import pytest
 
-from bench.nat_wires import NatWires, ipv6_of, lacks, nat_wires
+from bench.mesh.nat_wires import NatWires, ipv6_of, lacks, nat_wires
 from tests.storms.cluster import MESH_PORT, Cluster, found, machines
 from tests.storms.machine import Machine
 from veil.runtime.daemon import available

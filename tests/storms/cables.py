@@ -2,7 +2,7 @@
 
 import subprocess
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 
 
 class Cable:

@@ -5,7 +5,7 @@ import subprocess
 import time
 from pathlib import Path
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable

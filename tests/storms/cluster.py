@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
-from bench.mesh_wires import Wire, wires
+from bench.mesh.wires import Wire, wires
 from tests.storms.cables import Cable
 from tests.storms.chain import Chain
 from tests.storms.disk import Disk

@@ -30,7 +30,7 @@ CONTAINERD_NAMESPACE = "veil"
 RESTART_S = 2.0
 """How long a service manager waits before it starts again what has ended."""
 
-PARTS = {"meshd": "veil.mesh.meshd", "evald": "veil.fhe.evald", "controllers": "controllers"}
+PARTS = {"meshd": "veil.mesh.meshd", "evald": "veil.fhe.evaluation.evald", "controllers": "controllers"}
 """The node's children, and the word that each has in its command line."""
 
 UP_TIMEOUT_S = 120.0

@@ -10,7 +10,7 @@ import veil
 from veil.child import OUTSIDE, environment
 
 SOURCES = Path(veil.__file__).parent
-PEOPLES = ("cli", "dev", "chain/devchain.py", "fhe/ceremony.py", "runtime/daemon.py")
+PEOPLES = ("cli", "dev", "chain/devchain.py", "fhe/keys/ceremony.py", "runtime/daemon.py")
 """Started by people at their own command line, and with what is theirs alone."""
 
 MESHD = "mesh/child.py"

@@ -10,7 +10,7 @@ import pytest
 
 from veil import traces
 from veil.errors import ConfigInvalid
-from veil.node.faults import Faults
+from veil.node.conditions.faults import Faults
 
 pytest.importorskip("opentelemetry.sdk", reason="the extra `traces` is not installed")
 

@@ -16,7 +16,7 @@ from hatchling.builders.wheel import WheelBuilder
 from veil import __version__
 from veil.cli.nodes.evaluator import installing
 from veil.errors import ConfigInvalid
-from veil.fhe import installed
+from veil.fhe.evaluation import installed
 
 ROOT = Path(__file__).parents[2]
 
@@ -43,7 +43,7 @@ def test_what_is_read_at_run_time_is_in_it(wheel: ZipFile) -> None:
         here = [path.relative_to(ROOT / folder) for path in (ROOT / folder).rglob("*") if path.is_file()]
         assert len(here) >= 3
         assert {f"{inside}/{path}" for path in here} <= names
-    assert {"veil/fhe/evaluator.txt", "veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
+    assert {"veil/fhe/evaluation/evaluator.txt", "veil/controllers/workload.py", "veil/console/static/vendor/preact.js"} <= names
     assert f"veil-{__version__}.data/data/lib/systemd/system/veil-node.service" in names
 
 

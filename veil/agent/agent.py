@@ -42,7 +42,7 @@ from veil.errors import DeadlineExceeded, RuntimeUnavailable, VeilError
 from veil.loops import kept_up
 from veil.runtime.ports import EventKind, Runtime
 from veil.types import Clock, Random, ReplicaKey, SystemRandom
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)

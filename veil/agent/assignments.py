@@ -7,7 +7,7 @@ from veil.agent.status import in_full, same, without_names
 from veil.errors import NotFound
 from veil.rollout.names import instance_name
 from veil.types import ReplicaKey
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 
 
 class Assigned:

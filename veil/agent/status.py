@@ -16,7 +16,7 @@ from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned
 from veil.manifest.job_policies import Says
 from veil.runtime.ports import Container, ContainerState
-from veil.wire.rounds import REASON_MAX_CHARS, InstanceStatus
+from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 BACKOFF_LIMIT_EXCEEDED = "BackoffLimitExceeded"
 CONTAINER_CREATING = "ContainerCreating"

@@ -101,7 +101,7 @@ class Auditor(Protocol):
 
 
 class Previewer(Protocol):
-    """What the newest commit of a GitSource would change. Implemented by :class:`veil.node.previews.Previews`."""
+    """What the newest commit of a GitSource would change. Implemented by :class:`veil.node.gitops.previews.Previews`."""
 
     async def preview(self, namespace: str, name: str) -> Obj:
         """The commit, and each object before and after it. Raises NotFound, Forbidden, and what keeps a sync back."""

@@ -10,7 +10,7 @@ PATH = CLUSTERPOLICIES.path(name=POLICY_NAME, subresource="scheduled")
 
 
 class ScheduleSource(Protocol):
-    """Implemented by :class:`veil.node.scheduled.Schedule`."""
+    """Implemented by :class:`veil.node.timelock_queue.TimelockQueue`."""
 
     async def scheduled(self) -> list[Obj]:
         """Soonest first. Raises ChainUnavailable, Untrusted."""

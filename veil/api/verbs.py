@@ -34,7 +34,7 @@ from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.values import patches
 from veil.manifest.values.selectors import Match, lasting, selector
-from veil.objects import claims
+from veil.objects import volume_claims
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
 from veil.store.objects import ObjectStore
@@ -290,7 +290,7 @@ class Verbs:
         if kind.stored == "GitSource":
             new = with_finalizer(new)
         if kind.stored == "Workload" and live is None:
-            new = claims.placed(new, self._store)
+            new = volume_claims.placed(new, self._store)
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
         admitted: Admitted | None = None

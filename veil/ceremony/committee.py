@@ -11,7 +11,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid, Untrusted
-from veil.fhe.probe import Reachable
+from veil.fhe.evaluation.probe import Reachable
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.manifest.parse import Located, load
 from veil.manifest.validation.validate import validate

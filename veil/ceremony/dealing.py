@@ -10,8 +10,8 @@ from veil.ceremony.epoch_files import check_empty, save_epoch
 from veil.ceremony.keyplan import KeyPlan
 from veil.ceremony.publication import publication
 from veil.errors import ConfigInvalid
-from veil.fhe.ceremony import hold_ceremony
-from veil.fhe.probe import Reachable
+from veil.fhe.evaluation.probe import Reachable
+from veil.fhe.keys.ceremony import hold_ceremony
 from veil.store.projection import Projection
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import digest

@@ -4,7 +4,7 @@ from collections.abc import Mapping, Sequence
 from typing import Literal
 
 from veil.errors import Untrusted
-from veil.fhe.ceremony import CeremonyResult
+from veil.fhe.keys.ceremony import CeremonyResult
 from veil.fhe.material import CircuitMaterial, EpochMaterial
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import encode, sha256

@@ -21,7 +21,7 @@ from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh
 from veil.store.projection import Projection
 from veil.types import Clock, Digest
-from veil.wire.channel import AnchorData, Head
+from veil.wire.channel import AnchorData, LedgerHead
 from veil.wire.codec import decode, encode
 from veil.wire.merkle import root_of
 
@@ -35,7 +35,7 @@ COPIES = 2
 """Other members that get an anchor's data before the anchor."""
 
 
-def leaf_of(head: Head) -> Digest:
+def leaf_of(head: LedgerHead) -> Digest:
     """Hashed twice, so that no inner node can be shown as a leaf."""
     return Digest(keccak(keccak(encode(head))))
 
@@ -67,7 +67,7 @@ class Anchoring:
         """The newest anchor's number that was looked at."""
         self._since_s = clock.monotonic_s()
         """When it came, or this node did."""
-        self._covered: tuple[Head, ...] = ()
+        self._covered: tuple[LedgerHead, ...] = ()
 
     async def sync(self) -> None:
         """Raises Unavailable."""
@@ -92,7 +92,7 @@ class Anchoring:
             self._since_s = self._clock.monotonic_s()
         self._last = last
 
-    async def _heads_under(self, anchor: Anchor) -> tuple[Head, ...]:
+    async def _heads_under(self, anchor: Anchor) -> tuple[LedgerHead, ...]:
         """Those of its heads that are ledgers' here. What is ahead is read first, from whoever has it. Raises Untrusted."""
         data = decode(await self._mesh.get(anchor.data), AnchorData)
         leaves = _leaves(data)

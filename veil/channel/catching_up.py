@@ -22,10 +22,10 @@ from veil.wire.channel import (
     LEDGER_ROWS_MAX,
     PAGE_ROWS,
     Attested,
-    Head,
     HeadsAnswer,
     HeadsQuestion,
     LedgerAnswer,
+    LedgerHead,
     LedgerQuestion,
     Row,
 )
@@ -97,7 +97,7 @@ class CatchingUp:
                 await self.read(peer, head.namespace)
         return True
 
-    def is_ahead(self, head: Head) -> bool:
+    def is_ahead(self, head: LedgerHead) -> bool:
         """Whether a ledger goes on after what this node has of it."""
         return head.number > self._ledgers.of(head.namespace).number
 

@@ -20,7 +20,7 @@ from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
 from veil.channel.proposing import Proposing
 from veil.channel.settling import Settling
-from veil.channel.signatures import Signatures
+from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import Spreading
 from veil.channel.writing import Writing
 from veil.errors import Conflict, VeilError
@@ -60,7 +60,7 @@ class Channel:
         self.address = self._journal.channel
         self.ledgers = Ledgers(self._journal, projection)
         self._members = members = Members(mesh, projection)
-        signatures = Signatures(chain_id, self.address, signer)
+        signatures = ChannelSignatures(chain_id, self.address, signer)
         self._checking = checking = Checking(projection, signatures)
         self.forks = forks = Forks(signatures)
         self._catching_up = catching_up = CatchingUp(

@@ -9,8 +9,8 @@ from collections.abc import Iterable
 
 from msgspec.structs import replace
 
-from veil.channel.signatures import Signatures
-from veil.channel.standing import Seat, Standing, majority
+from veil.channel.authority import Authority, Seat, majority
+from veil.channel.signatures import ChannelSignatures
 from veil.errors import Forbidden, SignatureInvalid, Untrusted
 from veil.store.projection import Projection
 from veil.types import Address
@@ -20,13 +20,13 @@ from veil.wire.channel import RECEIPTS_MAX, Attested, Update
 class Checking:
     """``signatures``: of the cluster's channel."""
 
-    def __init__(self, projection: Projection, signatures: Signatures) -> None:
+    def __init__(self, projection: Projection, signatures: ChannelSignatures) -> None:
         self._projection = projection
         self._signatures = signatures
 
-    def standing(self, update: Update) -> Standing:
+    def standing(self, update: Update) -> Authority:
         """As of the update's block."""
-        return Standing(self._projection, update.block)
+        return Authority(self._projection, update.block)
 
     def check(self, attested: Attested) -> None:
         """Raises Untrusted unless its writer might write and a majority of the home nodes signed for it."""
@@ -38,7 +38,7 @@ class Checking:
         if not seats or count < majority(seats):
             raise Untrusted(f"update {update.number} has the receipts of {count} home nodes, of {len(seats)} there are")
 
-    def check_writer(self, attested: Attested, standing: Standing) -> None:
+    def check_writer(self, attested: Attested, standing: Authority) -> None:
         """Raises SignatureInvalid, Forbidden."""
         update = attested.update
         writer = self._signatures.writer_of(update, attested.signature)

@@ -9,16 +9,16 @@ import logging
 from collections.abc import AsyncGenerator, Iterable
 from contextlib import aclosing
 
+from veil.channel.authority import Seat, majority
 from veil.channel.checking import Checking
 from veil.channel.home import RECEIPT, Reasons
 from veil.channel.members import Members
-from veil.channel.signatures import Signatures
-from veil.channel.standing import Seat, majority
+from veil.channel.signatures import ChannelSignatures
 from veil.errors import Conflict, Forbidden, Unavailable, VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh
 from veil.types import PeerId
-from veil.wire.channel import Attested, Verdict
+from veil.wire.channel import Attested, ReceiptAnswer
 from veil.wire.codec import decode, encode
 
 log = logging.getLogger(__name__)
@@ -36,7 +36,7 @@ class Taken(Conflict):
     instead: Attested
 
 
-class Behind(Conflict):
+class LedgerBehind(Conflict):
     """``peer`` knows a newer state than this node, or another one."""
 
     peer: PeerId
@@ -45,7 +45,7 @@ class Behind(Conflict):
 class Collecting:
     """For any update, whoever wrote it."""
 
-    def __init__(self, mesh: Mesh, members: Members, checking: Checking, signatures: Signatures) -> None:
+    def __init__(self, mesh: Mesh, members: Members, checking: Checking, signatures: ChannelSignatures) -> None:
         self._mesh = mesh
         self._members = members
         self._checking = checking
@@ -64,7 +64,7 @@ class Collecting:
                 f"{len(here)} of {len(seats)} home nodes are there" if seats else "the namespace has no home nodes",
                 hint="the chain takes it all the same, in its own time",
             )
-        verdicts: dict[Seat, Verdict] = {}
+        verdicts: dict[Seat, ReceiptAnswer] = {}
         for group in (here[:1], here[1:]):
             async with aclosing(self._ask(proposal, group)) as answers:
                 async for seat, verdict in answers:
@@ -78,7 +78,7 @@ class Collecting:
                 break  # the others would only be halved
         raise self._why(verdicts, len(seats))
 
-    async def _ask(self, proposal: Attested, seats: Iterable[Seat]) -> AsyncGenerator[tuple[Seat, Verdict], None]:
+    async def _ask(self, proposal: Attested, seats: Iterable[Seat]) -> AsyncGenerator[tuple[Seat, ReceiptAnswer], None]:
         """Their answers as they come; who gives none is left out."""
         asked = {asyncio.create_task(self._verdict(proposal, seat)): seat for seat in seats}
         try:
@@ -92,14 +92,16 @@ class Collecting:
             for task in asked:
                 task.cancel()
 
-    async def _verdict(self, proposal: Attested, seat: Seat) -> Verdict | None:
+    async def _verdict(self, proposal: Attested, seat: Seat) -> ReceiptAnswer | None:
         try:
-            return decode(await self._mesh.request(seat.peer, RECEIPT, encode(proposal), deadline_s=ASK_DEADLINE_S), Verdict)
+            return decode(
+                await self._mesh.request(seat.peer, RECEIPT, encode(proposal), deadline_s=ASK_DEADLINE_S), ReceiptAnswer
+            )
         except VeilError as error:
             log.info("%s gives no receipt: %s", peer_id_text(seat.peer)[-8:], error.message)
             return None
 
-    def _why(self, verdicts: dict[Seat, Verdict], seats: int) -> VeilError:
+    def _why(self, verdicts: dict[Seat, ReceiptAnswer], seats: int) -> VeilError:
         """What was said that helps most."""
         said = {verdict.reason: (seat, verdict) for seat, verdict in verdicts.items()}
         if Reasons.FORBIDDEN in said:
@@ -109,7 +111,7 @@ class Collecting:
             taken.instead = instead
             return taken
         if Reasons.STALE in said:
-            behind = Behind(said[Reasons.STALE][1].message)
+            behind = LedgerBehind(said[Reasons.STALE][1].message)
             behind.peer = said[Reasons.STALE][0].peer
             return behind
         given = sum(bool(verdict.receipt) for verdict in verdicts.values())

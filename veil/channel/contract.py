@@ -14,7 +14,7 @@ from veil.chain.contract import Contract, calldata
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.rpc import LogEntry, Rpc
 from veil.chain.governance.released_code import is_made_by
-from veil.channel.forks import Receipt
+from veil.channel.forks import UpdateReceipt
 from veil.errors import ChainUnavailable, ConfigInvalid, Refused, Untrusted
 from veil.types import Address, Digest, PeerId
 from veil.wire.codec import digest
@@ -81,7 +81,7 @@ class AnchorContract(Protocol):
         """By this node's operator."""
         ...
 
-    async def fork(self, peer: PeerId, first: Receipt, second: Receipt) -> None:
+    async def fork(self, peer: PeerId, first: UpdateReceipt, second: UpdateReceipt) -> None:
         """Take the stake of ``peer``, whose operator gave both receipts."""
         ...
 
@@ -110,7 +110,7 @@ class ChannelContract:
     async def anchor(self, anchor: Anchor) -> None:
         await self._send("anchor", anchor.number, anchor.root, anchor.count, anchor.data)
 
-    async def fork(self, peer: PeerId, first: Receipt, second: Receipt) -> None:
+    async def fork(self, peer: PeerId, first: UpdateReceipt, second: UpdateReceipt) -> None:
         signed = [part for one in (first, second) for part in (_words(one), one.signature)]
         await self._send("fork", peer, *signed)
 
@@ -123,5 +123,5 @@ def _anchor(entry: LogEntry) -> Anchor:
     return Anchor(int(entry.topics[1], 16), Digest(root), count, Digest(data))
 
 
-def _words(receipt: Receipt) -> Sequence[object]:
+def _words(receipt: UpdateReceipt) -> Sequence[object]:
     return receipt.update.namespace, receipt.update.number, digest(receipt.update)

@@ -39,7 +39,7 @@ class View(Protocol):
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class ObjectChange:
     """What is wanted of one object."""
 
     kind: int
@@ -77,7 +77,7 @@ def next_row(
 
 
 @dataclass(frozen=True, slots=True)
-class Draft:
+class UpdateDraft:
     """``update`` is None when nothing is left to do. ``outcomes``: what becomes of each change, in their order, once it
     counts."""
 
@@ -85,7 +85,7 @@ class Draft:
     outcomes: tuple[Generation | VeilError, ...]
 
 
-def draft(ledger: Ledger, changes: Sequence[Change], view: View, *, generation: int, block: int) -> Draft:
+def draft(ledger: Ledger, changes: Sequence[ObjectChange], view: View, *, generation: int, block: int) -> UpdateDraft:
     """The next update of ``ledger`` with all of ``changes`` that fit to what there is. No object is in ``changes`` twice.
 
     ``generation``: the Namespace's. ``block``: the newest one.
@@ -111,7 +111,7 @@ def draft(ledger: Ledger, changes: Sequence[Change], view: View, *, generation: 
         rows.append(row)
         outcomes.append(Generation(row.generation))
     if not rows:
-        return Draft(None, tuple(outcomes))
+        return UpdateDraft(None, tuple(outcomes))
     left = {**ledger.rows, **{(row.kind, ObjectId(row.object_id)): row for row in rows}}
     dropped = _forgotten(left, {(row.kind, ObjectId(row.object_id)) for row in rows}, view)
     floor = max([ledger.floor, *(left.pop(key).generation for key in dropped)])
@@ -124,7 +124,7 @@ def draft(ledger: Ledger, changes: Sequence[Change], view: View, *, generation: 
         dropped=tuple(dropped),
         state=state_of(floor, left.values()),
     )
-    return Draft(update, tuple(outcomes))
+    return UpdateDraft(update, tuple(outcomes))
 
 
 def _last_in(ledger: Ledger, key: Key) -> int:
@@ -186,7 +186,7 @@ def _is_next(row: Row, ledger: Ledger, block: int, view: View) -> bool:
     return row == expected and row.generation % 2 == 0
 
 
-def _stale(change: Change, actual: int) -> Conflict:
+def _stale(change: ObjectChange, actual: int) -> Conflict:
     return Conflict(
         f"object 0x{change.object_id.hex()} is at generation {actual}, not {change.expected} (0: it does not exist)",
         hint="somebody changed it first: read it again, apply the change to what is there now",

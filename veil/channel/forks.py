@@ -5,7 +5,7 @@ import logging
 from collections import OrderedDict
 from dataclasses import dataclass
 
-from veil.channel.signatures import Signatures
+from veil.channel.signatures import ChannelSignatures
 from veil.types import Address
 from veil.wire.channel import Attested, Update
 from veil.wire.codec import digest
@@ -17,7 +17,7 @@ REMEMBERED = 4096
 
 
 @dataclass(frozen=True, slots=True)
-class Receipt:
+class UpdateReceipt:
     """An operator's, for ``update``."""
 
     update: Update
@@ -29,16 +29,16 @@ class Fork:
     """Both are by ``operator``."""
 
     operator: Address
-    first: Receipt
-    second: Receipt
+    first: UpdateReceipt
+    second: UpdateReceipt
 
 
 class Forks:
     """Looks at every receipt that comes by. ``found`` has those that nobody was told of yet."""
 
-    def __init__(self, signatures: Signatures) -> None:
+    def __init__(self, signatures: ChannelSignatures) -> None:
         self._signatures = signatures
-        self._seen: OrderedDict[tuple[bytes, int, Address], Receipt] = OrderedDict()
+        self._seen: OrderedDict[tuple[bytes, int, Address], UpdateReceipt] = OrderedDict()
         self._told: set[tuple[bytes, int, Address]] = set()
         self.found: list[Fork] = []
 
@@ -49,7 +49,7 @@ class Forks:
             operator = self._signatures.receiver_of(update, signature)
             if operator is None:
                 continue
-            key, receipt = (update.namespace, update.number, operator), Receipt(update, signature)
+            key, receipt = (update.namespace, update.number, operator), UpdateReceipt(update, signature)
             before = self._seen.setdefault(key, receipt)
             if digest(before.update) != digest(update) and key not in self._told:
                 log.error("%s signed for two updates with number %d: it answers with its stake", operator, update.number)

@@ -8,19 +8,19 @@ asked, and for nothing else.
 import logging
 from collections.abc import Awaitable, Callable
 
+from veil.channel.authority import Authority
 from veil.channel.checking import Checking
 from veil.channel.drafting import is_drafted
 from veil.channel.forks import Forks
 from veil.channel.journal import ChannelJournal
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
-from veil.channel.signatures import Signatures
-from veil.channel.standing import Standing
+from veil.channel.signatures import ChannelSignatures
 from veil.errors import Conflict, DeadlineExceeded, Untrusted, VeilError
 from veil.mesh.ports import Mesh
 from veil.store.projection import Projection
 from veil.types import PeerId
-from veil.wire.channel import Attested, Verdict
+from veil.wire.channel import Attested, ReceiptAnswer
 from veil.wire.codec import decode, digest, encode
 
 log = logging.getLogger(__name__)
@@ -59,7 +59,7 @@ class Home:
         journal: ChannelJournal,
         ledgers: Ledgers,
         checking: Checking,
-        signatures: Signatures,
+        signatures: ChannelSignatures,
         forks: Forks,
         catch_up: CatchUp,
     ) -> None:
@@ -76,7 +76,7 @@ class Home:
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         return encode(await self.judge(sender, decode(payload, Attested)))
 
-    async def judge(self, sender: PeerId, proposal: Attested) -> Verdict:
+    async def judge(self, sender: PeerId, proposal: Attested) -> ReceiptAnswer:
         """This node's receipt for ``proposal``, or why there is none."""
         self._forks.see(proposal)
         namespace, before = proposal.update.namespace, proposal.update.before
@@ -87,7 +87,7 @@ class Home:
         if refusal is not None and refusal.reason == Reasons.STALE and self._members.block < proposal.update.block:
             await self._until(lambda: self._members.block >= proposal.update.block, SEEN_WITHIN_S)
             refusal = self._refusal(proposal)
-        return refusal or Verdict(receipt=await self._signatures.receive(proposal.update))
+        return refusal or ReceiptAnswer(receipt=await self._signatures.receive(proposal.update))
 
     async def confirm(self, head: Attested) -> bytes:
         """This node's receipt for the newest update of a ledger, for who cannot tell whose the others are; empty for none."""
@@ -104,33 +104,33 @@ class Home:
             return False
         return True
 
-    def _refusal(self, proposal: Attested) -> Verdict | None:
+    def _refusal(self, proposal: Attested) -> ReceiptAnswer | None:
         """None once the update is on disk here, under a number that is its own."""
         update = proposal.update
         ledger, seats = self._ledgers.of(update.namespace), self._members.seats(update.namespace)
         if self._members.own not in {seat.peer for seat in seats}:
-            return Verdict(reason=Reasons.NOT_HOME, message="this node does not sign for that namespace")
+            return ReceiptAnswer(reason=Reasons.NOT_HOME, message="this node does not sign for that namespace")
         if self._journal.is_new:
-            return Verdict(reason=Reasons.ABSTAINS, message="this node does not know yet what there was before its journal")
+            return ReceiptAnswer(reason=Reasons.ABSTAINS, message="this node does not know yet what there was before its journal")
         if digest(update) != ledger.digest and not self._journal.has_signed(update):
             try:
                 self._require_newest(proposal)
             except VeilError as error:
                 reason = Reasons.STALE if isinstance(error, Conflict) else Reasons.FORBIDDEN
-                return Verdict(reason=reason, message=error.message[:500], instead=ledger.head)
+                return ReceiptAnswer(reason=reason, message=error.message[:500], instead=ledger.head)
         taken = self._journal.sign(proposal)
         if taken is None:
             return None
         if digest(taken.update) == digest(update):
-            return Verdict(
+            return ReceiptAnswer(
                 reason=Reasons.ABSTAINS, message="this node may have signed for another update before it lost its journal"
             )
-        return Verdict(reason=Reasons.TAKEN, message="another update came first", instead=taken)
+        return ReceiptAnswer(reason=Reasons.TAKEN, message="another update came first", instead=taken)
 
     def _require_newest(self, proposal: Attested) -> None:
         """Raises Conflict when the update was made of an older state, or a newer one, than this node's; Forbidden, Untrusted."""
         update = proposal.update
-        self._checking.check_writer(proposal, Standing(self._projection, self._members.block))
+        self._checking.check_writer(proposal, Authority(self._projection, self._members.block))
         ledger = self._ledgers.of(update.namespace)
         generation = self._members.generation(update.namespace)
         if not is_drafted(update, ledger, self._projection, generation=generation):

@@ -12,7 +12,7 @@ from functools import lru_cache
 
 from veil.errors import Conflict, LimitExceeded, Untrusted
 from veil.types import Digest, ObjectId
-from veil.wire.channel import LEDGER_ROWS_MAX, Attested, Head, Row, Update
+from veil.wire.channel import LEDGER_ROWS_MAX, Attested, LedgerHead, Row, Update
 from veil.wire.codec import digest
 
 TERM_SHIFT = 24
@@ -70,9 +70,9 @@ class Ledger:
         return digest(self.head.update) if self.head else b""
 
     @property
-    def end(self) -> Head:
+    def end(self) -> LedgerHead:
         """Of a ledger that has a head."""
-        return Head(namespace=self.namespace, number=self.number, update=self.digest)
+        return LedgerHead(namespace=self.namespace, number=self.number, update=self.digest)
 
     def after(self, update: Update, head: Attested | None = None) -> "Ledger":
         """The ledger with the next update, which ``head`` attests.

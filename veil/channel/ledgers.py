@@ -8,7 +8,7 @@ from veil.channel.ledger import Key, Ledger
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Address, Generation, ObjectId
-from veil.wire.channel import Attested, Head, Row
+from veil.wire.channel import Attested, LedgerHead, Row
 from veil.wire.codec import digest
 
 log = logging.getLogger(__name__)
@@ -35,7 +35,7 @@ class Ledgers:
     def all(self) -> list[Ledger]:
         return list(self._known.values())
 
-    def ends(self) -> tuple[Head, ...]:
+    def ends(self) -> tuple[LedgerHead, ...]:
         """By namespace."""
         return tuple(self._known[namespace].end for namespace in sorted(self._known))
 

@@ -1,6 +1,6 @@
 """Who of a namespace's home nodes signs now, as this node sees the chain and the mesh."""
 
-from veil.channel.standing import Seat, Standing
+from veil.channel.authority import Authority, Seat
 from veil.mesh.ports import Mesh, PeerState
 from veil.store.projection import Projection
 from veil.types import ObjectId, PeerId
@@ -31,7 +31,7 @@ class Members:
 
     def seats(self, namespace: bytes) -> tuple[Seat, ...]:
         """The home nodes that sign, in the registry's order."""
-        return Standing(self._projection, self.block).seats(namespace)
+        return Authority(self._projection, self.block).seats(namespace)
 
     def alive(self) -> list[PeerId]:
         """All members that answer, this node first."""
@@ -45,7 +45,7 @@ class Members:
 
     def settler(self, namespace: bytes) -> PeerId | None:
         """Who writes to the chain what a channel leaves: the first that is alive and may, home nodes before others."""
-        standing, alive = Standing(self._projection, self.block), self.alive()
+        standing, alive = Authority(self._projection, self.block), self.alive()
         homes = [seat.peer for seat in standing.seats(namespace) if seat.peer in alive]
         for peer in (*homes, *sorted(alive)):
             row = self._projection.node(peer)

@@ -8,13 +8,13 @@ from dataclasses import replace
 
 from veil.chain.transactions.batching import Batcher
 from veil.channel.catching_up import CatchingUp
-from veil.channel.collecting import Behind, Collecting, Taken, TooFewReceipts
-from veil.channel.drafting import Change, draft
+from veil.channel.collecting import Collecting, LedgerBehind, Taken, TooFewReceipts
+from veil.channel.drafting import ObjectChange, draft
 from veil.channel.forks import Forks
 from veil.channel.ledger import Key
 from veil.channel.ledgers import Ledgers
 from veil.channel.members import Members
-from veil.channel.signatures import Signatures
+from veil.channel.signatures import ChannelSignatures
 from veil.errors import Refused, VeilError
 from veil.store.projection import Projection
 from veil.types import Generation
@@ -42,7 +42,7 @@ class Proposing:
         projection: Projection,
         members: Members,
         ledgers: Ledgers,
-        signatures: Signatures,
+        signatures: ChannelSignatures,
         collecting: Collecting,
         catching_up: CatchingUp,
         forks: Forks,
@@ -58,14 +58,14 @@ class Proposing:
         self._forks = forks
         self._spread = spread
         self._used = used
-        self._together: dict[bytes, Batcher[Change, Generation]] = {}
+        self._together: dict[bytes, Batcher[ObjectChange, Generation]] = {}
 
     async def close(self) -> None:
         """Whoever waits gets ChainUnavailable: what was proposed may still come to count."""
         for together in self._together.values():
             await together.close()
 
-    async def __call__(self, change: Change) -> Generation:
+    async def __call__(self, change: ObjectChange) -> Generation:
         """The object's new generation, once a majority has signed. Raises TooFewReceipts, Conflict, Forbidden, LimitExceeded."""
         namespace = bytes(change.object_id[:16])
         if namespace not in self._together:
@@ -88,7 +88,7 @@ class Proposing:
     def _is_known(self, certified: Attested) -> bool:
         return certified.update.number <= self._ledgers.of(certified.update.namespace).number
 
-    async def _leave(self, changes: Sequence[Change]) -> list[Generation | Exception]:
+    async def _leave(self, changes: Sequence[ObjectChange]) -> list[Generation | Exception]:
         """Each object once in an update: what is wanted of one twice goes into the next."""
         outcomes: dict[int, Generation | Exception] = {}
         while left := [index for index in range(len(changes)) if index not in outcomes]:
@@ -98,7 +98,7 @@ class Proposing:
             outcomes |= dict(zip(indices, found, strict=True))
         return [outcomes[index] for index in range(len(changes))]
 
-    async def _propose(self, changes: Sequence[Change]) -> Outcomes:
+    async def _propose(self, changes: Sequence[ObjectChange]) -> Outcomes:
         """What became of each. Raises what keeps all of them back."""
         namespace = bytes(changes[0].object_id[:16])
         changes = await asyncio.gather(*(self._with_used(change) for change in changes))
@@ -126,7 +126,7 @@ class Proposing:
                 return drafted.outcomes
             except Taken as error:
                 insist = not await self._helps(error.instead)
-            except Behind as error:
+            except LedgerBehind as error:
                 await self._catching_up.read(error.peer, namespace)
         raise TooFewReceipts("others write in the same namespace all the time")
 
@@ -139,6 +139,6 @@ class Proposing:
             return False
         return True
 
-    async def _with_used(self, change: Change) -> Change:
+    async def _with_used(self, change: ObjectChange) -> ObjectChange:
         """An object that is to be made goes on from where one of its name ended."""
         return change if change.expected else replace(change, used=await self._used(change.key))

@@ -26,7 +26,7 @@ _DOMAIN = [
 ]
 
 
-class Signatures:
+class ChannelSignatures:
     """For one contract. ``signer``: this node's operator."""
 
     def __init__(self, chain_id: int, channel: Address, signer: Signer) -> None:

@@ -4,7 +4,7 @@ import logging
 
 from veil.chain.ports import ObjectChain
 from veil.channel.collecting import TooFewReceipts
-from veil.channel.drafting import Change
+from veil.channel.drafting import ObjectChange
 from veil.channel.generations import AHEAD_MAX
 from veil.channel.ledgers import Ledgers
 from veil.channel.proposing import Proposing
@@ -41,7 +41,7 @@ class Writing:
         obstacle = await self._obstacle(kind, object_id, finalizers)
         if not obstacle:
             try:
-                return await self._propose(Change(kind, object_id, expected, envelope))
+                return await self._propose(ObjectChange(kind, object_id, expected, envelope))
             except TooFewReceipts as error:
                 _tell(error.message)
         return await self._settling.apply(kind, object_id, expected, envelope, finalizers=finalizers, tried=not obstacle)
@@ -50,7 +50,7 @@ class Writing:
         """As :meth:`apply_object`. What has finalizers is deleted on the chain, which holds it until they are gone."""
         if kind != NAMESPACE and not await self._obstacle(kind, object_id, 0):
             try:
-                await self._propose(Change(kind, object_id, expected, b""))
+                await self._propose(ObjectChange(kind, object_id, expected, b""))
                 return
             except TooFewReceipts as error:
                 _tell(error.message)

@@ -31,14 +31,14 @@ def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) 
     from veil.dev.layout import Layout
     from veil.dev.needed import check_machine
     from veil.dev.steps import Steps
-    from veil.dev.up import Plan
+    from veil.dev.up import DevPlan
     from veil.dev.up import up as bring_up
 
     layout, steps = Layout(directory.expanduser().resolve()), Steps()
     if replace and layout.record.exists():
         check_machine(runtime)
         take_down(layout, steps)
-    asyncio.run(bring_up(layout, Plan(nodes=nodes, runtime=runtime, capture=capture), steps))
+    asyncio.run(bring_up(layout, DevPlan(nodes=nodes, runtime=runtime, capture=capture), steps))
 
 
 @dev.command()

@@ -12,7 +12,7 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from veil.console.sessions import Halves, Sessions
+from veil.console.sessions import Halves, LoginSessions
 from veil.inbound.web_port import recognised
 
 G = TypeVar("G")
@@ -42,7 +42,7 @@ DATA_POLICY = "default-src 'none'; frame-ancestors 'none'; sandbox"
 """Of what is no page: a browser that is led there shows text."""
 
 
-class Place(NamedTuple):
+class ConsoleAddress(NamedTuple):
     """Where a console is. ``port`` None: any, as behind a proxy or a forwarded port."""
 
     names: Collection[str]
@@ -80,8 +80,8 @@ def halves_of(request: web.Request, cookie: str) -> Halves:
 
 
 def guard(
-    place: Callable[[], Place],
-    sessions: Sessions[G],
+    place: Callable[[], ConsoleAddress],
+    sessions: LoginSessions[G],
     cookie: Callable[[], str],
     found: web.RequestKey[G],
     *,

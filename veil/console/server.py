@@ -1,7 +1,7 @@
 """The console: its pages, the door to a session, and the node's API for whoever has one.
 
-`veil ui` serves it on the loopback of somebody's machine, and a node to all who reach it (:mod:`veil.node.console`). What differs
-is how people come in.
+`veil ui` serves it on the loopback of somebody's machine, and a node to all who reach it (:mod:`veil.node.access.console`). What
+differs is how people come in.
 """
 
 import ssl
@@ -14,10 +14,10 @@ from veil import __version__
 from veil.access.log import AccessLog
 from veil.client.kubeconfig import KubeConfig
 from veil.console import applying, live, pages
-from veil.console.entrance import Entrance, Visitor
-from veil.console.guards import Place, give_headers, guard, halves_of, refusal
+from veil.console.guards import ConsoleAddress, give_headers, guard, halves_of, refusal
+from veil.console.login import Login, Visitor
 from veil.console.relay import pass_on
-from veil.console.sessions import Halves, Sessions
+from veil.console.sessions import Halves, LoginSessions
 from veil.console.upstream import Upstream
 from veil.errors import ConfigInvalid, Forbidden, InvalidInput, Unavailable
 from veil.inbound.web_port import KEPT_S, WebPort
@@ -42,7 +42,7 @@ class Console:
     def __init__(
         self,
         words: Obj,
-        entrance: Entrance | None = None,
+        entrance: Login | None = None,
         *,
         access_log: AccessLog | None = None,
         clock: Clock | None = None,
@@ -51,23 +51,23 @@ class Console:
         self._access_log = access_log
         self._words = words
         self._entrance = entrance
-        self._sessions = Sessions[Visitor](clock or SystemClock(), random or SystemRandom())
+        self._sessions = LoginSessions[Visitor](clock or SystemClock(), random or SystemRandom())
         self._nodes: dict[str, Upstream] = {}
         """By where each is reached: visitors with the same rights share one."""
         self._runner: web.AppRunner | None = None
         self._open_to_all: WebPort | None = None
-        self._place = Place((), None, secure=False)
+        self._place = ConsoleAddress((), None, secure=False)
         self._port = 0
 
     async def listen(self, port: int = 0) -> str:
         """On this machine's loopback. Gives back where it is (``port`` 0: one that is free). Raises ConfigInvalid."""
         await self._begin_at(HOST, port, None, "choose another --port")
-        self._place = Place((HOST, "localhost"), self._port, secure=False)
+        self._place = ConsoleAddress((HOST, "localhost"), self._port, secure=False)
         return f"http://{HOST}:{self._port}/"
 
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, names: Collection[str]) -> int:
         """For browsers anywhere, which call it by one of ``names``. Gives back the port. Raises ConfigInvalid."""
-        self._place = Place(names, None, secure=True)
+        self._place = ConsoleAddress(names, None, secure=True)
         await self._begin_at(host, port, context, "set VEIL_CONSOLE_LISTEN")
         return self._port
 

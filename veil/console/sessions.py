@@ -51,7 +51,7 @@ class _Session(Generic[G]):
         return now_s - self.used_s > IDLE_S or now_s - self.begun_s > LASTS_S
 
 
-class Sessions(Generic[G]):
+class LoginSessions(Generic[G]):
     """All in memory: they end with the process."""
 
     def __init__(self, clock: Clock, random: Random) -> None:

@@ -27,7 +27,7 @@ LOOKS = "See what runs here. This signature costs nothing and changes nothing."
 OPERATES = "Operate this node: whoever has this signature may change and run everything on it. It costs nothing."
 
 
-class Asked(NamedTuple):
+class SigningRequest(NamedTuple):
     account: Address
     text: str
 
@@ -51,7 +51,7 @@ class SigningTexts:
         nonce = base58.b58encode(_NONCE.pack(made_s, raw, random, self._proof(made_s, raw, random, host))).decode()
         return nonce, self._text(account, host, made_s, nonce)
 
-    def read(self, nonce: str, host: str) -> Asked | None:
+    def read(self, nonce: str, host: str) -> SigningRequest | None:
         """What was to be signed at ``host``; None for a nonce that is not of this process, is too old, or was used."""
         try:
             made_s, raw, random, proof = _NONCE.unpack(base58.b58decode(nonce))
@@ -61,7 +61,7 @@ class SigningTexts:
         if not good or nonce in self._used or self._now_s() >= made_s + TEXT_S:
             return None
         account = Address(to_checksum_address(raw))
-        return Asked(account, self._text(account, host, made_s, nonce))
+        return SigningRequest(account, self._text(account, host, made_s, nonce))
 
     def spend(self, nonce: str) -> None:
         """It let somebody in, and does so no more."""

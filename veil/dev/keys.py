@@ -8,8 +8,8 @@ from veil.ceremony.keyplan import ENCODING
 from veil.ceremony.publication import publication
 from veil.chain.client import RegistryChain
 from veil.chain.records import EpochDigests
-from veil.fhe.ceremony import hold_ceremony
 from veil.fhe.circuits.spec import CircuitSpec, epoch_circuits
+from veil.fhe.keys.ceremony import hold_ceremony
 from veil.mesh.blobs import BlobStore
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import digest

@@ -4,7 +4,7 @@ from collections.abc import Callable
 
 from veil.chain.devchain import find_anvil
 from veil.errors import ConfigInvalid, VeilError
-from veil.fhe import installed
+from veil.fhe.evaluation import installed
 from veil.runtime.daemon import available
 from veil.runtime.images.busybox import find_busybox
 

@@ -39,7 +39,7 @@ SITE_PORTS = (8080, 8440)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class DevPlan:
     """What is to be brought up."""
 
     nodes: int
@@ -57,7 +57,7 @@ class _Member:
     directory: Path
 
 
-async def up(layout: Layout, plan: Plan, steps: Steps) -> None:
+async def up(layout: Layout, plan: DevPlan, steps: Steps) -> None:
     """Bring a cluster up in ``layout``. Raises ConfigInvalid when one is there, or when this machine cannot run it."""
     _check(layout, plan, steps)
     record = ClusterRecord(runtime=plan.runtime)
@@ -99,7 +99,7 @@ async def up(layout: Layout, plan: Plan, steps: Steps) -> None:
     say_how_to_go_on(layout, steps)
 
 
-def _check(layout: Layout, plan: Plan, steps: Steps) -> None:
+def _check(layout: Layout, plan: DevPlan, steps: Steps) -> None:
     layout.check()
     known = layout.load()
     if known is not None:
@@ -177,7 +177,7 @@ def _subnet(directory: Path) -> IPv4Network:
     return IPv4Network(f"10.{SUBNETS_FROM + first % SUBNETS_FROM}.{second}.0/24")
 
 
-def _start_node(layout: Layout, record: ClusterRecord, plan: Plan, member: _Member) -> None:
+def _start_node(layout: Layout, record: ClusterRecord, plan: DevPlan, member: _Member) -> None:
     settings = {
         "VEIL_NODE_NAME": member.name,
         "VEIL_NODE_PEERID": peer_id_text(member.identity.peer_id),

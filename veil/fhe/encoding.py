@@ -68,7 +68,7 @@ Size = Annotated[int, msgspec.Meta(ge=0, lt=1 << 60)]
 Sizes = Annotated[tuple[Size, ...], msgspec.Meta(min_length=2, max_length=FINER_SHIFT)]
 
 
-class Resource(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class ResourceScale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     """One resource's sizes, ascending from 0, in the unit of the name. Cells are some of them, from the first to the last."""
 
     name: Name
@@ -89,7 +89,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     version: Literal[4]
     design: Literal["tables"]
     message_bits: Literal[4]
-    resources: Annotated[tuple[Resource, ...], msgspec.Meta(min_length=2, max_length=4)]
+    resources: Annotated[tuple[ResourceScale, ...], msgspec.Meta(min_length=2, max_length=4)]
     """Two with cells, what is left over of which makes the level; then up to two of which there only has to be enough."""
     reference: dict[Name, Size]
     """Of the first two: the unit in which every node measures what it has left over. Public."""
@@ -141,7 +141,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     def digest(self) -> Digest:
         return Digest(hashlib.sha256(self.to_json()).digest())
 
-    def resized(self, resources: tuple[Resource, ...], reference: dict[Name, int] | None = None) -> "Encoding":
+    def resized(self, resources: tuple[ResourceScale, ...], reference: dict[Name, int] | None = None) -> "Encoding":
         """The same for other sizes, or fewer resources. The reference: by default the largest cpu, MEMORY_A_CORE."""
         units = {resource.name: resource.maximum for resource in resources[:CELLED]}
         if "memory_bytes" in units and "cpu_milli" in units:
@@ -206,7 +206,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         had = [self._figure(place, free) / unit for place, unit in enumerate(self._units)]
         return SCALES[self.levels](np.array(had)[:, None, None], self._asked)
 
-    def _rounded_up(self, resource: Resource, figure: int) -> int:
+    def _rounded_up(self, resource: ResourceScale, figure: int) -> int:
         if figure < 0 or figure > resource.maximum:
             raise LimitExceeded(
                 f"one replica asks for more {resource.name} than this key epoch can encode: at most {resource.maximum}",
@@ -229,14 +229,14 @@ DISK_GPU_SLOTS = 288
 GPU_SIZES_MAX = 16
 
 
-def sized(maxima: dict[Name, int]) -> tuple[Resource, ...]:
+def sized(maxima: dict[Name, int]) -> tuple[ResourceScale, ...]:
     """Resources up to these maxima, in this order, cpu and memory first: round sizes, as many as there are slots for."""
     gpus = min(GPU_SIZES_MAX, maxima.get("gpu_count", 0) + 1)
     others = DISK_GPU_SLOTS if len(maxima) > CELLED else 0
     counts = {"disk_bytes": DISK_GPU_SLOTS // gpus, "gpu_count": gpus}
     fine = (FINER_SHIFT - CELLS**2 - others) // CELLED
     return tuple(
-        Resource(
+        ResourceScale(
             name,
             round_sizes(name, maximum, counts.get(name, fine)),
             None if name in counts else round_sizes(name, maximum, CELLS),

@@ -1,11 +1,11 @@
 """Encryptor under the epoch's public key: what nodes use, for telemetry and demands. Needs numpy only."""
 
 from veil.errors import CiphertextInvalid
-from veil.fhe import selection, vectors
 from veil.fhe.encoding import Table, parse_encoding
+from veil.fhe.encryption import selection, vectors
+from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.pads import batch, blinding
 from veil.fhe.pads.difference import add, difference
-from veil.fhe.publickey import PublicKey
 from veil.types import Epoch, Figures
 
 

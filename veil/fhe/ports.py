@@ -1,7 +1,7 @@
 """What placement asks of the cryptography: numbers in, ciphertexts, bits out. Knows nothing of nodes or workloads.
 
 A *vector* is the opaque ciphertext of one candidate's table, or of the slots that one demand selects, of constant size. A
-*result* is the concatenation of bit ciphertexts; :mod:`veil.fhe.decision` says what the bits mean.
+*result* is the concatenation of bit ciphertexts; :mod:`veil.fhe.decryption.decision` says what the bits mean.
 """
 
 from collections.abc import Mapping, Sequence

@@ -26,7 +26,7 @@ _NAME_KINDS = ("dns4", "dns6", "dns")
 IpAddress = IPv4Address | IPv6Address
 
 
-class Place(NamedTuple):
+class TcpAddress(NamedTuple):
     """A TCP port of a machine."""
 
     kind: str
@@ -48,7 +48,7 @@ class Place(NamedTuple):
         return self.ip.is_loopback if self.ip else self.host == "localhost" or self.host.endswith(".localhost")
 
 
-def parse_place(text: str) -> Place:
+def parse_place(text: str) -> TcpAddress:
     """Raises ConfigInvalid for what is no multiaddr of a TCP port."""
     parts = text.split("/")
     kind, host, port = (parts[1], parts[2], parts[4]) if len(parts) == 5 and not parts[0] and parts[3] == "tcp" else ("", "", "")
@@ -62,7 +62,7 @@ def parse_place(text: str) -> Place:
     except ValueError as error:
         hint = f"write it as {_as_multiaddr(text) or FORM}"
         raise ConfigInvalid(f"{text!r} is not a multiaddr of a TCP port", hint=hint) from error
-    return Place(kind, host, int(port))
+    return TcpAddress(kind, host, int(port))
 
 
 def _as_multiaddr(text: str) -> str:
@@ -120,7 +120,7 @@ def parse_announce(texts: Iterable[str], me: PeerId) -> tuple[str, ...]:
     return tuple(str(place) for place in places)
 
 
-def _parse_all(setting: str, texts: Iterable[str], me: PeerId | None) -> list[Place]:
+def _parse_all(setting: str, texts: Iterable[str], me: PeerId | None) -> list[TcpAddress]:
     places = []
     for text in (text.strip() for text in texts):
         try:
@@ -176,10 +176,10 @@ def leads_away(text: str) -> bool:
     return ip is None or not (ip.is_loopback or ip.is_unspecified or ip.is_link_local or ip.is_multicast)
 
 
-def _expanded(place: Place, interfaces: Callable[[], Sequence[IpAddress]], *, local: bool) -> list[Place]:
+def _expanded(place: TcpAddress, interfaces: Callable[[], Sequence[IpAddress]], *, local: bool) -> list[TcpAddress]:
     if place.ip is None or not place.ip.is_unspecified:
         return [place]
     # A socket bound to [::] takes IPv4 as well.
     versions = (4,) if place.kind == "ip4" else (4, 6)
-    found = [Place(f"ip{ip.version}", str(ip), place.port) for ip in interfaces() if ip.version in versions]
-    return found or ([Place("ip4", "127.0.0.1", place.port)] if local else [])
+    found = [TcpAddress(f"ip{ip.version}", str(ip), place.port) for ip in interfaces() if ip.version in versions]
+    return found or ([TcpAddress("ip4", "127.0.0.1", place.port)] if local else [])

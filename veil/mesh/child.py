@@ -16,7 +16,7 @@ from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
 from veil.errors import MeshUnavailable, VeilError, WireInvalid
 from veil.mesh import control
-from veil.mesh.control import Failed, Leave, Ready
+from veil.mesh.control import Leave, Ready, StartFailed
 from veil.types import Secret
 from veil.wire.codec import Message
 
@@ -176,7 +176,7 @@ class Child:
             if isinstance(head, Ready):
                 self.addresses = list(head.addresses)
                 self._settle(None)
-            elif isinstance(head, Failed):
+            elif isinstance(head, StartFailed):
                 self._settle(MeshUnavailable(head.message, hint=head.hint))
             else:
                 self._on_message(head, payload)

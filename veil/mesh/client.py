@@ -25,19 +25,19 @@ from veil.mesh.control import (
     Announce,
     Ask,
     Done,
-    Fetch,
+    FetchBlob,
     GiveUp,
     Linked,
     Locate,
+    MemberSeen,
     Published,
     Push,
-    Seen,
     Serve,
     Served,
     Setup,
 )
 from veil.mesh.feed import Feed
-from veil.mesh.listening import Ports
+from veil.mesh.listening import ListenPorts
 from veil.mesh.messages import PROTOCOL_NAME_MAX
 from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach, Trial
 from veil.mesh.sealing import open_reply, open_request, seal_reply, seal_request
@@ -94,7 +94,7 @@ class LibP2PMesh:
         self._directory = blobs
         self._store = BlobStore(blobs)
         self._listen = tuple(listen)
-        self._ports = Ports(self._listen, ports)
+        self._ports = ListenPorts(self._listen, ports)
         self._preset = preset
         self._capture = capture
         self._mdns = mdns
@@ -201,7 +201,7 @@ class LibP2PMesh:
         alive = [member.peer for member in self._members.values() if member.state is PeerState.ALIVE]
         wanted = [peer for peer in (list(sources) or alive) if peer in self._addresses]
         call = next(self._numbers)
-        head = Fetch(call=call, digest=digest, sources=tuple(wanted), deadline_ms=_milliseconds(deadline_s))
+        head = FetchBlob(call=call, digest=digest, sources=tuple(wanted), deadline_ms=_milliseconds(deadline_s))
         await self._call(call, head, b"", deadline_s)
         return await asyncio.to_thread(self._store.read, digest)
 
@@ -234,7 +234,9 @@ class LibP2PMesh:
 
     # Calls to meshd
 
-    async def _call(self, call: int, head: Ask | Push | Fetch | Locate, payload: bytes, deadline_s: float) -> tuple[Done, bytes]:
+    async def _call(
+        self, call: int, head: Ask | Push | FetchBlob | Locate, payload: bytes, deadline_s: float
+    ) -> tuple[Done, bytes]:
         """Its answer if that is a success or a peer's refusal. Raises whatever error meshd names."""
         future: asyncio.Future[tuple[Done, bytes]] = asyncio.get_running_loop().create_future()
         self._calls[call] = future
@@ -281,7 +283,7 @@ class LibP2PMesh:
                 task = asyncio.create_task(self._serve(head, payload))
                 self._serving.add(task)
                 task.add_done_callback(self._serving.discard)
-            case Seen():
+            case MemberSeen():
                 self._see(head)
             case Linked():
                 metrics.CONNECTIONS.set(head.members)
@@ -318,7 +320,7 @@ class LibP2PMesh:
         if self._opened is not None:
             self._opened.record(receiver, f"opened:{protocol}", content)
 
-    def _see(self, seen: Seen) -> None:
+    def _see(self, seen: MemberSeen) -> None:
         state = PeerState(seen.state)
         after = Member(peer=PeerId(seen.peer), state=state, incarnation=seen.incarnation, metadata=seen.metadata)
         if after.peer == self.peer_id:

@@ -78,7 +78,7 @@ class Push(Message, frozen=True, tag="push"):
     deadline_ms: UInt
 
 
-class Fetch(Message, frozen=True, tag="fetch"):
+class FetchBlob(Message, frozen=True, tag="fetch"):
     call: UInt
     digest: Bytes32
     sources: tuple[Bytes32, ...]
@@ -131,7 +131,7 @@ class Published(Message, frozen=True, tag="published"):
     trials: tuple[Tried, ...] = ()
 
 
-class Failed(Message, frozen=True, tag="failed"):
+class StartFailed(Message, frozen=True, tag="failed"):
     """meshd cannot start, and why; it ends."""
 
     message: str
@@ -155,7 +155,7 @@ class Serve(Message, frozen=True, tag="serve"):
     deadline_ms: UInt
 
 
-class Seen(Message, frozen=True, tag="seen"):
+class MemberSeen(Message, frozen=True, tag="seen"):
     """A member is not what it was."""
 
     peer: Bytes32
@@ -170,8 +170,8 @@ class Linked(Message, frozen=True, tag="linked"):
     members: UInt
 
 
-ToMeshd = Setup | Allow | Announce | Ask | Push | Fetch | Locate | GiveUp | Served | Leave
-FromMeshd = Ready | Published | Failed | Done | Serve | Seen | Linked
+ToMeshd = Setup | Allow | Announce | Ask | Push | FetchBlob | Locate | GiveUp | Served | Leave
+FromMeshd = Ready | Published | StartFailed | Done | Serve | MemberSeen | Linked
 
 _KINDS: dict[str, type[Message]] = {str(kind.__struct_config__.tag): kind for kind in (*get_args(ToMeshd), *get_args(FromMeshd))}
 

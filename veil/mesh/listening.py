@@ -8,7 +8,7 @@ from veil.errors import ConfigInvalid
 from veil.mesh.addresses import parse_place
 
 
-class Ports:
+class ListenPorts:
     """``listen`` are the multiaddrs of the settings, ``file`` keeps what became of them (None: nothing does)."""
 
     def __init__(self, listen: Sequence[str], file: Path | None) -> None:

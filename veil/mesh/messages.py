@@ -40,7 +40,7 @@ ProtocolName = Annotated[str, Meta(min_length=1, max_length=PROTOCOL_NAME_MAX)]
 Nonce = Annotated[bytes, Meta(min_length=16, max_length=16)]
 
 
-class Claim(Message, frozen=True, tag="veil/swim-claim.1"):
+class Statement(Message, frozen=True, tag="veil/swim-claim.1"):
     """One statement about ``peer`` at ``incarnation``.
 
     ``alive`` and ``left`` are signed by the peer itself, ``suspect`` and ``dead`` by an accuser.
@@ -53,7 +53,7 @@ class Claim(Message, frozen=True, tag="veil/swim-claim.1"):
     """Only in ``alive``."""
 
 
-class Frame(Message, frozen=True, tag="veil/swim-frame.1"):
+class SwimFrame(Message, frozen=True, tag="veil/swim-frame.1"):
     """One SWIM message between neighbours, with claims on its back.
 
     ``probe`` asks the receiver to ping ``target``; ``ack`` and ``nack`` answer the ``sequence`` of a ping or probe;
@@ -130,13 +130,13 @@ class Bring(Message, frozen=True, tag="veil/bring.1"):
     peer: Bytes32
 
 
-class Wanted(Message, frozen=True, tag="veil/wanted.1"):
+class ConnectionWanted(Message, frozen=True, tag="veil/wanted.1"):
     """What the neighbour then tells that peer: who wants it. Answered by a Way, which the neighbour passes back."""
 
     peer: Bytes32
 
 
-class Way(Message, frozen=True, tag="veil/way.1"):
+class RelayAnswer(Message, frozen=True, tag="veil/way.1"):
     """``dialled``: a direct connection is there. ``circuit``: what follows on this stream is a connection of the two."""
 
     kind: Literal["dialled", "circuit", "none"]

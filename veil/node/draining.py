@@ -12,7 +12,7 @@ from veil.errors import Conflict, Forbidden, NotFound
 from veil.rollout.names import instance_name
 from veil.store.journal import Binding
 from veil.types import Clock, Obj, ObjectId, ReplicaKey
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 
 ASKED_S = 15.0
 """How long a drain goes on after it was last asked for."""
@@ -29,7 +29,7 @@ LEFT_STATUSES = ("Leaving", "Gone")
 """What the registry says of a node that was a member."""
 
 
-class Placed(Protocol):
+class HeldReplicas(Protocol):
     """The part of the placement service that this uses."""
 
     def bindings(self) -> list[Binding]: ...
@@ -53,7 +53,7 @@ class Draining:
 
     def __init__(
         self,
-        placed: Placed,
+        placed: HeldReplicas,
         *,
         name: Callable[[], str],
         status: Callable[[], str],

@@ -13,8 +13,8 @@ from veil.chain.ports import Registry
 from veil.identity import Identity, cluster_id, peer_id_text
 from veil.mesh.addresses import ADDRESSES_MAX, leads_away
 from veil.mesh.ports import Mesh
-from veil.node.dialled import judge
-from veil.node.epochs.claims import ShareClaims
+from veil.node.conditions.reachability import judge
+from veil.node.epochs.share_ownership import ShareClaims
 from veil.store.journal import Journal
 from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES, NodeRow

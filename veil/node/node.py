@@ -23,10 +23,11 @@ from veil.errors import ConfigInvalid
 from veil.identity import peer_id_text
 from veil.loops import kept_up
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
-from veil.node.disk import CHECK_S
+from veil.node.conditions.disk import CHECK_S
+from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
-from veil.node.funds import PERIOD_S as FUNDS_S
+from veil.node.gitops.sources import SOURCES_S
 from veil.node.hours import is_within
 from veil.node.instances.desired import desired_instances
 from veil.node.instances.wanted import drop_foreign_instances, ending_replicas, visible_to_controllers, wanted_replicas
@@ -39,9 +40,8 @@ from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
 from veil.node.runtimes import daemon_socket, leave_room
 from veil.node.sites.certificates import PERIOD_S as CERTIFICATES_S
-from veil.node.sources import SOURCES_S
-from veil.node.starting import until_available
-from veil.placement.eligibility import WORKLOAD
+from veil.node.startup import until_available
+from veil.placement.rules.eligibility import WORKLOAD
 from veil.services.supervisor import PERIOD_S as SERVICES_S
 from veil.store.envelopes import envelope_of
 from veil.store.objects import Gone

@@ -13,7 +13,7 @@ from veil.mesh.ports import Mesh, PeerState
 from veil.objects.pushes import Pushes
 from veil.types import Digest, PeerId, Random
 from veil.wire.codec import decode, encode
-from veil.wire.kept import KEPT_MAX, Kept
+from veil.wire.peers.kept import KEPT_MAX, KeptContents
 
 COPIES = 2
 """How many other members keep a content; all of them where there are fewer."""
@@ -98,20 +98,20 @@ class Copies:
         unsure = [digest for digest in digests if len(self._holders.get(digest, set()).intersection(living)) < enough]
         asked = self._in_order(living, ())[:ASKED_MAX]
         for first in range(0, len(unsure), KEPT_MAX):
-            question = encode(Kept(digests=tuple(unsure[first : first + KEPT_MAX])))
+            question = encode(KeptContents(digests=tuple(unsure[first : first + KEPT_MAX])))
             await asyncio.gather(*(self._ask(peer, question) for peer in asked))
 
     async def _ask(self, peer: PeerId, question: bytes) -> None:
         try:
-            answer = decode(await self._mesh.request(peer, KEPT_PROTOCOL, question), Kept)
+            answer = decode(await self._mesh.request(peer, KEPT_PROTOCOL, question), KeptContents)
         except (Unavailable, Untrusted):
             return  # an older version does not know the question: it is pushed what it may have
         for digest in answer.digests:
             self._holders.setdefault(Digest(digest), set()).add(peer)
 
     async def _serve(self, _: PeerId, payload: bytes) -> bytes:
-        asked = decode(payload, Kept).digests
-        return encode(Kept(digests=tuple([digest for digest in asked if await self._mesh.has(Digest(digest))])))
+        asked = decode(payload, KeptContents).digests
+        return encode(KeptContents(digests=tuple([digest for digest in asked if await self._mesh.has(Digest(digest))])))
 
     async def complete(self, digests: Collection[Digest], homes: Collection[PeerId]) -> bool:
         """Push what too few members keep to others that are alive; whether all have their copies now.

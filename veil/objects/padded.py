@@ -17,7 +17,7 @@ from veil.types import ClusterId, Digest, Epoch, ObjectId, PeerId, Secret
 from veil.wire.codec import Message, decode, encode, sha256
 from veil.wire.merkle import led_to
 from veil.wire.objects import Demand, Resources
-from veil.wire.pads import PaddedDemand, PadsVoucher
+from veil.wire.placement.pads import PaddedDemand, PadsVoucher
 from veil.wire.signed import Signed, open_signed, verify_signature
 
 

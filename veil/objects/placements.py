@@ -3,7 +3,7 @@
 from veil.objects.assemble import API_VERSION
 from veil.store.rows import LogRow
 from veil.types import Obj
-from veil.wire.rounds import LeafBatch
+from veil.wire.placement.rounds import LeafBatch
 
 
 def placements(row: LogRow, batch: LeafBatch | None) -> list[Obj]:

@@ -16,7 +16,7 @@ from veil.gitops.finalizer import spared, terminating, with_finalizer
 from veil.identity import peer_id_text
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Member, Mesh
-from veil.objects import claims, revisions
+from veil.objects import revisions, volume_claims
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.objects.assemble import assemble
 from veil.objects.contents import Contents
@@ -32,7 +32,7 @@ from veil.wire.codec import Message, decode
 from veil.wire.images import EVERY_IMAGE, ImageList
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import KINDS, Body, Envelope, Resources
-from veil.wire.rounds import LeafBatch
+from veil.wire.placement.rounds import LeafBatch
 
 log = logging.getLogger(__name__)
 
@@ -125,14 +125,14 @@ class ChainReader:
         names = {(envelope.kind, *_key(envelope)) for _, envelope in rows}
         for kind in ANCHORED_KINDS:
             for obj in self._store.list(kind):
-                if claims.belongs_to_a_workload(obj):
+                if volume_claims.belongs_to_a_workload(obj):
                     continue
                 key = (obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
                 if (kind, *key) not in names:
                     self._store.delete(kind, *key)
                     if kind == "Workload":
                         revisions.forget(self._store, *key)
-                        claims.forget(self._store, *key)
+                        volume_claims.forget(self._store, *key)
         known = {row.object_id for row, _ in rows}
         self._done = {of: done for of, done in self._done.items() if of in known}
 
@@ -196,10 +196,10 @@ class ChainReader:
         obj = self._store.put(obj)
         if envelope.kind == "Workload" and "template" in obj["spec"]:
             revisions.keep(self._store, obj)
-            claims.keep(self._store, obj)
+            volume_claims.keep(self._store, obj)
         elif envelope.kind == "Workload" and parts.complete:  # a right to read it has ended: for what it was before, too
             revisions.forget(self._store, *_key(envelope))
-            claims.forget(self._store, *_key(envelope))
+            volume_claims.forget(self._store, *_key(envelope))
         self._done[row.object_id] = (self._version(row, envelope), parts.complete)
         self.incomplete += not parts.complete
 

@@ -25,7 +25,7 @@ from veil.manifest.sidecars import lasting
 from veil.manifest.split import ObjectParts, with_room
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
-from veil.objects import claims
+from veil.objects import volume_claims
 from veil.objects.announcing import Announcing
 from veil.objects.assemble import with_spec
 from veil.objects.canonical import Admitted, make_envelope
@@ -241,7 +241,9 @@ class ChainWriter:
                 "there is no active key epoch, so the resources cannot be sealed: nothing was sent",
                 hint="an administrator publishes one with `veil key ceremony`; on a new cluster wait until it is ready",
             )
-        parts = replace(wanted.parts, resources=with_room(wanted.parts.resources, claims.room_bytes(wanted.parts, self._store)))
+        parts = replace(
+            wanted.parts, resources=with_room(wanted.parts.resources, volume_claims.room_bytes(wanted.parts, self._store))
+        )
         return await seal_parts(parts, keys, homes, self._contents(parts))
 
     def _contents(self, parts: ObjectParts) -> Contents:

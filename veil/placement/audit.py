@@ -14,24 +14,24 @@ from enum import StrEnum
 
 from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid, SignatureInvalid, WireInvalid
 from veil.fhe.ports import Opened
-from veil.placement.bindings import is_signed
 from veil.placement.committee.exclusions import read_exclusions
-from veil.placement.decision import candidates_in_order, shown_max
-from veil.placement.draws import read_result
-from veil.placement.eligibility import anchored, anchored_demand
-from veil.placement.leaves import proves
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_signed
+from veil.placement.log.leaves import proves
 from veil.placement.messages import read_commits, read_round
-from veil.placement.ranking import shard_of
+from veil.placement.rules.decision import candidates_in_order, shown_max
+from veil.placement.rules.draws import read_result
+from veil.placement.rules.eligibility import anchored, anchored_demand
+from veil.placement.rules.ranking import shard_of
 from veil.store.rows import LogRow
 from veil.types import Digest, ObjectId, PeerId, Shard, Term
 from veil.wire.codec import sha256
 from veil.wire.merkle import leaf_hash, root_of
-from veil.wire.rounds import Bound, Countersigned, Inputs, Leaf, LeafBatch, Open, Partial, Transcript, transcript_root
+from veil.wire.placement.rounds import Bound, Countersigned, Inputs, Leaf, LeafBatch, Open, Partial, Transcript, transcript_root
 from veil.wire.signed import Signed, open_signed
 
 
-class State(StrEnum):
+class CheckState(StrEnum):
     """Of one check, in the order in which they count."""
 
     LIE = "lie"
@@ -45,7 +45,7 @@ class Result:
     """One check. ``liars`` are named where what they signed shows it; a lie without any is one whose author cannot be told."""
 
     check: str
-    state: State
+    state: CheckState
     message: str
     liars: tuple[PeerId, ...] = ()
 
@@ -82,9 +82,9 @@ class Report:
     results: tuple[Result, ...]
 
     @property
-    def state(self) -> State:
+    def state(self) -> CheckState:
         states = {result.state for result in self.results}
-        return next((state for state in (State.LIE, State.MISSING) if state in states), State.OK)
+        return next((state for state in (CheckState.LIE, CheckState.MISSING) if state in states), CheckState.OK)
 
     @property
     def liars(self) -> tuple[PeerId, ...]:
@@ -148,9 +148,11 @@ def audit(local: Local, evidence: Evidence) -> Report:
 def _log(case: _Case) -> Result:
     row = case.evidence.row
     if case.local.ranking.counts(row):
-        return Result("log", State.OK, f"append {row.sequence} of shard {row.shard} is on chain, by a coordinator of its term")
+        return Result(
+            "log", CheckState.OK, f"append {row.sequence} of shard {row.shard} is on chain, by a coordinator of its term"
+        )
     message = f"{row.sender}, who appended it, is not among the first ranks of the shard then"
-    return Result("log", State.LIE, message, case.appended_by)
+    return Result("log", CheckState.LIE, message, case.appended_by)
 
 
 def _batch(case: _Case) -> Result | None:
@@ -159,9 +161,9 @@ def _batch(case: _Case) -> Result | None:
         return _missing(case, "leaves", "batch", "nobody reachable has the leaves of the append")
     sound = (batch.shard, batch.sequence, len(batch.leaves)) == (row.shard, row.sequence, row.count)
     if sound and root_of([Digest(leaf) for leaf in batch.leaves]) == row.root and case.evidence.index < len(batch.leaves):
-        return Result("leaves", State.OK, "the leaves have the digest and the root that the chain has")
+        return Result("leaves", CheckState.OK, "the leaves have the digest and the root that the chain has")
     message = "what the chain names as the append's leaves does not have the append's root"
-    return Result("leaves", State.LIE, message, case.appended_by)
+    return Result("leaves", CheckState.LIE, message, case.appended_by)
 
 
 def _contract(case: _Case) -> Result | None:
@@ -169,8 +171,8 @@ def _contract(case: _Case) -> Result | None:
     if case.evidence.verified is None:
         return _missing(case, "contract", "verified", "the contract was not asked") if "verified" in case.evidence.gaps else None
     if case.evidence.verified:
-        return Result("contract", State.OK, "the contract verifies the leaf's Merkle proof")
-    return Result("contract", State.LIE, "the contract does not verify the leaf's proof: an RPC endpoint lies")
+        return Result("contract", CheckState.OK, "the contract verifies the leaf's Merkle proof")
+    return Result("contract", CheckState.LIE, "the contract does not verify the leaf's proof: an RPC endpoint lies")
 
 
 def _leaf(case: _Case) -> Result | None:
@@ -182,10 +184,10 @@ def _leaf(case: _Case) -> Result | None:
     place = (bound.shard, bound.sequence, bound.root) == (row.shard, row.sequence, row.root)
     if place and leaf_hash(bound.leaf) == batch.leaves[case.evidence.index] and proves(bound):
         case.leaf = bound.leaf
-        return Result("leaf", State.OK, "its Merkle proof leads to the root on chain")
+        return Result("leaf", CheckState.OK, "its Merkle proof leads to the root on chain")
     giver = (case.evidence.bound_from,) if case.evidence.bound_from else ()
     return Result(
-        "leaf", State.LIE, "what was given as the leaf is not the one on chain, or its proof does not lead there", giver
+        "leaf", CheckState.LIE, "what was given as the leaf is not the one on chain, or its proof does not lead there", giver
     )
 
 
@@ -201,16 +203,16 @@ def _opening(case: _Case) -> Result | None:
     try:
         opened, inputs = read_round(local, transcript.open, transcript.inputs)
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("opening", State.LIE, f"opening or inputs are forged: {error.message}", case.kept_by)
+        return Result("opening", CheckState.LIE, f"opening or inputs are forged: {error.message}", case.kept_by)
     if case.evidence.coordinator is not None and case.evidence.coordinator_from != transcript.open.signer:
-        return Result("opening", State.MISSING, "the transcript was given by another node than the round's coordinator")
+        return Result("opening", CheckState.MISSING, "the transcript was given by another node than the round's coordinator")
     coordinator, shard, term = PeerId(transcript.open.signer), Shard(opened.shard), Term(opened.term)
     known = local.view.term_members(term)
     ranked = coordinator in local.ranking.coordinators(shard, term) if known else _is_proven(local, coordinator)
     if shard != shard_of(ObjectId(opened.object_id)) or shard != case.evidence.row.shard or not ranked:
-        return Result("opening", State.LIE, "who opened the round is not among the first ranks of its shard", (coordinator,))
+        return Result("opening", CheckState.LIE, "who opened the round is not among the first ranks of its shard", (coordinator,))
     case.opened, case.inputs, case.coordinator = opened, inputs, coordinator
-    return Result("opening", State.OK, "opening and inputs are signed by a coordinator of the shard")
+    return Result("opening", CheckState.OK, "opening and inputs are signed by a coordinator of the shard")
 
 
 def _is_proven(local: Local, peer: PeerId) -> bool:
@@ -224,12 +226,14 @@ def _inputs(case: _Case) -> Result | None:
     try:
         case.commits = read_commits(case.local, case.opened, case.inputs)
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("inputs", State.LIE, f"the inputs hold a commitment that is none: {error.message}", (case.coordinator,))
+        return Result(
+            "inputs", CheckState.LIE, f"the inputs hold a commitment that is none: {error.message}", (case.coordinator,)
+        )
     digests = list(case.commits.values())
     copied = tuple(peer for index, (peer, digest) in enumerate(case.commits.items()) if digest in digests[:index])
     if copied:
-        return Result("inputs", State.LIE, "a candidate committed to the ciphertext of another one", copied)
-    return Result("inputs", State.OK, f"{len(digests)} candidates signed the commitments")
+        return Result("inputs", CheckState.LIE, "a candidate committed to the ciphertext of another one", copied)
+    return Result("inputs", CheckState.OK, f"{len(digests)} candidates signed the commitments")
 
 
 def _left_out(case: _Case) -> Result | None:
@@ -240,9 +244,9 @@ def _left_out(case: _Case) -> Result | None:
     try:
         exclusions = read_exclusions(case.local, opened, transcript.exclusions, coordinator)
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("left out", State.LIE, f"who was left out, and why, is forged: {error.message}", case.kept_by)
+        return Result("left out", CheckState.LIE, f"who was left out, and why, is forged: {error.message}", case.kept_by)
     named = ", ".join(f"{exclusion.peer.hex()[:16]} ({exclusion.reason})" for exclusion in exclusions)
-    return Result("left out", State.OK, f"left out, as members were told: {named}" if named else "nobody was left out")
+    return Result("left out", CheckState.OK, f"left out, as members were told: {named}" if named else "nobody was left out")
 
 
 def _one_story(case: _Case) -> Result | None:
@@ -251,14 +255,14 @@ def _one_story(case: _Case) -> Result | None:
     if kept is None or own is None or case.coordinator is None:
         return None
     if (kept.open, kept.inputs, kept.exclusions) == (own.open, own.inputs, own.exclusions):
-        return Result("one story", State.OK, "this member was sent the same opening, inputs and reasons")
+        return Result("one story", CheckState.OK, "this member was sent the same opening, inputs and reasons")
     try:
         opened, _ = read_round(case.local, own.open, own.inputs)
         read_exclusions(case.local, opened, own.exclusions, PeerId(own.open.signer))
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("one story", State.MISSING, f"this node's own transcript does not hold together: {error.message}")
+        return Result("one story", CheckState.MISSING, f"this node's own transcript does not hold together: {error.message}")
     message = "the coordinator signed another opening, other inputs or reasons for this member than it shows now"
-    return Result("one story", State.LIE, message, (PeerId(own.open.signer),))
+    return Result("one story", CheckState.LIE, message, (PeerId(own.open.signer),))
 
 
 def _named(case: _Case) -> Result | None:
@@ -273,13 +277,13 @@ def _named(case: _Case) -> Result | None:
         opened.epoch,
     )
     if not same or leaf.replica not in opened.replicas or leaf.peer not in opened.candidates:
-        return Result("named", State.LIE, "the leaf is of another round, workload or candidate", case.answers_for_leaf)
+        return Result("named", CheckState.LIE, "the leaf is of another round, workload or candidate", case.answers_for_leaf)
     if transcript_root(transcript.open, transcript.inputs, Digest(transcript.evaluation)) != leaf.transcript:
         message = "the leaf names another opening, other inputs or another evaluation than the transcript"
         sure = case.evidence.coordinator is not None or transcript.evaluation == case.evidence.evaluation
         both = case.coordinator in case.answers_for_leaf
-        return Result("named", State.LIE, message, (case.coordinator,) if sure and both else ())
-    return Result("named", State.OK, "the leaf names exactly this opening, these inputs and this evaluation")
+        return Result("named", CheckState.LIE, message, (case.coordinator,) if sure and both else ())
+    return Result("named", CheckState.OK, "the leaf names exactly this opening, these inputs and this evaluation")
 
 
 def _demand(case: _Case) -> Result | None:
@@ -290,12 +294,12 @@ def _demand(case: _Case) -> Result | None:
     object_id = ObjectId(opened.object_id)
     found, demand = anchored(case.local.view, object_id), anchored_demand(case.local.view, object_id, opened.epoch)
     if found is None or demand is None or found.generation != opened.generation:
-        return Result("demand", State.SKIPPED, "the chain has that generation, or its demand, no more")
+        return Result("demand", CheckState.SKIPPED, "the chain has that generation, or its demand, no more")
     if demand.resources != found.envelope.resources:
-        return Result("demand", State.SKIPPED, "the workload's demand is being replaced")
+        return Result("demand", CheckState.SKIPPED, "the workload's demand is being replaced")
     if demand.demand != opened.demand:
-        return Result("demand", State.LIE, "the round decided about another demand than the workload's", (case.coordinator,))
-    return Result("demand", State.OK, "the round decided about the demand that the chain has of the workload")
+        return Result("demand", CheckState.LIE, "the round decided about another demand than the workload's", (case.coordinator,))
+    return Result("demand", CheckState.OK, "the round decided about the demand that the chain has of the workload")
 
 
 # the decision
@@ -308,25 +312,25 @@ def _partials(case: _Case) -> Result | None:
     if transcript is None:
         return _missing(case, "partials", "coordinator", "the coordinator's transcript, which has all partials, is not at hand")
     if parts is None or parts.key_epoch.epoch != opened.epoch:
-        return Result("partials", State.MISSING, f"the keys of epoch {opened.epoch} are not those that this node works with")
+        return Result("partials", CheckState.MISSING, f"the keys of epoch {opened.epoch} are not those that this node works with")
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
     root = transcript_root(transcript.open, transcript.inputs, Digest(transcript.evaluation))
     quorums: set[tuple[int, ...]] = set()
     for signed in transcript.partials:
         partial = _signed_partial(case, signed, committee)
         if partial is None:
-            return Result("partials", State.LIE, "a partial is not signed by the member that it names", (case.coordinator,))
+            return Result("partials", CheckState.LIE, "a partial is not signed by the member that it names", (case.coordinator,))
         if (partial.round, partial.transcript, partial.evaluation) != (opened.round, root, transcript.evaluation):
-            return Result("partials", State.LIE, "a partial is of another round or decision", (case.coordinator,))
+            return Result("partials", CheckState.LIE, "a partial is of another round or decision", (case.coordinator,))
         case.partials[partial.member] = partial
         quorums.add(partial.members)
     quorum = next(iter(quorums))
     if len(quorums) > 1 or not set(case.partials) <= set(quorum) or len(case.partials) < parts.key_epoch.threshold:
         case.partials.clear()
-        return Result("partials", State.LIE, "they are not those of enough members of one quorum", (case.coordinator,))
+        return Result("partials", CheckState.LIE, "they are not those of enough members of one quorum", (case.coordinator,))
     silent = sorted(set(quorum) - set(case.partials))
     note = f"; member {', '.join(map(str, silent))} of the quorum is not among them" if silent else ""
-    return Result("partials", State.OK, f"{len(case.partials)} members of the committee signed theirs{note}")
+    return Result("partials", CheckState.OK, f"{len(case.partials)} members of the committee signed theirs{note}")
 
 
 def _signed_partial(case: _Case, signed: Signed, committee: Sequence[PeerId]) -> Partial | None:
@@ -343,7 +347,7 @@ def _decision(case: _Case) -> Result | None:
     if not case.partials or transcript is None or opened is None or parts is None or leaf is None or case.coordinator is None:
         return None
     if sha256(transcript.result) != transcript.evaluation:
-        return Result("decision", State.LIE, "the result is not the one that the members signed", (case.coordinator,))
+        return Result("decision", CheckState.LIE, "the result is not the one that the members signed", (case.coordinator,))
     found = _opened(case, opened, transcript.result)
     if isinstance(found, Result):
         return found
@@ -351,14 +355,14 @@ def _decision(case: _Case) -> Result | None:
     order = candidates_in_order(parts.key_epoch, opened, places, found.bits)[: shown_max(len(opened.replicas))]
     if leaf.peer not in order:
         message = "the decision does not name the winner at a place that is offered"
-        return Result("decision", State.LIE, message, case.answers_for_leaf)
+        return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
     if leaf.checked and not found.checked:
-        return Result("decision", State.LIE, "the leaf says that it was checked, and it was not", case.answers_for_leaf)
+        return Result("decision", CheckState.LIE, "the leaf says that it was checked, and it was not", case.answers_for_leaf)
     if found.liars:
         liars = tuple(PeerId(parts.key_epoch.committee[member - 1]) for member in found.liars)
-        return Result("decision", State.LIE, "it names the winner in spite of a wrong partial", liars)
+        return Result("decision", CheckState.LIE, "it names the winner in spite of a wrong partial", liars)
     note = "" if found.checked else "; no member more than needed took part, so a wrong partial would not show"
-    return Result("decision", State.OK, f"the partials open to a decision that names the winner{note}")
+    return Result("decision", CheckState.OK, f"the partials open to a decision that names the winner{note}")
 
 
 def _opened(case: _Case, opened: Open, result: bytes) -> Opened | Result:
@@ -370,14 +374,16 @@ def _opened(case: _Case, opened: Open, result: bytes) -> Opened | Result:
         _, ciphertexts = read_result(opened, result)
         return parts.combiner.open(ciphertexts, quorum, {member: one.partial for member, one in case.partials.items()})
     except PartialInvalid as error:
-        return Result("decision", State.LIE, f"a partial is malformed: {error.message}", (committee[error.member - 1],))
+        return Result("decision", CheckState.LIE, f"a partial is malformed: {error.message}", (committee[error.member - 1],))
     except DecryptionDisputed:
-        return Result("decision", State.LIE, "the partials contradict each other; who gave a wrong one cannot be told from them")
+        return Result(
+            "decision", CheckState.LIE, "the partials contradict each other; who gave a wrong one cannot be told from them"
+        )
     except CiphertextInvalid as error:
         signers = tuple(committee[member - 1] for member in case.partials)
-        return Result("decision", State.LIE, f"what the members signed as the result is none: {error.message}", signers)
+        return Result("decision", CheckState.LIE, f"what the members signed as the result is none: {error.message}", signers)
     except FheUnavailable as error:
-        return Result("decision", State.MISSING, error.message)
+        return Result("decision", CheckState.MISSING, error.message)
 
 
 # what only a committee member can check
@@ -386,26 +392,28 @@ def _opened(case: _Case, opened: Open, result: bytes) -> Opened | Result:
 def _telemetry(case: _Case) -> Result | None:
     own = case.evidence.member
     if not case.evidence.in_committee:
-        return Result("telemetry", State.SKIPPED, "only members of the committee hold it")
+        return Result("telemetry", CheckState.SKIPPED, "only members of the committee hold it")
     if own is None:
         return _missing(case, "telemetry", "member", "this member did not evaluate that round, or keeps its telemetry no more")
     try:
         commits = read_commits(case.local, *read_round(case.local, own.open, own.inputs))
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("telemetry", State.MISSING, f"this node's own transcript does not hold together: {error.message}")
+        return Result("telemetry", CheckState.MISSING, f"this node's own transcript does not hold together: {error.message}")
     if len(own.telemetry) != len(commits):
-        return Result("telemetry", State.MISSING, "this member's own transcript does not have one vector for each commitment")
+        return Result(
+            "telemetry", CheckState.MISSING, "this member's own transcript does not have one vector for each commitment"
+        )
     wrong = tuple(peer for (peer, digest), vector in zip(commits.items(), own.telemetry, strict=True) if sha256(vector) != digest)
     if wrong:
-        return Result("telemetry", State.LIE, "what a candidate sent is not what it committed to", wrong)
+        return Result("telemetry", CheckState.LIE, "what a candidate sent is not what it committed to", wrong)
     case.telemetry_sound = True
-    return Result("telemetry", State.OK, "each candidate sent what it had committed to")
+    return Result("telemetry", CheckState.OK, "each candidate sent what it had committed to")
 
 
 def _evaluation(case: _Case) -> Result | None:
     transcript, own, fresh = case.transcript, case.evidence.member, case.evidence.evaluation
     if not case.evidence.in_committee:
-        return Result("evaluation", State.SKIPPED, "only members of the committee can evaluate again")
+        return Result("evaluation", CheckState.SKIPPED, "only members of the committee can evaluate again")
     if own is None or case.coordinator is None or transcript is None or not case.telemetry_sound:
         return None
     if fresh is None:
@@ -417,13 +425,13 @@ def _evaluation(case: _Case) -> Result | None:
     if liars:
         message = "evaluated again here, the inputs give another result than these members signed"
         own_too = " (this one among them: its evaluator gives other bits than it did then)" if case.local.peer in liars else ""
-        return Result("evaluation", State.LIE, message + own_too, liars)
+        return Result("evaluation", CheckState.LIE, message + own_too, liars)
     same = (transcript.open, transcript.inputs) == (own.open, own.inputs)
     if same and transcript.evaluation != fresh:
         message = "evaluated again here, the inputs give another result than the coordinator's transcript names"
-        return Result("evaluation", State.LIE, message, (case.coordinator,))
+        return Result("evaluation", CheckState.LIE, message, (case.coordinator,))
     agreeing = len(said) if parts is None else f"{len(said)} of {len(parts.key_epoch.committee)}"
-    return Result("evaluation", State.OK, f"evaluated again here, bit for bit what {agreeing} members signed")
+    return Result("evaluation", CheckState.OK, f"evaluated again here, bit for bit what {agreeing} members signed")
 
 
 def _evaluation_in(case: _Case, own: Transcript, signed: Signed) -> Digest | None:
@@ -438,7 +446,7 @@ def _evaluation_in(case: _Case, own: Transcript, signed: Signed) -> Digest | Non
 
 def _missing(case: _Case, check: str, gap: str, message: str) -> Result:
     why = case.evidence.gaps.get(gap, "")
-    return Result(check, State.MISSING, f"{message}: {why}" if why else message)
+    return Result(check, CheckState.MISSING, f"{message}: {why}" if why else message)
 
 
 _CHECKS: Sequence[_Check] = (

@@ -12,28 +12,28 @@ from functools import lru_cache
 from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.fhe.pads.batch import Made
 from veil.placement.committee.content_keys import KeyKeeper
-from veil.placement.committee.member import Member
+from veil.placement.committee.member import CommitteeMember
 from veil.placement.committee.pads import HeldPads, PadStore
 from veil.placement.coordinator.coordinator import Coordinator
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
-from veil.placement.effects import PENDING, Effects, Gone, Show
-from veil.placement.leaves import PROOFS_REMEMBERED, key_of
+from veil.placement.effects import PENDING, Effects, ReplicaGone, Show
 from veil.placement.local import Local
+from veil.placement.log.leaves import PROOFS_REMEMBERED, key_of
 from veil.placement.messages import open_any, open_passed
-from veil.placement.ports import CapacityPort, Journal, ReportPort
-from veil.placement.ranking import shard_of
+from veil.placement.ports import CapacityPort, PlacementJournal, ReportPort
 from veil.placement.reasons import STOPPED
+from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.candidate import Candidate
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.offered import WaitingOffers
 from veil.placement.winner.pads import OwnPads
-from veil.placement.winner.renewals import Renewals
+from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import ClusterId, Digest, PeerId, ReplicaKey, RoundId, Shard
-from veil.wire import rounds
 from veil.wire.codec import Message, decode
-from veil.wire.holdings import HoldingsAnswer
-from veil.wire.rounds import Pending, Renew, RenewReply
+from veil.wire.placement import rounds
+from veil.wire.placement.holdings import HoldingsAnswer
+from veil.wire.placement.rounds import PendingReason, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
 
 log = logging.getLogger(__name__)
@@ -51,7 +51,7 @@ class Core:
     def __init__(
         self,
         local: Local,
-        journal: Journal,
+        journal: PlacementJournal,
         capacity: CapacityPort,
         reports: ReportPort,
         pads: PadStore,
@@ -59,14 +59,14 @@ class Core:
     ) -> None:
         self.local = local
         self._reports = reports
-        self.renewals = Renewals(local)
+        self.renewals = RenewalSchedule(local)
         self.holdings = Holdings(local, journal.bindings, capacity, self.renewals, changed)
         self.own_pads = OwnPads(local)
         self.candidate = Candidate(local, capacity, self.holdings, journal.counters, self.own_pads)
         self.offers = WaitingOffers(local, self.candidate.on_offer)
         self.keys = KeyKeeper(local)
         self.held_pads = HeldPads(local, pads)
-        self.member = Member(local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen)
+        self.member = CommitteeMember(local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen)
         self.leases = LeaseTable(local)
         self.countersigner = Countersigner(local, journal.signed, self.leases)
         self.coordinator = Coordinator(local, self.leases, self.countersigner)
@@ -90,7 +90,7 @@ class Core:
                 return self.candidate.on_open(sender, message, signed)
             case rounds.Commit():
                 return self.coordinator.on_commit(sender, message, signed) + self.member.on_commit(sender, message, signed)
-            case rounds.Missing():
+            case rounds.MissingContents():
                 return self.member.on_missing(sender, message)
             case rounds.Passed():
                 return self._on_passed(sender, message)
@@ -111,7 +111,7 @@ class Core:
                 return self.offers.on_offer(sender, message)
             case rounds.KeyRequest():
                 return self.keys.on_key_request(sender, message)
-            case rounds.KeyShare():
+            case rounds.ContentKeyShare():
                 return self.candidate.on_key_share(sender, message) + self.holdings.on_key_share(sender, message)
             case rounds.Accept():
                 return self.coordinator.on_accept(sender, message, signed)
@@ -173,7 +173,7 @@ class Core:
 
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
         """A coordinator's word on a replica that waits. Raises SignatureInvalid or WireInvalid."""
-        pending = open_signed(decode(payload, Signed), self.local.cluster, Pending, by=sender)
+        pending = open_signed(decode(payload, Signed), self.local.cluster, PendingReason, by=sender)
         key = key_of(pending)
         if self.local.ranking.is_coordinator_of(sender, key.object_id) and self.leases.get(key) is None:
             self._reports.report(*key, pending.status, None)
@@ -250,7 +250,7 @@ class Core:
             if isinstance(effect, Show):
                 self._reports.report(*effect.key, effect.status, None)
                 out += self._to_homes(effect)
-            elif isinstance(effect, Gone):
+            elif isinstance(effect, ReplicaGone):
                 self._reports.gone(*effect.key)
             else:
                 out.append(effect)
@@ -258,5 +258,5 @@ class Core:
 
     def _to_homes(self, shown: Show) -> Effects:
         key, homes = shown.key, self.local.view.homes(shown.key.object_id)
-        pending = Pending(object_id=key.object_id, generation=key.generation, replica=key.replica, status=shown.status)
+        pending = PendingReason(object_id=key.object_id, generation=key.generation, replica=key.replica, status=shown.status)
         return [self.local.send(home, pending, protocol=PENDING) for home in homes if home != self.local.peer]

@@ -9,9 +9,9 @@ from dataclasses import dataclass
 from typing import Literal
 
 from veil.types import Digest, PeerId, ReplicaKey, RoundId, Shard
-from veil.wire.holdings import HoldingsQuestion
-from veil.wire.pads import PadsQuestion
-from veil.wire.rounds import AnyBound, InstanceStatus, Transcript
+from veil.wire.placement.holdings import HoldingsQuestion
+from veil.wire.placement.pads import PadsQuestion
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, Transcript
 from veil.wire.signed import Signed
 
 ROUND = "round/1"
@@ -63,7 +63,7 @@ class Evaluate:
 
 
 @dataclass(frozen=True, slots=True)
-class Fetch:
+class FetchContent:
     """A content by digest. Machines ask again until they have it: whoever performs this asks the mesh at most once at a time,
     and not within REFETCH_S of a failure."""
 
@@ -96,7 +96,7 @@ class CheckPads:
 
 
 @dataclass(frozen=True, slots=True)
-class Drop:
+class DropContent:
     """A content that this node need not keep any more."""
 
     digest: Digest
@@ -130,7 +130,7 @@ class Show:
 
 
 @dataclass(frozen=True, slots=True)
-class Gone:
+class ReplicaGone:
     """A retired replica runs nowhere any more."""
 
     key: ReplicaKey
@@ -157,15 +157,15 @@ Effect = (
     | AskRenewal
     | AskHoldings
     | Evaluate
-    | Fetch
+    | FetchContent
     | MakePads
     | AskPads
     | CheckPads
-    | Drop
+    | DropContent
     | Append
     | TakeTurn
     | Show
-    | Gone
+    | ReplicaGone
     | Keep
     | KeepLeaf
 )

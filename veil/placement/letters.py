@@ -14,8 +14,8 @@ from veil.placement.effects import AskRenewal, Effects
 from veil.placement.winner.renewals import ANSWER_MAX_S
 from veil.types import Clock, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.renewals import RENEWALS_MAX, Renewals, RenewReplies
-from veil.wire.rounds import RenewReply
+from veil.wire.placement.renewals import RENEWALS_MAX, Renewals, RenewReplies
+from veil.wire.placement.rounds import RenewReply
 from veil.wire.sealed import pad_to_class, unpad
 from veil.wire.signed import Signed
 

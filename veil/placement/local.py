@@ -4,11 +4,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 
 from veil.identity import Identity
-from veil.placement.asked import AskedDemands
+from veil.placement.demands import AskedDemands
 from veil.placement.effects import ROUND, Send
-from veil.placement.policies import Traits
 from veil.placement.ports import ClusterView, EpochParts, Liveness
-from veil.placement.ranking import Ranking
+from veil.placement.rules.policies import Traits
+from veil.placement.rules.ranking import Ranking
 from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
 from veil.types import Clock, ClusterId, PeerId, Random
 from veil.wire.codec import Message

@@ -8,10 +8,11 @@ from veil.errors import SignatureInvalid, WireInvalid
 from veil.placement.local import Local
 from veil.types import ClusterId, Digest, PeerId, RoundId
 from veil.wire.codec import Message, decode
-from veil.wire.rounds import (
+from veil.wire.placement.rounds import (
     Accept,
     Bound,
     Commit,
+    ContentKeyShare,
     Countersign,
     Countersignature,
     Countersigned,
@@ -19,8 +20,7 @@ from veil.wire.rounds import (
     DrawnOpen,
     Inputs,
     KeyRequest,
-    KeyShare,
-    Missing,
+    MissingContents,
     Offer,
     Open,
     Over,
@@ -46,8 +46,8 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         DrawnOpen,
         Inputs,
         KeyRequest,
-        KeyShare,
-        Missing,
+        ContentKeyShare,
+        MissingContents,
         Offer,
         Open,
         Over,

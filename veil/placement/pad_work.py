@@ -13,11 +13,11 @@ from veil.memory import give_back
 from veil.mesh.ports import Mesh
 from veil.objects.padded import ProvenPad
 from veil.placement.core import Core
-from veil.placement.effects import PADS, AskPads, CheckPads, Drop, Effects, MakePads
+from veil.placement.effects import PADS, AskPads, CheckPads, DropContent, Effects, MakePads
 from veil.placement.winner.pads import maker
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import Message, decode, encode
-from veil.wire.pads import PadsAnswer, PadsQuestion, PadsVouched
+from veil.wire.placement.pads import PadsAnswer, PadsQuestion, PadsVouched
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -40,7 +40,7 @@ class PadWork:
         self._perform = perform
         self._one = asyncio.Lock()
 
-    async def do(self, asked: MakePads | AskPads | CheckPads | Drop) -> None:
+    async def do(self, asked: MakePads | AskPads | CheckPads | DropContent) -> None:
         match asked:
             case MakePads():
                 await self._make(asked)
@@ -48,7 +48,7 @@ class PadWork:
                 await self._ask(asked)
             case CheckPads():
                 await self._check(asked)
-            case Drop():
+            case DropContent():
                 await self._drop(asked.digest)
 
     async def take(self, epoch: Epoch) -> ProvenPad:

@@ -14,12 +14,12 @@ from veil.store.journal import Binding, SpentRound
 from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.types import Address, Digest, Epoch, Figures, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Term
 from veil.wire.nodes import KeyEpoch, Profile
+from veil.wire.placement.rounds import AnyBound, InstanceStatus
 from veil.wire.policy import Release
-from veil.wire.rounds import AnyBound, InstanceStatus
 
 
 @dataclass(frozen=True, slots=True)
-class Wanted:
+class WantedReplica:
     """A replica that has an Instance object here. ``generation`` is its template's."""
 
     object_id: ObjectId
@@ -99,7 +99,8 @@ class ClusterView(Protocol):
         ...
 
     def min_candidates(self) -> int:
-        """Strangers' nodes that a workload has to select, if it selects any and has no leave (:mod:`veil.placement.company`)."""
+        """Strangers' nodes that a workload has to select, if it selects any and has no leave
+        (:mod:`veil.placement.rules.company`)."""
         ...
 
     def replicas_per_hour(self) -> int:
@@ -168,7 +169,7 @@ class AskedTable(Protocol):
         ...
 
 
-class SignedLeaves(Protocol):
+class SignedLeafRecord(Protocol):
     """The journal's record of the leaves that this node has signed as a coordinator."""
 
     def sign(self, term: Term, leaves: Mapping[ReplicaKey, Digest], *, instead_of: Collection[Digest] = ()) -> bool:
@@ -203,7 +204,7 @@ class CounterTable(Protocol):
         ...
 
 
-class Journal(Protocol):
+class PlacementJournal(Protocol):
     """The part of the journal that placement writes."""
 
     @property
@@ -213,7 +214,7 @@ class Journal(Protocol):
     def asked(self) -> AskedTable: ...
 
     @property
-    def signed(self) -> SignedLeaves: ...
+    def signed(self) -> SignedLeafRecord: ...
 
     @property
     def bindings(self) -> BindingTable: ...

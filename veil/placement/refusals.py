@@ -5,7 +5,7 @@ from contextlib import suppress
 from veil.errors import SignatureInvalid, WireInvalid
 from veil.placement import reasons
 from veil.types import ClusterId, PeerId
-from veil.wire.rounds import Accept, Decline, Exclusion
+from veil.wire.placement.rounds import Accept, Decline, Exclusion
 from veil.wire.signed import open_signed
 
 

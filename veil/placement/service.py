@@ -14,7 +14,6 @@ from veil.errors import Conflict, LimitExceeded, NotYet, VeilError
 from veil.identity import Identity
 from veil.loops import Backoff
 from veil.mesh.ports import Mesh
-from veil.placement.bystanders import bystanders
 from veil.placement.committee.pads import PadStore
 from veil.placement.coordinator.notes import Noted
 from veil.placement.core import Core
@@ -31,32 +30,33 @@ from veil.placement.effects import (
     AskPads,
     AskRenewal,
     CheckPads,
-    Drop,
+    DropContent,
     Effect,
     Evaluate,
-    Fetch,
+    FetchContent,
     Keep,
     KeepLeaf,
     MakePads,
     Send,
     TakeTurn,
 )
-from veil.placement.leaves import hash_of
 from veil.placement.letters import LETTER, Letters
 from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
+from veil.placement.log.bystanders import bystanders
+from veil.placement.log.leaves import hash_of
 from veil.placement.pad_work import PadWork
-from veil.placement.policies import Traits
-from veil.placement.ports import CapacityPort, ClusterView, EpochParts, Journal, ReportPort, Wanted
-from veil.placement.ranking import shard_of
+from veil.placement.ports import CapacityPort, ClusterView, EpochParts, PlacementJournal, ReportPort, WantedReplica
+from veil.placement.rules.policies import Traits
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import PlacementSettings
 from veil.placement.winner.fencing import Permit
 from veil.store.journal import Binding
 from veil.store.transcripts import Transcripts
 from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, ReplicaKey, Shard
 from veil.wire.codec import decode, encode
-from veil.wire.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.rounds import InstanceStatus, RenewReply
+from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
+from veil.wire.placement.rounds import InstanceStatus, RenewReply
 
 log = logging.getLogger(__name__)
 
@@ -92,7 +92,7 @@ class PlacementService:
         mesh: Mesh,
         chain: Chain,
         view: ClusterView,
-        journal: Journal,
+        journal: PlacementJournal,
         capacity: CapacityPort,
         reports: ReportPort,
         clock: Clock,
@@ -121,7 +121,7 @@ class PlacementService:
             cut_off=CutOff(mesh, view, clock, patience_s=settings.lease_s / 4),
         )
         self._stirred_s = self._local.now()
-        self._wanted: list[Wanted] = []
+        self._wanted: list[WantedReplica] = []
         self._core = Core(self._local, journal, capacity, reports, pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
         self._letters = Letters(
@@ -179,7 +179,7 @@ class PlacementService:
         self._local.epoch, self._local.last_epoch = parts, last
         self._view_changed()
 
-    def set_wanted(self, wanted: list[Wanted], ending: Collection[ReplicaKey] = ()) -> None:
+    def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
         """All replicas with an Instance object here, of the shards coordinated here, and those whose objects wait until nothing
         of them runs any more. Level-triggered."""
         self._core.coordinator.set_wanted(wanted, ending)
@@ -343,10 +343,10 @@ class PlacementService:
                     self._spawn(self._ask_holdings(effect))
                 case Evaluate():
                     self._spawn(self._evaluate(effect))
-                case Fetch() if effect.digest not in self._fetching:
+                case FetchContent() if effect.digest not in self._fetching:
                     self._fetching.add(effect.digest)
                     self._spawn(self._fetch(effect.digest))
-                case MakePads() | AskPads() | CheckPads() | Drop():
+                case MakePads() | AskPads() | CheckPads() | DropContent():
                     self._spawn(self._pad_work.do(effect))
                 case Append():
                     self._spawn(self._append(effect))

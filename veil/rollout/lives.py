@@ -7,7 +7,7 @@ and the beginning of another. Each home node finds out for itself, from what win
 from collections.abc import Mapping
 
 from veil.types import rfc3339
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 
 BEGUN_ANEW = "veil.dev/begun-anew"
 """The annotation of an Instance that says when it began anew."""

@@ -7,15 +7,15 @@ https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/
 
 from collections.abc import Collection
 
-from veil.rollout.plan import TERMINATING, Desired, Observed, Plan, plan
+from veil.rollout.plan import TERMINATING, Desired, Observed, RolloutStep, plan
 
 
-def next_step(desired: Desired, observed: Collection[Observed]) -> Plan:
+def next_step(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     """Of any Workload."""
     return ordered_plan(desired, observed) if desired.ordered and not desired.ends else plan(desired, observed)
 
 
-def ordered_plan(desired: Desired, observed: Collection[Observed]) -> Plan:
+def ordered_plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     """The next step. A replica too many ends, the highest first. One that is missing begins, the lowest first, once all below it
     are ready. Then those of an old template end, the highest first."""
     there = {replica: [one for one in observed if one.replica == replica] for replica in range(desired.replicas)}
@@ -24,21 +24,23 @@ def ordered_plan(desired: Desired, observed: Collection[Observed]) -> Plan:
         surplus = tuple(one.name for one in too_many if one.phase != TERMINATING)
         missing = () if desired.paused else tuple((desired.generation, replica) for replica, here in there.items() if not here)
         if surplus or missing:
-            return Plan(create=missing, remove=surplus)
+            return RolloutStep(create=missing, remove=surplus)
     elif too_many:
         return _end_highest(too_many)
     for replica, here in there.items():
         if not here:
-            return Plan() if desired.paused else Plan(create=((desired.generation, replica),))
+            return RolloutStep() if desired.paused else RolloutStep(create=((desired.generation, replica),))
         if len(here) > 1:
             return _end_highest([one for one in here if one != _rightful(desired, here)])
         (one,) = here
         if one.phase == TERMINATING:
-            return Plan()
+            return RolloutStep()
         if not one.available:
             may_go = is_outdated(desired, one) and not desired.paused
-            return Plan(remove=(one.name,)) if may_go else Plan()  # an old one that does not serve would hold its successor up
-    return Plan() if desired.paused else _end_highest([one for one in observed if is_outdated(desired, one)])
+            return (
+                RolloutStep(remove=(one.name,)) if may_go else RolloutStep()
+            )  # an old one that does not serve would hold its successor up
+    return RolloutStep() if desired.paused else _end_highest([one for one in observed if is_outdated(desired, one)])
 
 
 def is_outdated(desired: Desired, one: Observed) -> bool:
@@ -53,8 +55,8 @@ def _rightful(desired: Desired, twins: Collection[Observed]) -> Observed:
     return left[0] if left else max(twins, key=lambda one: one.generation)
 
 
-def _end_highest(instances: Collection[Observed]) -> Plan:
+def _end_highest(instances: Collection[Observed]) -> RolloutStep:
     """None while another one ends."""
     if not instances or any(one.phase == TERMINATING for one in instances):
-        return Plan()
-    return Plan(remove=(max(instances, key=lambda one: (one.replica, -one.generation)).name,))
+        return RolloutStep()
+    return RolloutStep(remove=(max(instances, key=lambda one: (one.replica, -one.generation)).name,))

@@ -75,7 +75,7 @@ class Observed:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Plan:
+class RolloutStep:
     """The next step: ``remove`` first, then ``create`` (pairs of generation and replica)."""
 
     create: tuple[tuple[int, int], ...] = ()
@@ -85,7 +85,7 @@ class Plan:
         return bool(self.create or self.remove)
 
 
-def plan(desired: Desired, observed: Collection[Observed]) -> Plan:
+def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     """The next step from ``observed`` towards ``desired``; an empty Plan when there is nothing to do now."""
     current = [one for one in observed if one.generation == desired.generation]
     old = [one for one in observed if one.generation != desired.generation]
@@ -109,14 +109,14 @@ def plan(desired: Desired, observed: Collection[Observed]) -> Plan:
         active = sorted((one for one in _alive(keep) if not one.has_ended), key=_highest_first)
         surplus += active[: max(0, len(active) - desired.parallelism)]
         room = 0 if any(one.failed for one in keep) else min(room, max(0, desired.parallelism - len(active)))
-    return Plan(
+    return RolloutStep(
         create=tuple((desired.generation, replica) for replica in missing[:room]),
         remove=_removal([*surplus, *removed_old]).remove,
     )
 
 
-def _removal(instances: Collection[Observed]) -> Plan:
-    return Plan(remove=tuple(one.name for one in sorted(instances, key=_highest_first)))
+def _removal(instances: Collection[Observed]) -> RolloutStep:
+    return RolloutStep(remove=tuple(one.name for one in sorted(instances, key=_highest_first)))
 
 
 def _alive(instances: Collection[Observed]) -> list[Observed]:

@@ -13,7 +13,7 @@ from typing import Any
 from veil.rollout.instance import desired_of, observed_of, settled
 from veil.rollout.ordered import is_outdated
 from veil.rollout.plan import TERMINATING
-from veil.rollout.work import ALL_SUCCEEDED, REPLICA_FAILED, SUCCESS_POLICY, Tally, tally
+from veil.rollout.work import ALL_SUCCEEDED, REPLICA_FAILED, SUCCESS_POLICY, WorkTally, tally
 from veil.types import Obj
 
 ALL_PLACED = "AllPlaced"
@@ -143,7 +143,7 @@ def _available(instances: list[Obj], current: list[Obj], replicas: int, is_avail
     return _Verdict(False, reason, _sentence(f"{serving} of {replicas} replicas are available", why))
 
 
-def _of_work(found: Tally) -> dict[str, _Verdict]:
+def _of_work(found: WorkTally) -> dict[str, _Verdict]:
     """As a Job's: whether it is done, and whether it never will be. Only of a workload that is to end."""
     said = f"{found.succeeded} of {found.wanted} replicas have ended well"
     done = _done(found) if found.is_complete else NOT_ENDED
@@ -154,13 +154,13 @@ def _of_work(found: Tally) -> dict[str, _Verdict]:
     }
 
 
-def _done(found: Tally) -> str:
+def _done(found: WorkTally) -> str:
     if found.succeeded < found.wanted:
         return SUCCESS_POLICY
     return ALL_SUCCEEDED if found.wanted else SCALED_TO_ZERO
 
 
-def _over(found: Tally) -> dict[str, _Verdict]:
+def _over(found: WorkTally) -> dict[str, _Verdict]:
     """What the chain says, whatever has become of the Instances."""
     if not found.failed:
         well = "all have ended well" if found.succeeded >= found.wanted else "enough have ended well"

@@ -17,7 +17,7 @@ REPLICA_FAILED = "ReplicaFailed"
 SUCCESS_POLICY = "SuccessPolicy"
 
 
-class Tally(NamedTuple):
+class WorkTally(NamedTuple):
     """Of the replicas of the newest template."""
 
     wanted: int
@@ -34,7 +34,7 @@ class Tally(NamedTuple):
         return self.is_enough or self.succeeded >= self.wanted
 
 
-def tally(workload: Obj, instances: list[Obj]) -> Tally:
+def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
     """Of all ``instances`` of ``workload``."""
     desired, record = desired_of(workload), ended(workload)
     seen = [(observed_of(one), one.get("status") or {}) for one in instances]
@@ -44,12 +44,12 @@ def tally(workload: Obj, instances: list[Obj]) -> Tally:
     reasons = Counter(str(status.get("reason") or REPLICA_FAILED) for one, status in current if one.failed)
     if desired.is_over and record is not None:
         if record.reason == ALL_SUCCEEDED:
-            return Tally(desired.replicas, 0, succeeded if policy else desired.replicas, 0, is_enough=bool(policy))
-        return Tally(desired.replicas, 0, min(succeeded, desired.replicas - 1), max(1, reasons.total()), record.reason)
+            return WorkTally(desired.replicas, 0, succeeded if policy else desired.replicas, 0, is_enough=bool(policy))
+        return WorkTally(desired.replicas, 0, min(succeeded, desired.replicas - 1), max(1, reasons.total()), record.reason)
     active = sum(not one.has_ended and one.phase != TERMINATING for one, _ in current)
     reason = min(reasons, key=lambda name: (-reasons[name], name)) if reasons else ""
     is_enough = is_met(policy, [one.replica for one, _ in current if one.succeeded])
-    return Tally(desired.replicas, active, succeeded, reasons.total(), reason, is_enough)
+    return WorkTally(desired.replicas, active, succeeded, reasons.total(), reason, is_enough)
 
 
 def result(workload: Obj, instances: list[Obj]) -> str:

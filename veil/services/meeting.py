@@ -19,7 +19,7 @@ from veil.services.relay import Failed, join
 from veil.services.sockets import CONNECT_S, is_silent, stream
 from veil.types import ClusterId, PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.meetings import TOKEN_MAX_BYTES, ServiceMeeting
+from veil.wire.peers.meetings import TOKEN_MAX_BYTES, ServiceMeeting
 from veil.wire.signed import Signed, open_signed, sign
 
 log = logging.getLogger(__name__)

@@ -6,7 +6,7 @@ from veil.errors import Forbidden
 from veil.identity import Identity
 from veil.types import ClusterId, PeerId
 from veil.wire.codec import decode
-from veil.wire.services import OPEN_MAX_BYTES, ServiceOpen, ServiceTicket
+from veil.wire.peers.services import OPEN_MAX_BYTES, ServiceOpen, ServiceTicket
 from veil.wire.signed import Signed, open_signed, sign
 
 TICKET_S = 3600

@@ -18,7 +18,7 @@ from veil.store.ahead import Ahead, Key
 from veil.store.collector import collector_paused
 from veil.store.database import open_cache, transaction
 from veil.store.past import Past
-from veil.store.rows import BlockRow, Cursor, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow
+from veil.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow, ProjectionCursor
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
 from veil.store.tables import (
     BEGUN,
@@ -370,12 +370,12 @@ class Projection:
         row = self.tip()
         return (row.rv, row.accumulator) if row else (0, EMPTY_ACCUMULATOR)
 
-    def cursor(self) -> Cursor:
+    def cursor(self) -> ProjectionCursor:
         """Where to go on from. An empty projection starts after block 0."""
         known = tuple(block_from(row) for row in self._tables.scan(BLOCKS))
         if not known:
-            return Cursor(block=0, rv=0, accumulator=EMPTY_ACCUMULATOR)
-        return Cursor(block=known[-1].number, rv=known[-1].rv, accumulator=known[-1].accumulator, known=known)
+            return ProjectionCursor(block=0, rv=0, accumulator=EMPTY_ACCUMULATOR)
+        return ProjectionCursor(block=known[-1].number, rv=known[-1].rv, accumulator=known[-1].accumulator, known=known)
 
     def finality(self, level: str) -> int:
         """The newest block that has reached ``level`` ("latest", "safe", "finalized"); 0 when none has."""

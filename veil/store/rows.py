@@ -134,7 +134,7 @@ class BlockRow:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Cursor:
+class ProjectionCursor:
     """Where the projection stands: go on after ``block``. ``known``: the newest applied blocks, newest last."""
 
     block: int

@@ -16,8 +16,8 @@ from typing import Literal, NamedTuple, TypeVar
 from veil.errors import DigestMismatch, LimitExceeded, StorageUnavailable, WireInvalid
 from veil.types import DIGEST_BYTES, Clock, Digest, RoundId
 from veil.wire.codec import Message, decode, encode, sha256
+from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Transcript
 from veil.wire.policy import ClusterPolicy
-from veil.wire.rounds import AnyBound, Bound, Countersigned, Transcript
 
 log = logging.getLogger(__name__)
 

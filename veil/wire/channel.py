@@ -79,7 +79,7 @@ class Attested(Message, frozen=True, tag="veil/channel-attested.1"):
     receipts: Annotated[tuple[Signature, ...], Meta(max_length=RECEIPTS_MAX)] = ()
 
 
-class Verdict(Message, frozen=True, tag="veil/channel-verdict.1"):
+class ReceiptAnswer(Message, frozen=True, tag="veil/channel-verdict.1"):
     """Home node → whoever showed it an Attested: its receipt, or why there is none."""
 
     receipt: Annotated[bytes, Meta(max_length=65)] = b""
@@ -89,7 +89,7 @@ class Verdict(Message, frozen=True, tag="veil/channel-verdict.1"):
     """Another update for which it gave its receipt under this number, or the newest one that it knows."""
 
 
-class Head(Message, frozen=True, tag="veil/channel-head.1"):
+class LedgerHead(Message, frozen=True, tag="veil/channel-head.1"):
     """Where one ledger ends. A leaf under an anchor."""
 
     namespace: Bytes16
@@ -107,7 +107,7 @@ class HeadsQuestion(Message, frozen=True, tag="veil/channel-heads-question.1"):
 class HeadsAnswer(Message, frozen=True, tag="veil/channel-heads-answer.1"):
     """By namespace; None where the asker's is the same."""
 
-    heads: Annotated[tuple[Head, ...], Meta(max_length=NAMESPACES_MAX)] | None
+    heads: Annotated[tuple[LedgerHead, ...], Meta(max_length=NAMESPACES_MAX)] | None
 
 
 class LedgerQuestion(Message, frozen=True, tag="veil/channel-ledger-question.1"):
@@ -133,5 +133,5 @@ class AnchorData(Message, frozen=True, tag="veil/channel-anchor.1"):
     """What is under one anchor: where every ledger ended."""
 
     number: UInt
-    heads: Annotated[tuple[Head, ...], Meta(min_length=1, max_length=NAMESPACES_MAX)]
+    heads: Annotated[tuple[LedgerHead, ...], Meta(min_length=1, max_length=NAMESPACES_MAX)]
     """By namespace. Each is a leaf."""

@@ -6,7 +6,7 @@ from eth_hash.auto import keccak
 
 from veil.types import Digest
 from veil.wire.codec import encode
-from veil.wire.rounds import Leaf
+from veil.wire.placement.rounds import Leaf
 
 
 def leaf_hash(leaf: Leaf) -> Digest:

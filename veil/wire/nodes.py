@@ -76,11 +76,12 @@ Profile = Literal["default", "precise"]
 Shape = Literal["choose", "rank", "pairs"]
 """What a circuit's result says: ``choose`` marks the best candidates, ``rank`` and ``pairs`` order all those that fit.
 
-They differ in what the bits are (:mod:`veil.fhe.decision`). Versions before ``pairs`` refuse an epoch that has it."""
+They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). Versions before ``pairs`` refuse an epoch that has it."""
 
 
 class ClassReport(Message, frozen=True, tag="veil/class-report.1"):
-    """Which determinism classes a machine's evaluators reach (:mod:`veil.fhe.probe`), signed by its node for a ceremony."""
+    """Which determinism classes a machine's evaluators reach (:mod:`veil.fhe.evaluation.probe`), signed by its node for a
+    ceremony."""
 
     peer: Bytes32
     parameters: Literal["plain", "flooded"]

@@ -13,7 +13,7 @@ from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
 from veil.wire.nodes import Profile
 from veil.wire.objects import UInt
-from veil.wire.rounds import CANDIDATES_MAX
+from veil.wire.placement.rounds import CANDIDATES_MAX
 
 DAY_S = 24 * 3600
 ADDRESS_BYTES = 20

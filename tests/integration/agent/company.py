@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 
-from bench.mesh_wires import Wire, own_prefix
+from bench.mesh.wires import Wire, own_prefix
 
 NODE, SERVER, ROUTER = "10.55.0.1", "10.55.0.50", "10.55.0.254"
 INTERNET = "203.0.113.10"

@@ -14,7 +14,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 from tests.integration.agent.company import (
     INTERNET,
     LINK_LOCAL,

@@ -15,7 +15,7 @@ from veil.identity import Identity, peer_id_text
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.marks import place_of
 from veil.node.instances.events import InstanceEvents
-from veil.objects import claims, revisions
+from veil.objects import revisions, volume_claims
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import new_instance
 from veil.types import SystemClock
@@ -744,7 +744,7 @@ async def test_a_statefulset_is_a_workload_whose_replicas_have_numbers(served: F
     assert (await waiting).code == 0
     node, peer = a_node(), Identity.generate().peer_id
     served.store.put({**node, "status": {**node["status"], "peerID": peer_id_text(peer)}})
-    claims.keep(served.store, served.store.put({**live, "status": {**counts, "data": [place_of(peer)]}}))
+    volume_claims.keep(served.store, served.store.put({**live, "status": {**counts, "data": [place_of(peer)]}}))
     shown = [line.split() for line in (await kubectl("get", "pvc")).out.splitlines()]
     assert shown[0][:5] == ["NAME", "STATUS", "NODE", "CAPACITY", "STORAGECLASS"]
     assert shown[1][:5] == ["data-db-0", "Bound", node["metadata"]["name"], "10Gi", "local"]

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from bench import chain as bench
+from bench.chain import __main__ as bench
 
 pytestmark = pytest.mark.chain
 PAGE = Path(__file__).parents[3] / "docs" / "reference" / "gas.md"

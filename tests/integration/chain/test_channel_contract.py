@@ -6,8 +6,8 @@ import pytest
 
 from tests.integration.chain.chain_conformance.setting import join
 from veil.channel.contract import Anchor, ChannelContract, channel_creation, check_channel
-from veil.channel.forks import Receipt
-from veil.channel.signatures import Signatures
+from veil.channel.forks import UpdateReceipt
+from veil.channel.signatures import ChannelSignatures
 from veil.errors import ConfigInvalid, Conflict, InvalidInput, Refused, Untrusted
 from veil.types import Address, Digest
 from veil.wire.channel import Update
@@ -61,9 +61,9 @@ async def test_what_an_operator_signed_twice_takes_its_stake(deployed: Any, addr
     await client.stake(liar, 10**18)
     receipts = []
     for signer in deployed.signers[1:3]:
-        signatures = Signatures(client.chain_id, address, signer)
+        signatures = ChannelSignatures(client.chain_id, address, signer)
         found = [update(b"a"), update(b"b")]
-        receipts.append([Receipt(one, await signatures.receive(one)) for one in found])
+        receipts.append([UpdateReceipt(one, await signatures.receive(one)) for one in found])
     with pytest.raises((Refused, InvalidInput)):
         await accuser.fork(honest, *receipts[0])
     with pytest.raises((Refused, InvalidInput)):

@@ -10,7 +10,7 @@ from veil.access.access import Access
 from veil.access.table import Party
 from veil.chain.client import RegistryChain
 from veil.chain.events.history import read_registry
-from veil.channel.standing import Standing
+from veil.channel.authority import Authority
 from veil.identity import Identity
 from veil.types import Generation
 from veil.wire.codec import encode
@@ -76,4 +76,4 @@ async def test_a_home_node_does_not_take_another_s_seat_by_naming_its_operator(d
     projection = await read_registry(clients[0])
     tip = projection.tip()
     assert tip is not None
-    assert [seat.peer for seat in Standing(projection, tip.number).seats(HALF)] == [one.peer_id for one in homes[1:]]
+    assert [seat.peer for seat in Authority(projection, tip.number).seats(HALF)] == [one.peer_id for one in homes[1:]]

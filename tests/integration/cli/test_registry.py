@@ -23,7 +23,7 @@ from veil.wire.codec import encode
 from veil.wire.merkle import root_of
 from veil.wire.nodes import HOSTNAME_LABEL, NodeInfo, labels_digest
 from veil.wire.objects import object_id
-from veil.wire.rounds import LeafBatch
+from veil.wire.placement.rounds import LeafBatch
 from veil.wire.signed import sign
 
 pytestmark = pytest.mark.chain

@@ -13,13 +13,14 @@ import pytest_asyncio
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.circuits import OF_TODAY, RELEASED
 from tests.integration.fhe.dealt import Dealt, deal
-from veil.fhe import frames, selection
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decryptor import ThresholdDecryptor
+from veil.fhe import frames
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.encryption import selection
+from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.material import EpochMaterial
-from veil.fhe.publickey import PublicKey
 from veil.types import Epoch, Secret
 
 

@@ -2,8 +2,8 @@
 
 from dataclasses import dataclass
 
-from veil.fhe.ceremony import hold_ceremony
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.keys.ceremony import hold_ceremony
 from veil.fhe.material import EpochMaterial
 from veil.identity import Identity
 from veil.types import Epoch, Secret

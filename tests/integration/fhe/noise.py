@@ -4,9 +4,9 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from veil.fhe import vectors
-from veil.fhe.keyshare import KeyShare
-from veil.fhe.threshold import BIT, FIELD, weight
+from veil.fhe.decryption.keyshare import KeyShare
+from veil.fhe.decryption.threshold import BIT, FIELD, weight
+from veil.fhe.encryption import vectors
 from veil.types import Secret
 
 

@@ -8,13 +8,13 @@ import pytest
 
 from tests.integration.fhe.circuits import OF_TODAY, RELEASED
 from veil.errors import CiphertextInvalid
-from veil.fhe import vectors
+from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
+from veil.fhe.decryption.keyshare import KeyShare
+from veil.fhe.decryption.threshold import FIELD
 from veil.fhe.encoding import parse_encoding
-from veil.fhe.flooding import OUTPUT_NOISE_LOG2
-from veil.fhe.keyshare import KeyShare
+from veil.fhe.encryption import vectors
 from veil.fhe.material import EpochMaterial
 from veil.fhe.sharing import lagrange_at_zero
-from veil.fhe.threshold import FIELD
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -96,6 +96,6 @@ def test_the_node_side_does_not_import_concrete() -> None:
 
 
 def _product(a: np.ndarray, small: np.ndarray) -> np.ndarray:
-    from veil.fhe.ring import negacyclic_product
+    from veil.fhe.encryption.ring import negacyclic_product
 
     return negacyclic_product(a, small)

@@ -7,10 +7,11 @@ import os
 import numpy as np
 import pytest
 
-from veil.fhe import values, vectors
+from veil.fhe import values
 from veil.fhe.circuits import clear, layout
 from veil.fhe.circuits.spec import CircuitSpec, lookups
 from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
+from veil.fhe.encryption import vectors
 from veil.fhe.levels import FINER_LEVELS
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]

@@ -13,7 +13,7 @@ from veil.errors import CiphertextInvalid, ClassUnreachable, DeadlineExceeded, F
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import Table, default_encoding
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.ports import Evaluator
 from veil.types import Figures
 

@@ -13,13 +13,14 @@ import pytest
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.dealt import Dealt, deal
 from tests.integration.fhe.noise import noise_of
-from veil.fhe import flooding, selection
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decryptor import ThresholdDecryptor
-from veil.fhe.evaluator import ChildEvaluator
-from veil.fhe.publickey import PublicKey
+from veil.fhe.decryption import flooding
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.encryption import selection
+from veil.fhe.encryption.publickey import PublicKey
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.types import Epoch
 
 pytestmark = [

@@ -5,13 +5,14 @@ import json
 import numpy as np
 import pytest
 
-from veil.fhe import ceremony_child, key_noise, values
-from veil.fhe.ceremony_plan import make_plan
+from veil.fhe import values
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.decryption.keyshare import KeyShare
+from veil.fhe.decryption.threshold import FIELD
 from veil.fhe.encoding import default_encoding
-from veil.fhe.keyshare import KeyShare
+from veil.fhe.keys import ceremony_child, key_noise
+from veil.fhe.keys.ceremony_plan import make_plan
 from veil.fhe.sharing import lagrange_at_zero
-from veil.fhe.threshold import FIELD
 from veil.types import Epoch, Secret
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
@@ -36,7 +37,7 @@ def test_the_secret_key_follows_from_the_systems_seed(monkeypatch: pytest.Monkey
 
 
 def test_evaluation_keys_have_noise_that_the_processor_does_not_know() -> None:
-    from veil.fhe.probe_child import compiled
+    from veil.fhe.evaluation.probe_child import compiled
 
     circuit = compiled("plain")
     circuit.client.keygen(True)

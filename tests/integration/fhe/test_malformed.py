@@ -14,11 +14,12 @@ import pytest
 
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.circuits import OF_TODAY, RELEASED
-from veil.fhe import publickey, ring, selection, values, vectors
+from veil.fhe import values
 from veil.fhe.circuits import clear, tables
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL, MESSAGE_BITS, SLOTS, VALUES
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.encryption import publickey, ring, selection, vectors
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(600)]
 

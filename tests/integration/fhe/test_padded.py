@@ -8,11 +8,11 @@ import pytest
 from msgspec import structs
 
 from tests.integration.fhe.circuits import OF_TODAY
-from veil.fhe import selection, vectors
 from veil.fhe.circuits import clear
 from veil.fhe.encoding import default_encoding
+from veil.fhe.encryption import selection, vectors
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.pads.parameters import narrow_noise_length
 from veil.types import Figures
 

@@ -6,10 +6,10 @@ import numpy as np
 import pytest
 
 from tests.integration.fhe.circuits import OF_TODAY
-from veil.fhe import vectors
 from veil.fhe.circuits import clear
 from veil.fhe.encoding import default_encoding
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.encryption import vectors
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.pads.difference import add, difference
 from veil.fhe.pads.parameters import noise_max
 from veil.types import Figures

@@ -8,8 +8,8 @@ import pytest
 
 from veil.fhe import values
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.evaluation.probe import reachable_classes
 from veil.fhe.material import Parameters
-from veil.fhe.probe import reachable_classes
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -18,11 +18,12 @@ PLANS = ((4, 8), (0, 8), (1, 8))
 
 BOTH = """
 import hashlib, sys
-from veil.fhe import fourier_plan, frames
+from veil.fhe import frames
+from veil.fhe.evaluation import fourier_plan
 fourier_plan.FAST_MEASUREMENTS = frozenset(map(int, sys.argv[1].split(",")))
-from veil.fhe.evaluation import Evaluations
+from veil.fhe.evaluation.epoch_circuits import Evaluations
 from veil.fhe.material import EpochMaterial
-from veil.fhe.probe_child import probe
+from veil.fhe.evaluation.probe_child import probe
 found = probe("plain")
 assert found.pinned
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
@@ -64,7 +65,7 @@ def test_the_probe_has_the_parameters_of_the_circuits(world) -> None:
     import msgspec
 
     from veil.fhe.circuits.build import build
-    from veil.fhe.probe_child import compiled
+    from veil.fhe.evaluation.probe_child import compiled
 
     def parameters(client: bytes) -> set[tuple[object, ...]]:
         keys = msgspec.json.decode(client)["keyset"]["lweBootstrapKeys"]
@@ -80,7 +81,7 @@ def test_the_probe_has_the_parameters_of_the_circuits(world) -> None:
 @pytest.mark.parametrize("parameters", ["plain", "flooded"])
 def test_keys_are_written_as_concrete_writes_them(parameters: Parameters) -> None:
     from veil.fhe.concrete_import import fhe
-    from veil.fhe.probe_child import compiled
+    from veil.fhe.evaluation.probe_child import compiled
 
     circuit = compiled(parameters)
     circuit.client.keygen(True)

@@ -13,17 +13,17 @@ from veil.ceremony.dealing import hold
 from veil.ceremony.epoch_files import load_epoch
 from veil.ceremony.keyplan import KeyPlan, read_plan
 from veil.ceremony.publication import material_digests, material_of
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decision import order_of
-from veil.fhe.decryptor import ThresholdDecryptor
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decision import order_of
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
+from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluator import ChildEvaluator
-from veil.fhe.flooding import OUTPUT_NOISE_LOG2
-from veil.fhe.probe import reachable_classes
-from veil.fhe.publickey import PublicKey
+from veil.fhe.evaluation.evaluator import ChildEvaluator
+from veil.fhe.evaluation.probe import reachable_classes
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
-from veil.placement.eligibility import choose_circuit
+from veil.placement.rules.eligibility import choose_circuit
 from veil.types import ClusterId, Digest, Epoch, Figures, Secret
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]

@@ -11,8 +11,9 @@ pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
 BOTH_WAYS = """
 import sys, tempfile
-from veil.fhe import fourier_plan, frames, values
-from veil.fhe.evaluation import Evaluations, LoadedCircuit
+from veil.fhe import frames, values
+from veil.fhe.evaluation import fourier_plan
+from veil.fhe.evaluation.epoch_circuits import Evaluations, LoadedCircuit
 from veil.fhe.material import EpochMaterial
 
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
@@ -59,7 +60,9 @@ def test_the_runtime_alone_gives_the_same_bits(world) -> None:
 
 def test_a_loaded_circuit_leaves_no_file(world, tmp_path: Path) -> None:
     """Where /tmp is memory, each would be."""
-    load = "import sys; from veil.fhe.concrete_runtime import Circuit; Circuit(sys.stdin.buffer.read())"
+    load = (
+        "import sys; from veil.fhe.evaluation.concrete_runtime import CompiledCircuit; CompiledCircuit(sys.stdin.buffer.read())"
+    )
     subprocess.run(
         [sys.executable, "-c", load],
         input=world.ceremony.material.circuits[0].server,

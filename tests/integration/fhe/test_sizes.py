@@ -12,15 +12,16 @@ import pytest_asyncio
 
 from tests.integration.fhe.circuits import RELEASED
 from tests.integration.fhe.dealt import Dealt, deal
-from veil.fhe import decision, selection
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec, circuits_of
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decryptor import ThresholdDecryptor
+from veil.fhe.decryption import decision
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.encoding import Table, default_encoding
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.encryption import selection
+from veil.fhe.encryption.publickey import PublicKey
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.levels import LEFT_OVER_LEVELS
-from veil.fhe.publickey import PublicKey
 from veil.types import Epoch, Figures
 
 SOAK = int(os.environ.get("SOAK_FHE_CASES", "0"))

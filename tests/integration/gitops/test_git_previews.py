@@ -15,8 +15,8 @@ from veil.gitops.owner import OWNER, mark
 from veil.gitops.status import inventory_entries
 from veil.manifest.validation.validate import identity_of
 from veil.manifest.withheld import WITHHELD
-from veil.node import previews as module
-from veil.node.previews import AT_ONCE, Previews
+from veil.node.gitops import previews as module
+from veil.node.gitops.previews import AT_ONCE, Previews
 from veil.types import Address
 
 

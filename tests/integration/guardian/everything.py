@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.mesh_wires import wires
+from bench.mesh.wires import wires
 from tests.integration.agent.containerd_machine import Machine, desired
 from veil.chain.devchain import DevChain
 from veil.runtime.daemon import PrivateContainerd

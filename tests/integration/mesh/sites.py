@@ -10,9 +10,9 @@ import trio
 from veil.config import MeshLimits
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
-from veil.mesh.meshd.exchange import Answer, Exchange
+from veil.mesh.meshd.exchange import Exchange, PeerReply
 from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.links import Links
+from veil.mesh.meshd.links import PeerLinks
 from veil.mesh.meshd.pool import Pool
 from veil.mesh.meshd.quota import Quota
 from veil.mesh.meshd.transfer import Transfer
@@ -30,7 +30,7 @@ class Site:
         self.peer = identity.peer_id
         self.registered: set[PeerId] = set()
         self.host = Host(identity.seed, lambda peer: peer in self.registered, limits=limits)
-        self.links = Links(self.host, self.peer, random.Random(1))
+        self.links = PeerLinks(self.host, self.peer, random.Random(1))
         self.host.on_connection = self._on_connection
         self.store = BlobStore(directory)
         self.quota = Quota.within(self.store, limits)
@@ -53,8 +53,8 @@ class Site:
                 pool.forget(peer)
         self.links.noticed(peer)
 
-    async def _serve(self, peer: PeerId, head: RequestHead, sealed: bytes) -> Answer:
-        return Answer(ReplyHead(status="ok", size_bytes=len(sealed)), sealed)
+    async def _serve(self, peer: PeerId, head: RequestHead, sealed: bytes) -> PeerReply:
+        return PeerReply(ReplyHead(status="ok", size_bytes=len(sealed)), sealed)
 
 
 @asynccontextmanager

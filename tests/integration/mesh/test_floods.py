@@ -15,7 +15,7 @@ from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.budget import Buckets
 from veil.mesh.framing import HEAD_MAX_BYTES
-from veil.mesh.meshd import door, exchange, heartbeat, muxer, pace, transfer
+from veil.mesh.meshd import exchange, handshake_limit, heartbeat, muxer, pace, transfer
 from veil.mesh.meshd.host import Host, _id_of
 from veil.mesh.meshd.quota import Quota
 from veil.mesh.meshd.wire import Wire
@@ -67,7 +67,7 @@ async def flood(port: int, count: int) -> int:
 @defended
 def test_raw_connects_are_refused_before_any_handshake_and_peers_are_served_meanwhile(tmp_path, monkeypatch, defended):
     if not defended:
-        monkeypatch.setattr(door, "TOTAL_BURST", 10**9)
+        monkeypatch.setattr(handshake_limit, "TOTAL_BURST", 10**9)
     count = 10_000 if defended else 200
 
     async def scenario() -> None:
@@ -96,7 +96,7 @@ def test_raw_connects_are_refused_before_any_handshake_and_peers_are_served_mean
 @defended
 def test_a_hundred_handshakes_of_strangers_cost_a_few(tmp_path, monkeypatch, defended):
     if not defended:
-        monkeypatch.setattr(door, "TOTAL_BURST", 10**9)
+        monkeypatch.setattr(handshake_limit, "TOTAL_BURST", 10**9)
 
     async def scenario() -> None:
         async with sites.sites(tmp_path, 1, LIMITS if defended else OPEN) as (server,):

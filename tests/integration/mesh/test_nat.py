@@ -9,8 +9,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.mesh_wires import Wire
-from bench.nat_wires import Place, lacks, nat_wires
+from bench.mesh.nat_wires import Place, lacks, nat_wires
+from bench.mesh.wires import Wire
 from veil.errors import Unavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh

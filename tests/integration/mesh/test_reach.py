@@ -8,7 +8,7 @@ import trio
 
 from tests.integration.mesh import sites
 from veil.mesh.meshd import reach
-from veil.mesh.meshd.reach import Reach
+from veil.mesh.meshd.reach import Announcer
 from veil.mesh.messages import REACH_PROTOCOL, Reached, TryMe
 
 pytestmark = pytest.mark.mesh
@@ -18,8 +18,8 @@ async def nobody(_: object) -> None:
     """There is no parent to tell."""
 
 
-def reach_of(site: sites.Site) -> Reach:
-    return Reach(site.host, (), nobody, local=True, registered=site.links.registered, rng=random.Random(1))
+def reach_of(site: sites.Site) -> Announcer:
+    return Announcer(site.host, (), nobody, local=True, registered=site.links.registered, rng=random.Random(1))
 
 
 async def ask(site: sites.Site, other: sites.Site, *addresses: str) -> Reached:
@@ -102,7 +102,7 @@ def test_the_node_is_told_who_reached_it_and_who_did_not(tmp_path, monkeypatch):
                 return False
 
             monkeypatch.setattr(c.host, "answers", answers)
-            own = Reach(a.host, (), tell, local=True, registered=a.links.registered, rng=random.Random(1))
+            own = Announcer(a.host, (), tell, local=True, registered=a.links.registered, rng=random.Random(1))
             a.nursery.start_soon(own.run)
             await sites.until(lambda: len(said) == 2)
             assert said == [{}, {b.peer: tuple(a.host.addresses()), c.peer: ()}]

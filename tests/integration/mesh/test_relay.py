@@ -13,7 +13,7 @@ from veil.identity import Identity
 from veil.mesh.meshd import relay
 from veil.mesh.meshd.host import _id_of
 from veil.mesh.meshd.relay import Relay
-from veil.mesh.messages import BRING_PROTOCOL, Bring, Way
+from veil.mesh.messages import BRING_PROTOCOL, Bring, RelayAnswer
 
 pytestmark = pytest.mark.mesh
 
@@ -88,7 +88,7 @@ def test_what_a_neighbour_answers_is_not_lost_when_it_is_read_late(tmp_path):
             await wire.write(Bring(peer=Identity.generate().peer_id))
             (stream,) = connections(a, r)[0].muxed_conn.streams.values()
             await sites.until(lambda: stream.recv_closed or stream.closed)
-            assert (await wire.read_head(Way)).kind == "none"
+            assert (await wire.read_head(RelayAnswer)).kind == "none"
 
     sites.play(scenario)
 

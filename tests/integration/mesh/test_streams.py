@@ -11,10 +11,10 @@ from tests.integration.mesh import sites
 from veil.identity import Identity
 from veil.mesh.meshd.heartbeat import Heartbeat
 from veil.mesh.meshd.host import Host
-from veil.mesh.messages import Frame
+from veil.mesh.messages import SwimFrame
 from veil.mesh.ports import PeerState
-from veil.mesh.swim.claims import KeySignatory
 from veil.mesh.swim.preset import LOCAL
+from veil.mesh.swim.statements import KeySignatory
 from veil.types import ClusterId, SystemClock
 
 pytestmark = pytest.mark.mesh
@@ -108,7 +108,7 @@ def test_small_frames_are_not_answered_with_credit(monkeypatch):
             wire = await a.host.open(b.peer, "/veil/test/1")
             updates.clear()
             for sequence in range(100):
-                await wire.write(Frame(kind="ping", sequence=sequence))
+                await wire.write(SwimFrame(kind="ping", sequence=sequence))
                 await sites.until(lambda sent=sequence: len(received) > sent)
             assert updates == []
 

@@ -13,7 +13,7 @@ from pathlib import Path
 import dns.message
 import dns.query
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 from tests.integration.agent.company import at
 from veil.agent.network.firewall import Attached
 from veil.agent.network.networks import networks_in

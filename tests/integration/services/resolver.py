@@ -8,7 +8,7 @@ import dns.message
 import dns.rcode
 import dns.rrset
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 
 WIKI, SITE = "wiki.corp.example.", "www.example."
 

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 from tests.integration.agent.company import REFUSED, SILENT, Company, company, reach
 from tests.integration.services.carriers import ASKED, DOOR, ECHO, PLUGINS, PORT, SECRET, Node, Sniffer, ask, echo, receive_all
 from veil.services.carrier.resolver import bound

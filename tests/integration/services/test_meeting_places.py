@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from bench.mesh_wires import Wire
-from bench.nat_wires import lacks, nat_wires
+from bench.mesh.nat_wires import lacks, nat_wires
+from bench.mesh.wires import Wire
 from tests.integration.services.carriers import CLUSTER, DOOR, ECHO, PLUGINS, SECRET, Node, Sniffer, ask, echo, receive_all
 from veil.services.meeting import make_token
 from veil.services.state import Meeting, ServiceAddress

@@ -13,7 +13,7 @@ import dns.query
 import dns.rcode
 import pytest
 
-from bench.mesh_wires import Wire
+from bench.mesh.wires import Wire
 from tests.integration.agent.company import ROUTER, Company, at, company
 from tests.integration.services.resolver import SITE, WIKI, Resolver
 from veil.agent.network.firewall import Attached

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from bench.mesh_wires import wires
+from bench.mesh.wires import wires
 from bench.services import PLUGINS
 from bench.services_lost import AT_ONCE, run
 

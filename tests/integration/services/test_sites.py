@@ -23,7 +23,7 @@ from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from msgspec import structs
 
-from bench.mesh_wires import wires
+from bench.mesh.wires import wires
 from veil.identity import Identity
 from veil.runtime.daemon import search_path
 from veil.services import proxy

@@ -9,28 +9,28 @@ from tests.unit.access.whole_node import SPACE, Peer, Whole, bound
 from tests.unit.node.world import HELLO
 from tests.unit.wire.test_vectors import example
 from veil.errors import VeilError
-from veil.placement.ranking import shard_of
-from veil.wire import rounds
-from veil.wire.audits import AuditQuestion
+from veil.placement.rules.ranking import shard_of
 from veil.wire.channel import Attested, HeadsQuestion, LedgerQuestion
 from veil.wire.codec import Message, encode
-from veil.wire.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
-from veil.wire.holdings import HoldingsQuestion, ShardEnd
-from veil.wire.kept import Kept
-from veil.wire.logs import LogNext, LogOpen
-from veil.wire.marks import MarkDownQuestion
-from veil.wire.meetings import ServiceMeetingAsked, ServiceWanted
 from veil.wire.merkle import leaf_hash
-from veil.wire.pads import PadsQuestion
-from veil.wire.renewals import Renewals
-from veil.wire.round_notes import RoundsQuestion
+from veil.wire.peers.audits import AuditQuestion
+from veil.wire.peers.down_marks import MarkDownQuestion
+from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
+from veil.wire.peers.kept import KeptContents
+from veil.wire.peers.logs import LogNext, LogOpen
+from veil.wire.peers.meetings import ServiceMeetingAsked, ServiceWanted
+from veil.wire.peers.round_notes import RoundsQuestion
+from veil.wire.peers.services import ServicesQuestion
+from veil.wire.peers.sources import SourcesQuestion
+from veil.wire.peers.use import UseQuestion
+from veil.wire.peers.views import ViewQuestion
+from veil.wire.peers.words import WordsQuestion
+from veil.wire.placement import rounds
+from veil.wire.placement.holdings import HoldingsQuestion, ShardEnd
+from veil.wire.placement.pads import PadsQuestion
+from veil.wire.placement.renewals import Renewals
 from veil.wire.sealed import pad_to_class
-from veil.wire.services import ServicesQuestion
 from veil.wire.signed import Signed, sign
-from veil.wire.sources import SourcesQuestion
-from veil.wire.use import UseQuestion
-from veil.wire.views import ViewQuestion
-from veil.wire.words import WordsQuestion
 
 REPLICA = {"object_id": HELLO, "generation": 1, "replica": 2}
 OPEN = b"o" * 16
@@ -60,12 +60,12 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "exec-next/1": [ExecNext(session=OPEN)],
         "exec-open/1": [ExecOpen(session=name, command=("sh",), **REPLICA)],
         "holdings/1": [HoldingsQuestion(shards=(ShardEnd(shard=shard_of(HELLO), sequence=0),))],
-        "kept/1": [Kept(digests=tuple(whole.world.mesh.blobs))],
+        "kept/1": [KeptContents(digests=tuple(whole.world.mesh.blobs))],
         "logs-next/1": [LogNext(reader=OPEN)],
         "logs-open/1": [LogOpen(reader=name, follow=True, **REPLICA)],
         "mark-down/1": [MarkDownQuestion(peer=winner, incarnation=1)],
         "pads/1": [_an(PadsQuestion, epoch=1)],
-        "pending/1": [_signed(whole, peer, _an(rounds.Pending, object_id=HELLO))],
+        "pending/1": [_signed(whole, peer, _an(rounds.PendingReason, object_id=HELLO))],
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
         "renew/1": [renewal],
         "renewals/1": [Renewals(renewals=(renewal,))],

@@ -25,11 +25,11 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
-from veil.node.guests import Guests
+from veil.node.access.guests import Guests
 from veil.node.node import Node
 from veil.node.parts import knowing
 from veil.placement.coordinator.notes import Noted
-from veil.placement.ranking import shard_of
+from veil.placement.rules.ranking import shard_of
 from veil.placement.service import PlacementService
 from veil.runtime.ports import ExecSession
 from veil.store.journal import Binding
@@ -39,7 +39,7 @@ from veil.wire.codec import encode
 from veil.wire.merkle import leaf_hash, root_of
 from veil.wire.nodes import KeyEpoch, NodeInfo
 from veil.wire.objects import Body, Envelope, Resources, object_id
-from veil.wire.rounds import Bound, InstanceStatus, Leaf, Transcript
+from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf, Transcript
 from veil.wire.sealed import make_part, new_content_key
 
 OPERATOR_KEY = "5f" * 32

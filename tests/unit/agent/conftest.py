@@ -27,7 +27,7 @@ from veil.services.policies import Policies
 from veil.store.journal import RestartRow
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import ContainerResources, Resources
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 
 EPOCH_S = 1_700_000_000.0
 

@@ -18,7 +18,7 @@ from veil.runtime.ids import check_id
 from veil.runtime.ports import Container, ContainerState
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import ContainerResources, Resources
-from veil.wire.rounds import REASON_MAX_CHARS
+from veil.wire.placement.rounds import REASON_MAX_CHARS
 
 NOW = 1_700_000_000.0
 KEYS = st.builds(

@@ -15,7 +15,7 @@ from tests.doubles.runtime import Behaviour, FakeRuntime
 from veil.errors import ContainerFailed, DigestMismatch, RuntimeUnavailable
 from veil.runtime.ports import ContainerSpec
 from veil.types import LogOptions
-from veil.wire.rounds import REASON_MAX_CHARS
+from veil.wire.placement.rounds import REASON_MAX_CHARS
 from veil.work_queue import WorkQueue
 
 pytestmark = pytest.mark.looptime

@@ -41,7 +41,7 @@ from veil.store.objects import Gone
 from veil.store.rows import LogRow, ObjectRow
 from veil.types import Address, Digest, Generation, Obj, Shard, Term
 from veil.wire.objects import Body
-from veil.wire.rounds import LeafBatch
+from veil.wire.placement.rounds import LeafBatch
 
 # selectors
 

@@ -19,7 +19,7 @@ from veil.client.kubeconfig import write
 from veil.client.requests import Call
 from veil.errors import NotFound
 from veil.types import Obj
-from veil.wire.use import ContainerFigures, InstanceUse
+from veil.wire.peers.use import ContainerFigures, InstanceUse
 
 
 class FakeUse:

@@ -5,9 +5,9 @@ The bounds are what it says today, and a little. `python -m bench.leakage` has t
 
 import pytest
 
-from bench.leakage import PINNED
-from bench.leakage_bulk import bulk
-from bench.leakage_model import Cluster, Rounds, learn
+from bench.leakage.__main__ import PINNED
+from bench.leakage.bulk import bulk
+from bench.leakage.model import Cluster, Rounds, learn
 from veil.wire.policy import ClusterPolicy, asking_of
 
 ONE, EIGHT = 0.25, (1.20, 1.35)

@@ -7,10 +7,10 @@ import numpy as np
 import pytest
 from click.testing import CliRunner
 
-from bench import packing
-from bench.packing_load import LOADS, MIXES, RESOURCES, History, Ints, history
-from bench.packing_policies import Encoded, Exact
-from bench.packing_sim import simulate
+from bench.packing import __main__ as packing
+from bench.packing.load import LOADS, MIXES, RESOURCES, History, Ints, history
+from bench.packing.policies import Encoded, Exact
+from bench.packing.sim import simulate
 from veil.fhe.circuits import clear, layout
 from veil.fhe.circuits.choose_clear import choose
 from veil.fhe.encoding import INFEASIBLE_LEVEL, Name, default_encoding

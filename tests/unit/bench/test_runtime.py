@@ -2,7 +2,7 @@
 
 import pytest
 
-from bench.runtime import WANTED, Figures, _p99, main, table
+from bench.runtime.__main__ import WANTED, Figures, _p99, main, table
 
 QUOTED = (
     "start_p50_vs_ctr, start_p99_s, starts_per_s, restart_s, relist_500_s, agent_cpu_idle, agent_rss_mb, log_follow_p99_ms, twins"

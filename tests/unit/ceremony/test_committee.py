@@ -9,7 +9,7 @@ import pytest
 
 from veil.ceremony.committee import Committee, agree, entry, read_committee, sign_report
 from veil.errors import ConfigInvalid, FheUnavailable, ManifestInvalid
-from veil.fhe.probe import Reachable
+from veil.fhe.evaluation.probe import Reachable
 from veil.identity import Identity, peer_id_text
 from veil.types import ClusterId, Digest
 from veil.wire.codec import encode

@@ -7,8 +7,8 @@ import pytest
 
 from veil.ceremony.keyplan import KeyPlan, read_plan
 from veil.errors import ConfigInvalid, ManifestInvalid
-from veil.fhe.ceremony_plan import make_plan
 from veil.fhe.encoding import default_encoding, parse_encoding
+from veil.fhe.keys.ceremony_plan import make_plan
 
 PLANS = Path(__file__).parents[3] / "manifests" / "keys"
 FILES = sorted(PLANS.glob("*.yaml"))

@@ -9,10 +9,10 @@ from msgspec.structs import replace
 
 from tests.unit.channel.world import API, HALF, WEB, WORKLOAD, Node, World, cluster, envelope
 from veil.chain.transactions.signer import LocalSigner
-from veil.channel.drafting import Change, draft
+from veil.channel.authority import Authority
+from veil.channel.drafting import ObjectChange, draft
 from veil.channel.home import Reasons
-from veil.channel.signatures import Signatures
-from veil.channel.standing import Standing
+from veil.channel.signatures import ChannelSignatures
 from veil.mesh.ports import PeerState
 from veil.types import Generation, ObjectId
 from veil.wire.channel import Attested, Update
@@ -29,10 +29,10 @@ async def world(tmp_path: Path) -> AsyncIterator[World]:
         yield running
 
 
-def signatures(node: Node) -> Signatures:
+def signatures(node: Node) -> ChannelSignatures:
     from tests.unit.channel.world import CONTRACT
 
-    return Signatures(31337, CONTRACT, node.signer)
+    return ChannelSignatures(31337, CONTRACT, node.signer)
 
 
 LATER = object_id("default", "later")
@@ -42,7 +42,7 @@ def update_of(node: Node, where: ObjectId = WEB, *, replicas: int = 1) -> Update
     """What ``node`` would propose now."""
     drafted = draft(
         node.channel.ledgers.of(HALF),
-        [Change(WORKLOAD, where, Generation(0), envelope(replicas=replicas))],
+        [ObjectChange(WORKLOAD, where, Generation(0), envelope(replicas=replicas))],
         node.projection,
         generation=1,
         block=node.projection.cursor().block,
@@ -62,7 +62,7 @@ async def test_a_home_node_that_names_another_s_operator_takes_no_seat(world: Wo
     proof = prove_possession(liar.identity, liar.chain.cluster, honest.signer.address)
     await liar.chain.set_operator(liar.peer, honest.signer.address, proof)
     await world.settle()
-    assert [seat.peer for seat in Standing(writer.projection, writer.projection.cursor().block).seats(HALF)] == [
+    assert [seat.peer for seat in Authority(writer.projection, writer.projection.cursor().block).seats(HALF)] == [
         honest.peer,
         third.peer,
     ]
@@ -155,7 +155,7 @@ async def test_two_receipts_for_one_number_are_shown_to_the_contract(world: Worl
 async def test_an_update_without_a_majority_counts_nowhere(world: World) -> None:
     writer, reader = world.nodes[3], world.nodes[2]
     proposal = await proposal_of(writer)
-    stranger = Signatures(31337, writer.channel.address, LocalSigner.generate())
+    stranger = ChannelSignatures(31337, writer.channel.address, LocalSigner.generate())
     for receipts in (
         (),
         (await signatures(world.nodes[0]).receive(proposal.update),),
@@ -170,7 +170,7 @@ async def test_an_update_without_a_majority_counts_nowhere(world: World) -> None
 
 async def test_a_stranger_s_update_counts_nowhere_though_all_home_nodes_sign(world: World) -> None:
     update = update_of(world.nodes[3])
-    stranger = Signatures(31337, world.nodes[3].channel.address, LocalSigner.generate())
+    stranger = ChannelSignatures(31337, world.nodes[3].channel.address, LocalSigner.generate())
     receipts = [await signatures(node).receive(update) for node in world.nodes[:3]]
     forged = Attested(update=update, signature=await stranger.write(update), receipts=tuple(receipts))
     world.nodes[3].channel._spreading.tell(forged)

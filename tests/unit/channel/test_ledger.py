@@ -5,7 +5,7 @@ import random
 import pytest
 
 from veil.channel import drafting
-from veil.channel.drafting import Change, Draft, draft, is_drafted
+from veil.channel.drafting import ObjectChange, UpdateDraft, draft, is_drafted
 from veil.channel.generations import in_channel, on_chain
 from veil.channel.ledger import Key, Ledger, assembled, follows, next_number
 from veil.channel.settling import next_envelopes
@@ -47,10 +47,10 @@ class World:
         row = self.anchored_object(kind, object_id)
         return row.generation if row else 0
 
-    def draft(self, *changes: Change) -> Draft:
+    def draft(self, *changes: ObjectChange) -> UpdateDraft:
         return draft(self.ledger, changes, self, generation=3, block=7)
 
-    def write(self, *changes: Change) -> tuple[object, ...]:
+    def write(self, *changes: ObjectChange) -> tuple[object, ...]:
         drafted = self.draft(*changes)
         assert drafted.update is not None
         assert is_drafted(drafted.update, self.ledger, self, generation=3)
@@ -97,17 +97,18 @@ def test_a_namespace_that_is_applied_anew_begins_a_new_row_of_numbers() -> None:
 def test_a_change_of_replicas_keeps_the_template_that_the_chain_has() -> None:
     world = World()
     world.chain[WORKLOAD, WEB] = object_row(WEB, 5, envelope(), template=3, block=9)
-    assert world.write(Change(WORKLOAD, WEB, Generation(5), envelope(replicas=4))) == (6,)
+    assert world.write(ObjectChange(WORKLOAD, WEB, Generation(5), envelope(replicas=4))) == (6,)
     row = world.ledger.rows[WORKLOAD, WEB]
     assert (row.template_generation, row.template_block, row.template_seed) == (3, 9, b"s" * 32)
-    assert world.write(Change(WORKLOAD, WEB, Generation(6), envelope(body=b"c" * 32))) == (8,)
+    assert world.write(ObjectChange(WORKLOAD, WEB, Generation(6), envelope(body=b"c" * 32))) == (8,)
     assert world.ledger.rows[WORKLOAD, WEB].template_generation == 8
 
 
 def test_who_decided_on_another_state_is_told_so_and_keeps_nobody_back() -> None:
     world = World()
     drafted = world.draft(
-        Change(WORKLOAD, WEB, Generation(4), envelope()), Change(WORKLOAD, API, Generation(0), envelope("api"), used=6)
+        ObjectChange(WORKLOAD, WEB, Generation(4), envelope()),
+        ObjectChange(WORKLOAD, API, Generation(0), envelope("api"), used=6),
     )
     assert isinstance(drafted.outcomes[0], Conflict)
     assert drafted.outcomes[1] == 8, "after the last one of that name"
@@ -118,23 +119,25 @@ def test_who_decided_on_another_state_is_told_so_and_keeps_nobody_back() -> None
 def test_a_deleted_object_never_comes_back_under_an_old_number() -> None:
     world = World()
     world.chain[WORKLOAD, API] = object_row(API, 1, envelope("api"))
-    world.write(Change(WORKLOAD, WEB, Generation(0), envelope()))
-    world.write(Change(WORKLOAD, WEB, Generation(2), b""), Change(WORKLOAD, API, Generation(1), b""))
+    world.write(ObjectChange(WORKLOAD, WEB, Generation(0), envelope()))
+    world.write(ObjectChange(WORKLOAD, WEB, Generation(2), b""), ObjectChange(WORKLOAD, API, Generation(1), b""))
     assert world.object(WORKLOAD, WEB) is world.object(WORKLOAD, API) is None
-    again = world.write(Change(WORKLOAD, WEB, Generation(0), envelope()), Change(WORKLOAD, API, Generation(0), envelope("api")))
+    again = world.write(
+        ObjectChange(WORKLOAD, WEB, Generation(0), envelope()), ObjectChange(WORKLOAD, API, Generation(0), envelope("api"))
+    )
     assert again == (6, 4)
 
 
 def test_a_full_ledger_forgets_deleted_objects_and_no_number_comes_back(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(drafting, "KEPT_MAX", 8)
     world, last = World(), dict[ObjectId, int]()
-    world.write(Change(WORKLOAD, API, Generation(0), envelope("api")))
+    world.write(ObjectChange(WORKLOAD, API, Generation(0), envelope("api")))
     for turn in range(400):
         where = object_id("default", f"preview-{turn % 40}")
-        (made,) = world.write(Change(WORKLOAD, where, Generation(0), envelope(f"preview-{turn % 40}")))
+        (made,) = world.write(ObjectChange(WORKLOAD, where, Generation(0), envelope(f"preview-{turn % 40}")))
         assert isinstance(made, int)
         assert made > last.get(where, 0)
-        (last[where],) = world.write(Change(WORKLOAD, where, Generation(made), b""))
+        (last[where],) = world.write(ObjectChange(WORKLOAD, where, Generation(made), b""))
     assert len(world.ledger.rows) <= 9
     assert world.object(WORKLOAD, API) is not None
     assert world.ledger.floor < 400, "it rises by some numbers in KEPT_MAX deletions"
@@ -144,8 +147,8 @@ def test_an_update_that_lies_about_anything_is_found_out() -> None:
     from msgspec.structs import replace
 
     world = World()
-    world.write(Change(WORKLOAD, WEB, Generation(0), envelope()))
-    update = world.draft(Change(WORKLOAD, WEB, Generation(2), envelope(replicas=2))).update
+    world.write(ObjectChange(WORKLOAD, WEB, Generation(0), envelope()))
+    update = world.draft(ObjectChange(WORKLOAD, WEB, Generation(2), envelope(replicas=2))).update
     assert update is not None
     for wrong in (
         replace(update, state=bytes(32)),
@@ -175,7 +178,7 @@ def test_a_ledger_is_the_same_when_it_is_read_in_pages() -> None:
     world = World()
     for index in range(9):
         name = f"w{index}"
-        world.write(Change(WORKLOAD, object_id("default", name), Generation(0), envelope(name)))
+        world.write(ObjectChange(WORKLOAD, object_id("default", name), Generation(0), envelope(name)))
     rows, after, more = [], b"", True
     while more:
         page, more = world.ledger.page(after, 4)
@@ -208,7 +211,7 @@ def test_an_object_that_goes_back_to_the_chain_keeps_its_template_generation(see
     for _ in range(drawn.randint(1, 8)):
         before = world.object(WORKLOAD, WEB)
         data = envelope(body=drawn.choice([b"b", b"c"]) * 32, replicas=drawn.randint(1, 9))
-        world.write(Change(WORKLOAD, WEB, Generation(before.generation if before else 0), data))
+        world.write(ObjectChange(WORKLOAD, WEB, Generation(before.generation if before else 0), data))
     seen, chain = world.object(WORKLOAD, WEB), world.anchored_object(WORKLOAD, WEB)
     assert seen is not None
     for wanted in (seen.envelope, envelope(body=b"d" * 32)):

@@ -16,7 +16,7 @@ from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
 from veil.channel.channel import Channel
 from veil.channel.contract import Anchor
-from veil.channel.forks import Receipt
+from veil.channel.forks import UpdateReceipt
 from veil.errors import Conflict
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
@@ -44,7 +44,7 @@ class FakeContract:
     """The channel's contract, shared by all nodes."""
 
     anchors: list[Anchor] = field(default_factory=list)
-    accused: list[tuple[PeerId, Receipt, Receipt]] = field(default_factory=list)
+    accused: list[tuple[PeerId, UpdateReceipt, UpdateReceipt]] = field(default_factory=list)
 
     async def last(self) -> int:
         return len(self.anchors)
@@ -57,7 +57,7 @@ class FakeContract:
             raise Conflict("another one was faster")
         self.anchors.append(anchor)
 
-    async def fork(self, peer: PeerId, first: Receipt, second: Receipt) -> None:
+    async def fork(self, peer: PeerId, first: UpdateReceipt, second: UpdateReceipt) -> None:
         self.accused.append((peer, first, second))
 
 

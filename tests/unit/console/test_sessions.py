@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.console.sessions import IDLE_S, LASTS_S, TICKET_S, Halves, Sessions
+from veil.console.sessions import IDLE_S, LASTS_S, TICKET_S, Halves, LoginSessions
 from veil.types import SystemRandom
 
 
@@ -23,17 +23,17 @@ def clock() -> Clock:
 
 
 @pytest.fixture
-def sessions(clock: Clock) -> Sessions[str]:
-    return Sessions(clock, SystemRandom())
+def sessions(clock: Clock) -> LoginSessions[str]:
+    return LoginSessions(clock, SystemRandom())
 
 
-def opened(sessions: Sessions[str], ticket: str) -> Halves:
+def opened(sessions: LoginSessions[str], ticket: str) -> Halves:
     halves = sessions.open(ticket)
     assert halves is not None
     return halves
 
 
-def test_both_halves_are_needed_and_of_one_session(sessions: Sessions[str]) -> None:
+def test_both_halves_are_needed_and_of_one_session(sessions: LoginSessions[str]) -> None:
     one, other = opened(sessions, sessions.ticket("node-1")), opened(sessions, sessions.ticket("node-1"))
     assert sessions.find(one)
     assert sessions.find(other)
@@ -41,7 +41,7 @@ def test_both_halves_are_needed_and_of_one_session(sessions: Sessions[str]) -> N
         assert not sessions.find(wrong)
 
 
-def test_a_session_ends_however_much_it_is_used(sessions: Sessions[str], clock: Clock) -> None:
+def test_a_session_ends_however_much_it_is_used(sessions: LoginSessions[str], clock: Clock) -> None:
     used, until_s = opened(sessions, sessions.ticket("node-1")), clock.time_s + LASTS_S
     while clock.time_s <= until_s:
         assert sessions.find(used)
@@ -51,7 +51,7 @@ def test_a_session_ends_however_much_it_is_used(sessions: Sessions[str], clock: 
     assert sessions.visitors() == []
 
 
-def test_who_uses_a_ticket_again_gets_nothing_and_ends_the_first_session(sessions: Sessions[str]) -> None:
+def test_who_uses_a_ticket_again_gets_nothing_and_ends_the_first_session(sessions: LoginSessions[str]) -> None:
     ticket = sessions.ticket("node-1")
     halves, other = opened(sessions, ticket), opened(sessions, sessions.ticket("node-1"))
     assert sessions.open(ticket) is None
@@ -59,7 +59,7 @@ def test_who_uses_a_ticket_again_gets_nothing_and_ends_the_first_session(session
     assert sessions.find(other)
 
 
-def test_tickets_and_sessions_end(sessions: Sessions[str], clock: Clock) -> None:
+def test_tickets_and_sessions_end(sessions: LoginSessions[str], clock: Clock) -> None:
     late, used = sessions.ticket("node-1"), opened(sessions, sessions.ticket("node-1"))
     clock.time_s += TICKET_S + 1
     assert sessions.open(late) is None
@@ -73,7 +73,7 @@ def test_tickets_and_sessions_end(sessions: Sessions[str], clock: Clock) -> None
     assert not sessions.find(used)
 
 
-def test_signing_out_ends_a_session(sessions: Sessions[str]) -> None:
+def test_signing_out_ends_a_session(sessions: LoginSessions[str]) -> None:
     halves = opened(sessions, sessions.ticket("node-1"))
     sessions.end(halves)
     assert not sessions.find(halves)

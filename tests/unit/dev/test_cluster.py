@@ -16,7 +16,7 @@ from veil.dev.layout import SOCKET_PATH_MAX_BYTES, ClusterRecord, Layout, NodeRe
 from veil.dev.processes import is_alive, record_of, spawn, started_ticks, stop
 from veil.dev.status import show, status_of
 from veil.dev.steps import Steps
-from veil.dev.up import Plan
+from veil.dev.up import DevPlan
 from veil.errors import ConfigInvalid, LimitExceeded, NotFound
 
 Veil = pytest.CaptureFixture[str]
@@ -77,7 +77,7 @@ def test_a_directory_too_deep_for_sockets_is_refused_at_once() -> None:
 
 async def test_a_directory_with_anything_in_it_is_not_taken(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(Layout, "check", lambda self: None)
-    plan, steps = Plan(nodes=1, runtime="process"), Steps()
+    plan, steps = DevPlan(nodes=1, runtime="process"), Steps()
     (layout.root / "thesis.tex").write_text("years of work")
     with pytest.raises(ConfigInvalid, match="not empty"):
         await up_module.up(layout, plan, steps)

@@ -8,7 +8,7 @@ from veil.cli.main import run
 from veil.dev import needed
 from veil.dev.layout import ClusterRecord, Layout
 from veil.errors import ConfigInvalid, ImageUnavailable
-from veil.fhe import installed
+from veil.fhe.evaluation import installed
 
 
 @pytest.fixture(autouse=True)

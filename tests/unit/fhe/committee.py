@@ -4,9 +4,10 @@ from collections.abc import Sequence
 
 import numpy as np
 
-from veil.fhe import keyshare, publickey, vectors
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decryptor import ThresholdDecryptor
+from veil.fhe.decryption import keyshare
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.encryption import publickey, vectors
 
 RNG = np.random.default_rng(4)
 SECRET = RNG.integers(0, 2, vectors.DIMENSION)

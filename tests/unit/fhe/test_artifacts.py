@@ -6,8 +6,8 @@ import pytest
 
 from veil.errors import CiphertextInvalid, ConfigInvalid
 from veil.fhe import frames
-from veil.fhe.ceremony_plan import make_plan
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.keys.ceremony_plan import make_plan
 from veil.fhe.material import CircuitMaterial, EpochMaterial
 from veil.types import Digest, Epoch
 

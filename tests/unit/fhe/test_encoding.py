@@ -15,7 +15,7 @@ from veil.fhe.encoding import (
     SLOTS,
     VALUES,
     Encoding,
-    Resource,
+    ResourceScale,
     default_encoding,
     finest_level,
     parse_encoding,
@@ -149,10 +149,10 @@ def test_slots_are_told_apart() -> None:
     """Levels by pairs of cells, then cpu, memory, pairs of disk and GPU sizes: each has a slot of its own."""
     small = ENCODING.resized(
         (
-            Resource("cpu_milli", (0, 500, 1000, 2000), (0, 1000, 2000)),
-            Resource("memory_bytes", (0, MIB, GIB), (0, GIB)),
-            Resource("disk_bytes", (0, GIB, 2 * GIB, 4 * GIB)),
-            Resource("gpu_count", (0, 1, 2)),
+            ResourceScale("cpu_milli", (0, 500, 1000, 2000), (0, 1000, 2000)),
+            ResourceScale("memory_bytes", (0, MIB, GIB), (0, GIB)),
+            ResourceScale("disk_bytes", (0, GIB, 2 * GIB, 4 * GIB)),
+            ResourceScale("gpu_count", (0, 1, 2)),
         )
     )
     cpu, memory, disk, gpu = (resource.sizes for resource in small.resources)

@@ -4,9 +4,9 @@ import numpy as np
 import pytest
 
 from tests.unit.fhe.committee import KEY, SECRET
-from veil.fhe import selection, vectors
 from veil.fhe.encoding import MESSAGE_BITS, SLOTS
-from veil.fhe.ring import extract
+from veil.fhe.encryption import selection, vectors
+from veil.fhe.encryption.ring import extract
 
 STEP = 1 << (63 - MESSAGE_BITS)
 

@@ -12,8 +12,8 @@ from msgspec.structs import replace
 from veil.errors import WireInvalid
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
-from veil.fhe.decision import order_of
-from veil.placement.eligibility import choose_circuit
+from veil.fhe.decryption.decision import order_of
+from veil.placement.rules.eligibility import choose_circuit
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import KeyEpoch
 

@@ -5,9 +5,9 @@ from functools import partial
 
 import pytest
 
-from bench.mesh_sim import Network
+from bench.mesh.sim import Network
 from veil.identity import Identity
-from veil.mesh.swim.claims import KeySignatory
+from veil.mesh.swim.statements import KeySignatory
 from veil.types import ClusterId, Secret
 
 CLUSTER = ClusterId(b"c" * 32)

@@ -4,7 +4,7 @@ import pytest
 
 from veil.errors import WireInvalid
 from veil.mesh import control
-from veil.mesh.control import Allow, AllowedPeer, Leave, Seen, Setup
+from veil.mesh.control import Allow, AllowedPeer, Leave, MemberSeen, Setup
 from veil.mesh.framing import unpack_length
 
 
@@ -13,7 +13,7 @@ from veil.mesh.framing import unpack_length
     [
         Setup(cluster=bytes(32), listen=("/ip4/127.0.0.1/tcp/0",), preset="lan", blobs="/blobs", limits={"streams": 64}),
         Allow(peers=(AllowedPeer(peer=bytes(32), addresses=("/ip4/10.0.0.1/tcp/1",)),)),
-        Seen(peer=bytes(32), state="alive", incarnation=1, metadata=b"m"),
+        MemberSeen(peer=bytes(32), state="alive", incarnation=1, metadata=b"m"),
         Leave(),
     ],
 )

@@ -4,7 +4,7 @@ import pytest
 
 from veil.config import MeshLimits
 from veil.mesh.budget import Bucket, Buckets
-from veil.mesh.meshd.door import PEER_BURST, TOTAL_BURST, Door
+from veil.mesh.meshd.handshake_limit import PEER_BURST, TOTAL_BURST, HandshakeLimit
 
 LIMITS = MeshLimits()
 ADDRESS_BURST, ADDRESS_PER_S = LIMITS.handshake_burst, LIMITS.handshakes_per_s
@@ -25,7 +25,7 @@ def clock():
 
 @pytest.fixture
 def door(clock):
-    return Door(clock, LIMITS)
+    return HandshakeLimit(clock, LIMITS)
 
 
 def test_a_bucket_empties_fills_again_and_never_overflows():

@@ -10,7 +10,7 @@ import trio.testing
 
 from veil.errors import MeshUnavailable
 from veil.mesh.meshd import links
-from veil.mesh.meshd.links import DIRECT_AGAIN_S, FEW, PAUSE_S, Links
+from veil.mesh.meshd.links import DIRECT_AGAIN_S, FEW, PAUSE_S, PeerLinks
 from veil.types import PeerId
 
 ME = PeerId(bytes(32))
@@ -25,7 +25,7 @@ class Dialled:
         self.brought: set[PeerId] = set()
         self.slow_s: dict[PeerId, float] = {}
         self.dials: list[tuple[float, PeerId]] = []
-        self.links: Links | None = None
+        self.links: PeerLinks | None = None
         self._connected: set[PeerId] = set()
 
     def connected(self, peer: PeerId) -> bool:
@@ -63,7 +63,7 @@ def play(count: int, scenario: Callable[[Dialled], Awaitable[None]], down: set[P
     host.down = down or set()
 
     async def main() -> None:
-        host.links = Links(host, ME, random.Random(1))  # type: ignore[arg-type]
+        host.links = PeerLinks(host, ME, random.Random(1))  # type: ignore[arg-type]
         async with trio.open_nursery() as nursery:
             host.links.set_peers({peer(number): ["/ip4/192.0.2.1/tcp/1"] for number in range(1, count + 1)}, nursery)
             await scenario(host)

@@ -2,7 +2,7 @@
 
 import pytest
 
-from veil.mesh.listening import Ports
+from veil.mesh.listening import ListenPorts
 
 FREE, GIVEN = "/ip4/127.0.0.1/tcp/0", "/ip4/127.0.0.1/tcp/4711"
 
@@ -22,10 +22,10 @@ def test_what_was_given_is_wanted_while_the_settings_leave_it_open(tmp_path, lis
     file = tmp_path / "ports"
     if kept is not None:
         file.write_text(kept)
-    assert Ports(listen, file).wanted == wanted
+    assert ListenPorts(listen, file).wanted == wanted
 
 
 def test_configured_ports_are_not_kept(tmp_path):
-    Ports([GIVEN], tmp_path / "ports").remember([GIVEN])
+    ListenPorts([GIVEN], tmp_path / "ports").remember([GIVEN])
     assert not (tmp_path / "ports").exists()
-    Ports([FREE], None).remember([GIVEN])
+    ListenPorts([FREE], None).remember([GIVEN])

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 from libp2p.io.exceptions import ConnectionClosedError
 
-from veil.mesh.meshd.readahead import READ_BYTES, ReadAhead, Session
+from veil.mesh.meshd.readahead import READ_BYTES, BufferedSession, ReadAhead
 
 MESSAGES = [b"abcdef", b"gh", b"i" * 40, b"j"]
 WHOLE = b"".join(MESSAGES)
@@ -22,7 +22,7 @@ class Encrypted:
         return self._left.pop(0) if self._left else b""
 
 
-def session() -> Session:
+def session() -> BufferedSession:
     secured = SimpleNamespace(
         local_peer=None,
         local_private_key=None,
@@ -31,7 +31,7 @@ def session() -> Session:
         is_initiator=True,
         conn=Encrypted(),
     )
-    return Session(secured)  # type: ignore[arg-type]
+    return BufferedSession(secured)  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("seed", range(5))

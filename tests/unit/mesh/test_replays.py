@@ -11,7 +11,7 @@ from veil.mesh.sealing import _split, seal_request
 from veil.placement.messages import open_any
 from veil.types import ClusterId
 from veil.wire.codec import encode
-from veil.wire.rounds import Telemetry
+from veil.wire.placement.rounds import Telemetry
 from veil.wire.signed import sign
 
 CLUSTER = ClusterId(b"c" * 32)

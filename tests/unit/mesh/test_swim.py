@@ -2,10 +2,10 @@
 
 import pytest
 
-from bench import mesh_sim
-from bench.mesh_sim import Network
+from bench.mesh import sim
+from bench.mesh.sim import Network
 from veil.errors import LimitExceeded
-from veil.mesh.messages import Frame
+from veil.mesh.messages import SwimFrame
 from veil.mesh.ports import PeerState
 from veil.mesh.swim import awareness
 from veil.mesh.swim.preset import LAN, LOCAL
@@ -184,7 +184,7 @@ def test_frames_of_the_unregistered_are_not_answered(simulate):
     network = simulate(3)
     network.run(1)
     swim = network.swims[network.peers[0]]
-    assert swim.receive(bytes(32), Frame(kind="ping", sequence=1), network.now_s) == []
+    assert swim.receive(bytes(32), SwimFrame(kind="ping", sequence=1), network.now_s) == []
 
 
 def test_one_struck_off_is_forgotten(simulate):
@@ -193,7 +193,7 @@ def test_one_struck_off_is_forgotten(simulate):
     peer, struck = network.peers[0], network.peers[3]
     network.carry_out(peer, network.swims[peer].allow(network.peers[:3], network.now_s))
     assert struck not in {member.peer for member in network.swims[peer].members()}
-    assert network.swims[peer].receive(struck, Frame(kind="pull"), network.now_s) == []
+    assert network.swims[peer].receive(struck, SwimFrame(kind="pull"), network.now_s) == []
 
 
 def test_a_killed_process_is_seen_dead_by_all_in_half_the_time_of_a_silent_one(simulate):
@@ -304,7 +304,7 @@ def test_where_everybody_has_met_a_few_they_watch_each_other_and_a_death_is_seen
 @pytest.mark.parametrize("starting", [awareness.STARTING, 0])
 def test_who_all_start_at_once_in_slow_machines_do_not_suspect_each_other(simulate, monkeypatch, starting):
     monkeypatch.setattr(awareness, "STARTING", starting)
-    monkeypatch.setattr(mesh_sim, "LATENCY_S", (0.4, 0.7))
+    monkeypatch.setattr(sim, "LATENCY_S", (0.4, 0.7))
     network = simulate(30)
     network.run(4)
     monkeypatch.undo()
@@ -323,7 +323,7 @@ def test_a_first_connection_that_was_refused_is_no_hint(simulate):
     assert swim.disconnected(late, network.now_s + 0.1) == []
     assert entry.link == "failed"
     swim.connected(late, network.now_s)
-    swim.receive(late, Frame(kind="ack", sequence=1), network.now_s)
+    swim.receive(late, SwimFrame(kind="ack", sequence=1), network.now_s)
     effects = swim.disconnected(late, network.now_s + 0.1)
     assert [effect.frame.kind for effect in effects] == ["ping"], "however short it was"
     assert entry.link == "cut"

@@ -5,10 +5,10 @@ import math
 import pytest
 
 from veil.identity import Identity
-from veil.mesh.messages import Claim, Frame
+from veil.mesh.messages import Statement, SwimFrame
 from veil.mesh.ports import PeerState
 from veil.mesh.swim import roster
-from veil.mesh.swim.claims import KeySignatory, Signatory
+from veil.mesh.swim.statements import KeySignatory, Signatory
 from veil.types import ClusterId
 from veil.wire.codec import encode
 from veil.wire.signed import Signed
@@ -28,19 +28,19 @@ def incarnation_of(network, subject) -> int:
 def tell(network, signed: Signed) -> None:
     """The liar (member 4) hands ``signed`` to member 0; what that one sends arrives when the network runs on."""
     receiver = network.peers[0]
-    frame = Frame(kind="gossip", claims=(signed,))
+    frame = SwimFrame(kind="gossip", claims=(signed,))
     network.carry_out(receiver, network.swims[receiver].receive(network.peers[4], frame, network.now_s))
 
 
 def signed_by(network, liar: Signatory, **claim: object) -> Signed:
-    return liar.sign(Claim(**claim))  # type: ignore[arg-type]
+    return liar.sign(Statement(**claim))  # type: ignore[arg-type]
 
 
 @pytest.mark.parametrize("defended", [True, False])
 def test_an_alive_claim_with_anothers_signature_is_refused(network, monkeypatch, defended):
     victim = network.peers[1]
     incarnation = incarnation_of(network, victim) + 5
-    claim = Claim(kind="alive", peer=victim, incarnation=incarnation, metadata=b"lie")
+    claim = Statement(kind="alive", peer=victim, incarnation=incarnation, metadata=b"lie")
     forged = Signed(signer=victim, body=encode(claim), signature=network.signatories[4].sign(claim).signature)
     if not defended:
         monkeypatch.setattr(KeySignatory, "check", lambda self, signed: None)
@@ -133,7 +133,7 @@ def test_a_claim_signed_for_another_cluster_is_refused(network):
     liar = network.signatories[4]
     incarnation = incarnation_of(network, liar.peer_id) + 1
     abroad = KeySignatory(liar._identity, ClusterId(b"d" * 32))
-    tell(network, abroad.sign(Claim(kind="alive", peer=liar.peer_id, incarnation=incarnation)))
+    tell(network, abroad.sign(Statement(kind="alive", peer=liar.peer_id, incarnation=incarnation)))
     assert incarnation_of(network, liar.peer_id) == incarnation - 1
 
 

@@ -8,7 +8,7 @@ from veil.errors import Conflict, Forbidden, NotFound
 from veil.node.draining import ASKED_S, TURN_S, Draining
 from veil.store.journal import Binding
 from veil.types import Generation, Obj, ObjectId, ReplicaKey
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 
 
 class VirtualClock:

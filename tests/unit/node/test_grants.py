@@ -8,7 +8,7 @@ import pytest
 from veil.agent.machine.consent import Consent
 from veil.agent.volumes.nfs import NfsMounts
 from veil.manifest.machine_needs import ENTRIES_MAX, needs_of, port_of, with_needs
-from veil.node.given import Given
+from veil.node.grants import Grants
 from veil.types import ObjectId
 from veil.wire.codec import decode, encode
 from veil.wire.objects import ContainerResources, Resources
@@ -58,5 +58,5 @@ def test_more_needs_than_there_is_room_for_are_found_out_on_the_node() -> None:
 def test_who_has_what(need: str, own: bool, others: bool) -> None:
     consent = Consent(network=True, ports=(range(8000, 9000),))
     nfs = NfsMounts([("192.0.2.10:/films", Path("/mnt/films"))])
-    given = Given(consent, paths=(Path("/srv"),), nfs=nfs, owns=lambda of: of == OWN)
+    given = Grants(consent, paths=(Path("/srv"),), nfs=nfs, owns=lambda of: of == OWN)
     assert (given.has(OWN, need), given.has(OTHERS, need)) == (own, others)

@@ -10,9 +10,9 @@ import pytest
 
 from veil.config import load_settings
 from veil.errors import ConfigInvalid
-from veil.node.health import Verdict
+from veil.node.conditions.checks import NodeConditions
+from veil.node.conditions.health import ConditionVerdict
 from veil.node.hours import is_within
-from veil.node.own_conditions import NodeConditions
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
 DAY_S = 1_767_225_600
@@ -63,4 +63,4 @@ async def test_outside_its_hours_a_node_is_well_and_says_so() -> None:
         parts = {name: Mock() for name in inspect.signature(NodeConditions).parameters} | {"capacity": Mock(off_duty=off_duty)}
         (found,) = [one for one in NodeConditions(**parts).all() if one.kind == "OnDuty"]
         said = await found.check()
-        assert (isinstance(said, Verdict) and said.well and said.reason == "OutsideHours") if off_duty else said == ""
+        assert (isinstance(said, ConditionVerdict) and said.well and said.reason == "OutsideHours") if off_duty else said == ""

@@ -8,8 +8,8 @@ from unittest.mock import Mock
 import pytest
 
 from veil.agent.warnings import InstanceWarnings
-from veil.node.health import Verdict
-from veil.node.images_given import LOOK_S, ImagesGiven
+from veil.node.conditions.health import ConditionVerdict
+from veil.node.image_grants import LOOK_S, ImagesGiven
 from veil.runtime.images.reference import parse_reference
 from veil.runtime.images.registries import Registries
 
@@ -41,6 +41,6 @@ async def test_registries_and_logins_that_others_no_longer_have_are_named(logins
     assert await given.check() == "10.1.2.3 (shop/db-1-0, bank/db-1-0)"
     standing.others_images.return_value = {PUBLIC: ["shop/web-1-0"]}
     clock.time += LOOK_S
-    assert await given.check() == Verdict(True, "LoginNotShared", "93.184.215.14 (shop/web-1-0)")
+    assert await given.check() == ConditionVerdict(True, "LoginNotShared", "93.184.215.14 (shop/web-1-0)")
     shared = ImagesGiven(standing, Registries(logins=logins, shared=True), clock)
     assert await shared.check() == ""

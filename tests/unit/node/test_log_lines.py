@@ -9,8 +9,8 @@ from collections.abc import Iterator
 import pytest
 
 from veil.errors import MeshUnavailable
-from veil.node import faults
-from veil.node.faults import Faults
+from veil.node.conditions import faults
+from veil.node.conditions.faults import Faults
 from veil.node.log_lines import BURST, QUIET_S, Json, Sparing
 
 

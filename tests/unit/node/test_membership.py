@@ -11,8 +11,8 @@ from veil import __version__, metrics
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import parse_bootstrap
-from veil.node.epochs.claims import ShareClaims
-from veil.node.following import CATCH_UP_RETRY_S, SILENCE_MAX_S, ChainFollower
+from veil.node.chain_follower import CATCH_UP_RETRY_S, SILENCE_MAX_S, ChainFollower
+from veil.node.epochs.share_ownership import ShareClaims
 from veil.node.membership import REPUBLISH_S, Membership
 from veil.placement.liveness import MeshLiveness
 from veil.store.journal import Journal

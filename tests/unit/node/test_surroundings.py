@@ -20,14 +20,14 @@ from veil.config import NodeSettings
 from veil.errors import ChainUnavailable, ConfigInvalid, RuntimeUnavailable, StorageUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.node import controllers as controllers_module
-from veil.node import disk as disk_module
-from veil.node import endpoint as endpoint_module
+from veil.node.access import listeners as endpoint_module
+from veil.node.access.listeners import Endpoint
+from veil.node.conditions import disk as disk_module
+from veil.node.conditions.disk import FREE_MIN_BYTES, DiskCheck
+from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.controllers import RESTART_MAX_S, STABLE_S, STOP_GRACE_S, ControllersChild, launcher_path
-from veil.node.disk import FREE_MIN_BYTES, Disk
-from veil.node.endpoint import Endpoint
-from veil.node.health import Condition, Health, Verdict
 from veil.node.node import Node
-from veil.node.starting import until_available
+from veil.node.startup import until_available
 from veil.store.journal import Journal
 from veil.types import Address
 
@@ -129,7 +129,7 @@ class Part:
 
 async def test_conditions_say_what_is_wrong_and_since_when() -> None:
     world, part, now, name = await World().start(), Part(), ["t1"], [""]
-    health = Health(world.store, lambda: name[0], [Condition("Ready", "Fine", "Broken", part.check)], lambda: now[0])
+    health = NodeHealth(world.store, lambda: name[0], [Condition("Ready", "Fine", "Broken", part.check)], lambda: now[0])
     await health.sync()
     name[0] = "node-1"
     await health.sync()
@@ -254,7 +254,7 @@ async def test_the_child_ends_with_the_node(tmp_path: Path, spawning: Spawning, 
 
 async def test_what_an_earlier_run_found_is_unknown_until_it_is_looked_at() -> None:
     world, part = await World().start(), Part()
-    health = Health(world.store, lambda: "node-1", [Condition("Ready", "Fine", "Broken", part.check)], lambda: "t2")
+    health = NodeHealth(world.store, lambda: "node-1", [Condition("Ready", "Fine", "Broken", part.check)], lambda: "t2")
     health.begin()
     others = {"type": "Eligible", "status": "True", "reason": "Active", "message": "", "lastTransitionTime": "t1"}
     ready = others | {"type": "Ready", "reason": "Fine"}
@@ -269,10 +269,10 @@ async def test_what_an_earlier_run_found_is_unknown_until_it_is_looked_at() -> N
 async def test_a_check_may_give_a_reason_of_its_own() -> None:
     world = await World().start()
 
-    async def check() -> Verdict:
-        return Verdict(True, "NotInCommittee", "others evaluate")
+    async def check() -> ConditionVerdict:
+        return ConditionVerdict(True, "NotInCommittee", "others evaluate")
 
-    health = Health(world.store, lambda: "node-1", [Condition("FheReady", "Fine", "Broken", check)], lambda: "t1")
+    health = NodeHealth(world.store, lambda: "node-1", [Condition("FheReady", "Fine", "Broken", check)], lambda: "t1")
     world.store.put({"kind": "Node", "metadata": {"name": "node-1"}, "status": {}})
     await health.sync()
     (shown,) = world.store.get("Node", "", "node-1")["status"]["conditions"]
@@ -284,7 +284,7 @@ async def test_a_check_may_give_a_reason_of_its_own() -> None:
 
 async def test_a_disk_that_takes_no_writes_or_is_full_is_a_problem(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     journal = Journal(tmp_path / "journal.db")
-    disk = Disk(journal, tmp_path)
+    disk = DiskCheck(journal, tmp_path)
     await disk.sync()
     assert disk.problem == ""
     usage = namedtuple("usage", "total used free")

@@ -17,7 +17,7 @@ from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.objects import demands
 from veil.objects.sealing import EpochKeys, demand_of
-from veil.placement.eligibility import anchored, anchored_in
+from veil.placement.rules.eligibility import anchored, anchored_in
 from veil.store.journal import Binding
 from veil.types import Digest, Epoch, Generation, Secret
 from veil.wire.codec import decode, encode

@@ -18,7 +18,7 @@ from veil.types import Digest, Epoch
 from veil.wire.codec import Message, decode
 from veil.wire.merkle import proof_of, root_of
 from veil.wire.objects import Demand
-from veil.wire.pads import PadsVoucher
+from veil.wire.placement.pads import PadsVoucher
 from veil.wire.signed import Signed, sign
 
 ENCODING = structs.replace(default_encoding(), telemetry="pads", demands="pads")

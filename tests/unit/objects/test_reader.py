@@ -16,8 +16,8 @@ from veil.objects.contents import Contents
 from veil.types import Digest, Obj, ObjectId, rfc3339
 from veil.wire.codec import encode, sha256
 from veil.wire.objects import Body, Envelope, object_id
+from veil.wire.placement.rounds import LeafBatch
 from veil.wire.presence import Presence, PresenceOfOneWhoAgrees
-from veil.wire.rounds import LeafBatch
 
 pytestmark = pytest.mark.looptime
 

@@ -5,9 +5,9 @@ from typing import Any
 from tests.doubles.api import a_workload
 from tests.unit.objects.world import cluster, valid
 from veil.manifest.kubernetes.volume_claims import KIND
-from veil.objects.claims import keep, placed, shown
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
+from veil.objects.volume_claims import keep, placed, shown
 from veil.store.objects import ObjectStore
 from veil.types import Obj
 

@@ -10,15 +10,15 @@ from tests.doubles.fhe import FakeDecryptor
 from tests.unit.placement.simulator.doubles import CLUSTER, evaluate_now, key_epoch_of, parts_of
 from tests.unit.placement.simulator.table import NODE, Asked, Table
 from veil.errors import DecryptionDisputed, WireInvalid
-from veil.placement.audit import Evidence, State, audit
-from veil.placement.decision import candidates_in_order
-from veil.placement.draws import places_of
+from veil.placement.audit import CheckState, Evidence, audit
 from veil.placement.effects import Keep
+from veil.placement.rules.decision import candidates_in_order
+from veil.placement.rules.draws import places_of
 from veil.types import Digest
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of, root_of
 from veil.wire.objects import Demand
-from veil.wire.rounds import Bound, Commit, Inputs, Leaf, LeafBatch, Partial, Telemetry, Transcript, transcript_root
+from veil.wire.placement.rounds import Bound, Commit, Inputs, Leaf, LeafBatch, Partial, Telemetry, Transcript, transcript_root
 from veil.wire.signed import open_signed, sign
 
 
@@ -160,7 +160,7 @@ def states(report):
 
 
 def lies(report):
-    return {result.check: result.liars for result in report.results if result.state is State.LIE}
+    return {result.check: result.liars for result in report.results if result.state is CheckState.LIE}
 
 
 # honest
@@ -169,16 +169,16 @@ def lies(report):
 @pytest.mark.parametrize("quorum", [2, 3])
 def test_an_honest_placement_agrees_in_every_check(quorum):
     report = Scene(quorum).audit()
-    assert (report.state, report.liars) == (State.OK, ())
-    assert set(states(report).values()) == {State.OK}
+    assert (report.state, report.liars) == (CheckState.OK, ())
+    assert set(states(report).values()) == {CheckState.OK}
     assert len(report.results) == 13
 
 
 def test_a_node_outside_the_committee_checks_all_but_the_evaluation():
     scene = Scene()
     report = scene.audit(member=None, in_committee=False, evaluation=None)
-    assert report.state is State.OK
-    skipped = [result.check for result in report.results if result.state is State.SKIPPED]
+    assert report.state is CheckState.OK
+    skipped = [result.check for result in report.results if result.state is CheckState.SKIPPED]
     assert skipped == ["telemetry", "evaluation"]
 
 
@@ -232,7 +232,7 @@ def test_a_forged_opening_is_a_lie_of_who_kept_it_and_never_of_who_is_named():
 def test_a_transcript_of_somebody_elses_round_proves_nothing():
     scene = Scene()
     report = scene.audit(coordinator_from=scene.peer(scene.table.last_rank))
-    assert states(report)["opening"] is State.MISSING
+    assert states(report)["opening"] is CheckState.MISSING
     assert report.liars == ()
 
 
@@ -300,10 +300,10 @@ def test_a_round_about_another_demand_is_a_lie_of_the_coordinator():
 def test_the_demand_of_a_workload_that_has_moved_on_is_not_judged():
     scene = Scene()
     scene.table.view.add(*scene.table.workload.rows(generation=2))
-    assert states(scene.audit())["demand"] is State.SKIPPED
+    assert states(scene.audit())["demand"] is CheckState.SKIPPED
     scene.table.view.objects.clear()
     report = scene.audit()
-    assert (states(report)["demand"], report.state) == (State.SKIPPED, State.OK)
+    assert (states(report)["demand"], report.state) == (CheckState.SKIPPED, CheckState.OK)
 
 
 @pytest.mark.parametrize("change", [{"replica": 2}, {"peer": bytes(32)}])
@@ -335,7 +335,7 @@ def test_a_forged_transcript_frames_nobody_but_who_gave_it(seed):
     else:
         report, giver = scene.audit(bound=forged, bound_from=scene.peer(3)), scene.peer(3)
     assert set(report.liars) <= {giver}, f"seed {seed}"
-    assert report.state is not State.OK or forged in (scene.kept, scene.bound), f"seed {seed}"
+    assert report.state is not CheckState.OK or forged in (scene.kept, scene.bound), f"seed {seed}"
 
 
 SCENES = {}
@@ -386,7 +386,7 @@ def test_partials_that_contradict_each_other_are_a_lie_without_a_name():
     scene = Scene(3, lies={2: 0})
     report = scene.audit()
     assert lies(report) == {"decision": ()}
-    assert report.state is State.LIE
+    assert report.state is CheckState.LIE
 
 
 def test_a_wrong_partial_in_a_quorum_of_two_more_is_a_lie_of_its_member():
@@ -483,9 +483,9 @@ def test_what_is_missing_is_named_with_its_reason_and_is_no_lie(gone, check):
     scene = Scene()
     gaps = dict.fromkeys(gone, "because of that")
     report = scene.audit(**gone, gaps=gaps | ({"coordinator": "because of that"} if "member" in gone else {}))
-    assert (report.state, report.liars) == (State.MISSING, ())
+    assert (report.state, report.liars) == (CheckState.MISSING, ())
     (missing,) = [result for result in report.results if result.check == check]
-    assert (missing.state, "because of that" in missing.message) == (State.MISSING, True)
+    assert (missing.state, "because of that" in missing.message) == (CheckState.MISSING, True)
 
 
 def test_keys_of_another_epoch_are_missing_and_no_lie():
@@ -493,5 +493,5 @@ def test_keys_of_another_epoch_are_missing_and_no_lie():
     local = scene.table.local(0)
     local.epoch = replace(local.epoch, key_epoch=changed(local.epoch.key_epoch, epoch=2))
     report = audit(local, scene.evidence())
-    assert states(report)["partials"] is State.MISSING
+    assert states(report)["partials"] is CheckState.MISSING
     assert report.liars == ()

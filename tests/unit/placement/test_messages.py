@@ -7,10 +7,7 @@ from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from veil.errors import SignatureInvalid, WireInvalid
 from veil.placement.messages import ROUND_MESSAGES, open_any
 from veil.wire.codec import encode
-from veil.wire.rounds import (
-    Commit,
-    RenewReply,
-)
+from veil.wire.placement.rounds import Commit, RenewReply
 
 
 def test_every_round_message_has_its_own_tag():

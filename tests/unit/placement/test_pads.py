@@ -19,15 +19,15 @@ from tests.unit.placement.simulator.doubles import (
 )
 from veil.errors import CiphertextInvalid, WireInvalid
 from veil.fhe.encoding import default_encoding
-from veil.placement.committee.pads import CHECKED_MAX, CHECKED_WITHIN_S, WANTED_S, HeldPads, Missing, name_of
-from veil.placement.effects import AskPads, CheckPads, Drop, Fetch, MakePads
+from veil.placement.committee.pads import CHECKED_MAX, CHECKED_WITHIN_S, WANTED_S, HeldPads, MissingPad, name_of
+from veil.placement.effects import AskPads, CheckPads, DropContent, FetchContent, MakePads
 from veil.placement.local import Local
 from veil.placement.settings import DEV
 from veil.placement.winner.pads import ASKED_AGAIN_S, FAILED_S, PATIENCE_S, OwnPads, maker
 from veil.store.pads import PadFiles
 from veil.types import Digest, Figures
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.pads import Difference, PadsAnswer, PadsQuestion
+from veil.wire.placement.pads import Difference, PadsAnswer, PadsQuestion
 
 FREE = Figures(cpu_milli=2000, memory_bytes=8 << 30, disk_bytes=1 << 40, gpu_count=0)
 COMMITTEE = [identity_of(number).peer_id for number in range(3)]
@@ -82,7 +82,7 @@ class Pair:
 
     def hold(self):
         made, batch, _ = self.make()
-        assert self.ask(CANDIDATE.peer_id, batch) == (PadsAnswer(held=False), [Fetch(batch)])
+        assert self.ask(CANDIDATE.peer_id, batch) == (PadsAnswer(held=False), [FetchContent(batch)])
         (asked,) = self.held.on_content(batch, made.content)
         assert self.ask(CANDIDATE.peer_id, batch) == (PadsAnswer(held=False), [])
         self.check(asked)
@@ -118,7 +118,7 @@ def test_nothing_counts_under_another_nodes_pad_or_none(pair) -> None:
         (CANDIDATE.peer_id, msgspec.structs.replace(sent, place=PADS.to_bytes(2, "big"))),
         (CANDIDATE.peer_id, msgspec.structs.replace(sent, batch=bytes(32))),
     ):
-        assert pair.read(signer, encode(changed)) == Missing(Digest(changed.batch))
+        assert pair.read(signer, encode(changed)) == MissingPad(Digest(changed.batch))
     for refused in (
         encode(msgspec.structs.replace(sent, difference=b"short")),
         pair.member.epoch.encryptor.telemetry(FREE, 0.5),
@@ -146,7 +146,7 @@ def test_each_pad_is_given_once_and_the_next_batch_is_made_in_time(pair) -> None
     given += [pair.own.take(1) for _ in range(PADS // 2)]
     assert pair.own.take(1) is None
     assert len({(pad.batch, pad.place) for pad in given}) == PADS
-    assert Drop(given[0].batch) in pair.own.tick()
+    assert DropContent(given[0].batch) in pair.own.tick()
 
 
 def test_a_restarted_node_has_no_old_pads(pair) -> None:
@@ -205,7 +205,7 @@ def test_a_node_holds_its_own_pads_without_a_check_and_drops_those_of_before_a_r
     made = pair.member.epoch.encryptor.make_pads(b"whoever")
     batches = [Digest(bytes([number]) * 32) for number in range(3)]
     dropped = [pair.held.keep(1, batch, made.pads) for batch in batches]
-    assert dropped == [[], [], [Drop(batches[0])]]
+    assert dropped == [[], [], [DropContent(batches[0])]]
     assert pair.ask(COMMITTEE[0], batches[2]) == (PadsAnswer(held=True), [])
 
 
@@ -234,7 +234,7 @@ def test_pads_are_there_when_the_next_epoch_takes_over(pair) -> None:
     made = pair.own.local.prepared(2).encryptor.make_pads(maker(CLUSTER, CANDIDATE.peer_id))
     batch = sha256(made.content)
     assert asked(pair.own.on_made(2, batch, made)) == set(COMMITTEE)
-    assert pair.held.on_question(CANDIDATE.peer_id, PadsQuestion(epoch=2, batch=batch))[1] == [Fetch(batch)]
+    assert pair.held.on_question(CANDIDATE.peer_id, PadsQuestion(epoch=2, batch=batch))[1] == [FetchContent(batch)]
     (check,) = pair.held.on_content(batch, made.content)
     pair.held.on_checked(check.maker, batch, made.pads)
     for peer in COMMITTEE:
@@ -250,7 +250,7 @@ def test_pads_of_an_epoch_that_is_over_go(pair) -> None:
     batch = pair.hold()
     pair.own.local.epoch = None
     assert pair.own.take(1) is None
-    assert pair.own.tick() == [Drop(batch)]
+    assert pair.own.tick() == [DropContent(batch)]
 
 
 def test_who_says_that_anothers_batch_is_its_own_neither_has_it_nor_keeps_it_from_its_maker(pair) -> None:
@@ -260,7 +260,7 @@ def test_who_says_that_anothers_batch_is_its_own_neither_has_it_nor_keeps_it_fro
         pair.ask(peer, batch)
     stolen, own = pair.held.on_content(batch, made.content)
     assert stolen == CheckPads(1, thief, batch, made.content)
-    assert pair.held.on_checked(thief, batch, None) == [Drop(batch)]
+    assert pair.held.on_checked(thief, batch, None) == [DropContent(batch)]
     pair.check(own)
     assert not pair.files.has(thief, batch)
     assert pair.files.has(CANDIDATE.peer_id, batch)
@@ -270,7 +270,7 @@ def test_a_member_asks_again_for_what_does_not_come_and_then_gives_up(pair) -> N
     _, batch, _ = pair.make()
     pair.ask(CANDIDATE.peer_id, batch)
     assert pair.held.on_content(batch, None) == []
-    assert pair.held.tick() == [Fetch(batch)]
+    assert pair.held.tick() == [FetchContent(batch)]
     pair.clock.time += WANTED_S + 1
     assert pair.held.tick() == []
 
@@ -288,6 +288,6 @@ def test_a_flood_of_batches_is_bounded(pair) -> None:
             pair.check(asked)
     assert checked == CHECKED_MAX
     other = COMMITTEE[1]
-    assert pair.ask(other, bytes(32))[1] == [Fetch(Digest(bytes(32)))], "others are served"
+    assert pair.ask(other, bytes(32))[1] == [FetchContent(Digest(bytes(32)))], "others are served"
     pair.clock.time += CHECKED_WITHIN_S + 1
-    assert pair.ask(CANDIDATE.peer_id, b"\1" * 32)[1] == [Fetch(Digest(b"\1" * 32))]
+    assert pair.ask(CANDIDATE.peer_id, b"\1" * 32)[1] == [FetchContent(Digest(b"\1" * 32))]

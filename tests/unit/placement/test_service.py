@@ -17,7 +17,7 @@ from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.placement.coordinator.appends import LOST_MAX
 from veil.placement.core import Core
-from veil.placement.ranking import shard_of
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import DEV
 from veil.store.transcripts import Transcripts
 from veil.types import Address, Figures, RoundId
@@ -25,7 +25,7 @@ from veil.wire.codec import decode, sha256
 from veil.wire.merkle import leaf_hash
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import Body, object_id
-from veil.wire.rounds import Bound, InstanceStatus, transcript_root
+from veil.wire.placement.rounds import Bound, InstanceStatus, transcript_root
 
 pytestmark = pytest.mark.looptime
 

@@ -5,7 +5,7 @@ import pytest
 from tests.unit.placement.coordinator.test_round import Opened, accept_of, offers
 from tests.unit.placement.simulator.table import Asked
 from veil import traces
-from veil.wire.rounds import Release
+from veil.wire.placement.rounds import Release
 
 
 @pytest.fixture

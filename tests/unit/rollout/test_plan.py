@@ -11,10 +11,10 @@ from hypothesis import strategies as st
 from tests.doubles.api import an_instance
 from veil.agent.status import PORT_TAKEN
 from veil.rollout.instance import observed_of
-from veil.rollout.plan import Desired, Observed, Plan, plan
+from veil.rollout.plan import Desired, Observed, RolloutStep, plan
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
 
-Planner = Callable[[Desired, list[Observed]], Plan]
+Planner = Callable[[Desired, list[Observed]], RolloutStep]
 ROLLING = StrategyType.ROLLING_UPDATE
 RECREATE = StrategyType.RECREATE
 
@@ -57,7 +57,7 @@ def available(instances: list[Observed]) -> int:
     return sum(one.available for one in instances)
 
 
-def apply(step: Plan, instances: list[Observed], *, slow: random.Random) -> list[Observed]:
+def apply(step: RolloutStep, instances: list[Observed], *, slow: random.Random) -> list[Observed]:
     """What a cluster makes of a step: some removed ones linger as Terminating, new ones are not ready yet."""
     left = []
     for one in instances:
@@ -95,7 +95,7 @@ def settle(desired: Desired, instances: list[Observed], seed: int, planner: Plan
     raise AssertionError("the plan does not come to rest")
 
 
-def check_step(desired: Desired, before: list[Observed], after: list[Observed], step: Plan) -> None:
+def check_step(desired: Desired, before: list[Observed], after: list[Observed], step: RolloutStep) -> None:
     surge = desired.strategy.max_surge if desired.strategy.type is ROLLING else 0
     if step.create:
         assert len(alive(after)) <= desired.replicas + surge, "more than replicas + surge"
@@ -128,9 +128,9 @@ def test_a_terminating_instance_is_left_alone(desired: Desired, start: list[Obse
 @pytest.mark.parametrize(
     "broken",
     [
-        pytest.param(lambda d, o: Plan(create=plan(d, o).create), id="removes nothing"),
-        pytest.param(lambda d, o: Plan(create=_all_missing(d, o), remove=plan(d, o).remove), id="ignores the surge"),
-        pytest.param(lambda d, o: Plan(create=plan(d, o).create, remove=_all_old(d, o)), id="removes old ones too early"),
+        pytest.param(lambda d, o: RolloutStep(create=plan(d, o).create), id="removes nothing"),
+        pytest.param(lambda d, o: RolloutStep(create=_all_missing(d, o), remove=plan(d, o).remove), id="ignores the surge"),
+        pytest.param(lambda d, o: RolloutStep(create=plan(d, o).create, remove=_all_old(d, o)), id="removes old ones too early"),
     ],
 )
 def test_broken_twins_are_caught(broken: Planner) -> None:
@@ -149,12 +149,12 @@ def _all_old(desired: Desired, observed: list[Observed]) -> tuple[str, ...]:
 
 
 def test_first_rollout_creates_all_at_once() -> None:
-    assert plan(Desired(generation=1, replicas=3), []) == Plan(create=((1, 0), (1, 1), (1, 2)))
+    assert plan(Desired(generation=1, replicas=3), []) == RolloutStep(create=((1, 0), (1, 1), (1, 2)))
 
 
 def test_scale_down_removes_the_highest_numbers_first() -> None:
     step = plan(Desired(generation=1, replicas=2), [seen(1, n) for n in (0, 3, 1, 2)])
-    assert step == Plan(remove=("w-1-3", "w-1-2"))
+    assert step == RolloutStep(remove=("w-1-3", "w-1-2"))
 
 
 def test_a_smaller_next_generation_removes_the_highest_numbers_first() -> None:
@@ -162,27 +162,27 @@ def test_a_smaller_next_generation_removes_the_highest_numbers_first() -> None:
 
 
 def test_a_gap_is_filled_with_the_lowest_number() -> None:
-    assert plan(Desired(generation=1, replicas=3), [seen(1, 0), seen(1, 2)]) == Plan(create=((1, 1),))
+    assert plan(Desired(generation=1, replicas=3), [seen(1, 0), seen(1, 2)]) == RolloutStep(create=((1, 1),))
 
 
 def test_rolling_update_creates_then_waits_then_removes() -> None:
     desired = Desired(generation=2, replicas=2)
     old = [seen(1, 0), seen(1, 1)]
-    assert plan(desired, old) == Plan(create=((2, 0),))
-    assert plan(desired, [*old, seen(2, 0, ready=False)]) == Plan()
-    assert plan(desired, [*old, seen(2, 0)]) == Plan(create=((2, 1),), remove=("w-1-1",))
+    assert plan(desired, old) == RolloutStep(create=((2, 0),))
+    assert plan(desired, [*old, seen(2, 0, ready=False)]) == RolloutStep()
+    assert plan(desired, [*old, seen(2, 0)]) == RolloutStep(create=((2, 1),), remove=("w-1-1",))
 
 
 def test_recreate_removes_first_and_waits_until_the_old_ones_are_gone() -> None:
     desired = Desired(generation=2, replicas=2, strategy=Strategy(type=RECREATE))
-    assert plan(desired, [seen(1, 0), seen(1, 1)]) == Plan(remove=("w-1-1", "w-1-0"))
-    assert plan(desired, [seen(1, 0, phase="Terminating")]) == Plan()
-    assert plan(desired, []) == Plan(create=((2, 0), (2, 1)))
+    assert plan(desired, [seen(1, 0), seen(1, 1)]) == RolloutStep(remove=("w-1-1", "w-1-0"))
+    assert plan(desired, [seen(1, 0, phase="Terminating")]) == RolloutStep()
+    assert plan(desired, []) == RolloutStep(create=((2, 0), (2, 1)))
 
 
 def test_an_old_one_that_lost_its_report_is_not_removed_early() -> None:
     silent = [seen(1, n, ready=False, phase="") for n in range(3)]
-    assert plan(Desired(generation=2, replicas=3), silent) == Plan(create=((2, 0),))
+    assert plan(Desired(generation=2, replicas=3), silent) == RolloutStep(create=((2, 0),))
 
 
 def test_old_ones_that_do_not_serve_go_before_those_that_do() -> None:
@@ -192,7 +192,7 @@ def test_old_ones_that_do_not_serve_go_before_those_that_do() -> None:
 
 def test_a_finished_run_is_not_run_again() -> None:
     finished = seen(1, 0, ready=False, phase="Succeeded")
-    assert plan(Desired(generation=1, replicas=1), [finished]) == Plan()
+    assert plan(Desired(generation=1, replicas=1), [finished]) == RolloutStep()
 
 
 def test_a_generation_that_was_taken_back_is_replaced_too() -> None:

@@ -11,7 +11,15 @@ from veil.services.tickets import CLOCKS_S, STEP_S, TICKET_S, check, give
 from veil.types import ClusterId, Secret
 from veil.wire.codec import encode
 from veil.wire.objects import object_id
-from veil.wire.services import OPEN_MAX_BYTES, NamedService, ReadyReplica, ServiceOpen, ServicesAnswer, ServiceWorkload, padded
+from veil.wire.peers.services import (
+    OPEN_MAX_BYTES,
+    NamedService,
+    ReadyReplica,
+    ServiceOpen,
+    ServicesAnswer,
+    ServiceWorkload,
+    padded,
+)
 from veil.wire.signed import Signed, sign
 
 HOME, CLIENT, SERVER, OTHER = (Identity(Secret(bytes([number]) * 32)) for number in range(1, 5))

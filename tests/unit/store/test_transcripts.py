@@ -9,7 +9,7 @@ import pytest
 from veil.errors import DigestMismatch, LimitExceeded, StorageUnavailable
 from veil.store.transcripts import BLOCK_BYTES, TRANSCRIPT_RETENTION_S, TRANSCRIPTS_MAX_BYTES, Transcripts
 from veil.types import Digest, RoundId
-from veil.wire.rounds import Transcript
+from veil.wire.placement.rounds import Transcript
 from veil.wire.signed import Signed
 
 

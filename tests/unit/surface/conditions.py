@@ -10,7 +10,7 @@ from unittest.mock import Mock
 
 from tests.unit.surface.entries import Entries, Name, facts
 from veil.cli.diagnosis.explanations import EXPLANATIONS
-from veil.node.own_conditions import NodeConditions
+from veil.node.conditions.checks import NodeConditions
 
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs" / "reference" / "conditions.md"

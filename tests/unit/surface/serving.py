@@ -25,21 +25,21 @@ from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Res
 from veil.client.kubeconfig import write
 from veil.identity import Identity
 from veil.manifest.ending import WorkOutcome
+from veil.node.conditions.health import Condition, ConditionVerdict, NodeHealth
 from veil.node.draining import Draining
 from veil.node.epochs.facts import facts_of
-from veil.node.health import Condition, Health, Verdict
+from veil.node.gitops.previews import Previews
 from veil.node.peers.auditing import Auditing
-from veil.node.previews import Previews
-from veil.objects import claims
+from veil.objects import volume_claims
 from veil.objects.agreed import key_epoch
-from veil.placement.audit import Evidence, Report, Result, State
+from veil.placement.audit import CheckState, Evidence, Report, Result
 from veil.rollout.status import workload_status
 from veil.store.rows import NodeRow
 from veil.types import Generation, Obj, SystemClock
 from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch, NodeInfo, labels_digest
-from veil.wire.rounds import Bound, InstanceStatus, LeafBatch, Transcript
-from veil.wire.use import ContainerFigures, InstanceUse
+from veil.wire.peers.use import ContainerFigures, InstanceUse
+from veil.wire.placement.rounds import Bound, InstanceStatus, LeafBatch, Transcript
 
 NOW = "2026-01-01T00:00:00Z"
 STATUSES = (
@@ -80,7 +80,7 @@ async def _served(directory: Path) -> Entries:
         node.store.put({**a_gitsource(), "status": GITSOURCE_STATUS})
         node.store.put(_ended_job())
         node.store.put(_everywhere())
-        claims.keep(node.store, node.store.put(_numbered()))
+        volume_claims.keep(node.store, node.store.put(_numbered()))
         cron = {"schedule": "0 3 * * *", "workload": {"spec": _ended_job()["spec"]}}
         for kind, spec in (
             ("CronJob", cron),
@@ -138,7 +138,7 @@ async def _world() -> World:
     world.reports.refresh_workloads()
     parts = Mock(key_epoch=example(inspect.type_info(KeyEpoch), count(1)), decryptor=None)
     state = Condition("Registered", "Active", "NotActive", _unwell)
-    await Health(world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts)).sync()
+    await NodeHealth(world.store, lambda: "node-1", [state], lambda: NOW, lambda: facts_of(parts)).sync()
     return world
 
 
@@ -153,8 +153,8 @@ def _register(world: World, identity: Identity, name: str, status: str) -> None:
     world.write(lambda writer: writer.put_node(row))
 
 
-async def _unwell() -> Verdict:
-    return Verdict(False, "MarkedDown", "others marked this node down")
+async def _unwell() -> ConditionVerdict:
+    return ConditionVerdict(False, "MarkedDown", "others marked this node down")
 
 
 def _bound(world: World) -> Bound:
@@ -168,7 +168,7 @@ async def _audited(node: FakeNode, world: World) -> None:
         local=Mock(view=world.projection), access=world.view.access, mesh=world.mesh, transcripts=kept, bindings=list
     )
     (row,) = world.projection.log(3)
-    found = Report((Result("evaluation", State.LIE, "another result", (world.identity.peer_id,)),))
+    found = Report((Result("evaluation", CheckState.LIE, "another result", (world.identity.peer_id,)),))
     node.auditor.reports[PLACEMENT] = auditing._shown(PLACEMENT, Evidence(row=row, index=0, bound=_bound(world)), found)
     node.auditor.transcripts[PLACEMENT] = await auditing.transcript(PLACEMENT)
 

@@ -16,7 +16,7 @@ from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import LogPaths, plan_instance
 from veil.channel import journal as channel
 from veil.dev.layout import ClusterRecord, NodeRecord, ProcessRecord
-from veil.fhe.encoding import Encoding, Resource, parse_encoding
+from veil.fhe.encoding import Encoding, ResourceScale, parse_encoding
 from veil.store.journal import schema as journal
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import ContainerResources, Resources, object_id
@@ -86,7 +86,7 @@ def _registry() -> Entries:
 
 def _encoding() -> Entries:
     sizes = (0, 1000, 2000)
-    resources = (Resource("cpu_milli", sizes, sizes), Resource("memory_bytes", sizes, sizes))
+    resources = (ResourceScale("cpu_milli", sizes, sizes), ResourceScale("memory_bytes", sizes, sizes))
     text = Encoding(4, "tables", 4, resources, {"cpu_milli": 1000, "memory_bytes": 1000}).to_json()
     parse_encoding(text)
     return {Name("stored", "key epoch", "encoding 4"): {"value": text.decode()}}

@@ -15,7 +15,7 @@ from veil.errors import LimitExceeded, WireInvalid
 from veil.wire.codec import MESSAGE_MAX_BYTES, decode, digest, encode, sha256
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Body, Envelope, encode_envelope, same_template
-from veil.wire.rounds import Accept, Commit
+from veil.wire.placement.rounds import Accept, Commit
 
 VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text())["messages"]
 COMMIT = Commit(round=b"r" * 16, telemetry=b"t" * 32)

@@ -7,7 +7,7 @@ from veil.errors import SignatureInvalid, Untrusted, WireInvalid
 from veil.identity import Identity
 from veil.types import Address, ClusterId, Secret
 from veil.wire.nodes import check_possession, prove_possession
-from veil.wire.rounds import Commit, Decline
+from veil.wire.placement.rounds import Commit, Decline
 from veil.wire.signed import open_signed, sign
 
 ALICE, BOB = (Identity(Secret(bytes([n]) * 32)) for n in (1, 2))

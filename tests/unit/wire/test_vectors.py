@@ -27,7 +27,7 @@ from veil.wire.codec import Message, decode, encode
 from veil.wire.merkle import is_in, leaf_hash, proof_of, root_of
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import demand_id, object_id
-from veil.wire.rounds import Commit, Leaf, transcript_root
+from veil.wire.placement.rounds import Commit, Leaf, transcript_root
 from veil.wire.signed import Signed, sign
 
 FOLDER = Path(__file__).parent

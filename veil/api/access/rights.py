@@ -10,7 +10,7 @@ from veil.api.ports import Caller
 from veil.api.status import Rejected
 from veil.client.kinds import ENDPOINTS, ENDPOINTSLICES, PODS
 from veil.errors import Forbidden
-from veil.objects.claims import belongs_to_a_workload
+from veil.objects.volume_claims import belongs_to_a_workload
 from veil.types import LABEL_WORKLOAD, Obj
 
 _FOR_PEOPLE = frozenset({Content.COMMANDS, Content.TRANSCRIPTS, Content.NODE})

@@ -9,7 +9,7 @@ from typing import Protocol
 
 from veil.errors import NotFound
 from veil.types import Obj, rfc3339
-from veil.wire.use import InstanceUse
+from veil.wire.peers.use import InstanceUse
 
 GROUP = "metrics.k8s.io"
 VERSION = "v1beta1"

@@ -23,7 +23,7 @@ from veil.objects.nodes import SEEN_BY_ALL
 from veil.store.objects import ObjectStore
 from veil.store.rows import MEMBER_STATUSES
 from veil.types import Obj
-from veil.wire.use import InstanceUse
+from veil.wire.peers.use import InstanceUse
 
 log = logging.getLogger(__name__)
 

@@ -20,7 +20,7 @@ from veil.api.targets import is_true
 from veil.errors import InvalidInput, VeilError
 from veil.runtime.ports import ExecSession
 from veil.types import Obj
-from veil.wire.execs import COMMAND_MAX_WORDS
+from veil.wire.peers.execs import COMMAND_MAX_WORDS
 
 log = logging.getLogger(__name__)
 

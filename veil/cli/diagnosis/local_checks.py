@@ -21,11 +21,11 @@ from veil.cli.diagnosis import route_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import NodeSettings, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
-from veil.fhe import installed
+from veil.fhe.evaluation import installed
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
-from veil.node.disk import FREE_MIN_BYTES
-from veil.node.following import CLOCK_OFF_MAX_S, SILENCE_MAX_S
+from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
+from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.runtime.sockets import away
 
 CONNECT_TIMEOUT_S = 2.0

@@ -1,7 +1,7 @@
 """What a node's API says of its health, as findings with something to do. Pure: objects in, findings out.
 
-The node judges itself (:mod:`veil.node.health`) and its conditions are the truth; here they get words for an operator. Only the
-node that is asked has its own conditions, so the Node object that has them is the one that answered.
+The node judges itself (:mod:`veil.node.conditions.health`) and its conditions are the truth; here they get words for an operator.
+Only the node that is asked has its own conditions, so the Node object that has them is the one that answered.
 """
 
 from collections.abc import Iterator, Sequence

@@ -8,7 +8,7 @@ import sys
 import click
 
 from veil.errors import ConfigInvalid, Unavailable
-from veil.fhe import installed
+from veil.fhe.evaluation import installed
 
 OPTIONS = ("--no-deps", "--require-hashes", "-r")
 
@@ -32,7 +32,7 @@ def install() -> None:
     click.echo(f"$ {' '.join(command)}", err=True)
     if subprocess.run(command, check=False).returncode:
         raise Unavailable("the installation failed: what was said is above", hint="the command can be run again as it is")
-    proof = [sys.executable, "-c", "import veil.fhe.evaluation, veil.fhe.concrete_import"]
+    proof = [sys.executable, "-c", "import veil.fhe.evaluation.epoch_circuits, veil.fhe.concrete_import"]
     if subprocess.run(proof, check=False).returncode:
         raise Unavailable("what was installed does not load: what was said is above", hint="Concrete needs x86_64 Linux")
     click.echo("what evaluates is installed; `veil key classes` tries it out", err=True)

@@ -120,7 +120,7 @@ def _leaf(placement: str, projection: "Projection", blobs: Any) -> Any:
     from veil.types import Digest, Shard
     from veil.wire.codec import decode
     from veil.wire.merkle import proof_of
-    from veil.wire.rounds import LeafBatch
+    from veil.wire.placement.rounds import LeafBatch
 
     found = LEAF.fullmatch(placement)
     assert found is not None

@@ -62,8 +62,8 @@ async def _classes(parameters: str | None, directory: Path) -> None:
     from veil.ceremony.committee import entry, sign_report
     from veil.ceremony.keyplan import DEFAULT_PARAMETERS
     from veil.dev.steps import Steps
+    from veil.fhe.evaluation.probe import reachable_classes
     from veil.fhe.material import Parameters
-    from veil.fhe.probe import reachable_classes
     from veil.identity import Identity
 
     wanted: Parameters = "flooded" if parameters == "flooded" else "plain" if parameters else DEFAULT_PARAMETERS
@@ -137,7 +137,7 @@ async def _ceremony(
     from veil.ceremony.dealing import hold, next_number
     from veil.ceremony.epoch_files import check_empty
     from veil.dev.steps import Steps
-    from veil.fhe.probe import reachable_classes
+    from veil.fhe.evaluation.probe import reachable_classes
     from veil.node.membership import members_of
 
     steps = Steps()

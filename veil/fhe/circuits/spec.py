@@ -62,7 +62,7 @@ class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def result_bits(self) -> int:
-        """Bits of a result; :mod:`veil.fhe.decision` reads them."""
+        """Bits of a result; :mod:`veil.fhe.decryption.decision` reads them."""
         if self.shape == "choose":
             return self.candidates + 1
         if self.shape == "pairs":

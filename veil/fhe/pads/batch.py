@@ -10,12 +10,12 @@ import numpy as np
 import numpy.typing as npt
 
 from veil.errors import CiphertextInvalid
-from veil.fhe import ring, vectors
+from veil.fhe.encryption import ring, vectors
+from veil.fhe.encryption.openings import PHASES, PadOpenings, drawn
+from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.pads.blinding import WIDE, Blinding
-from veil.fhe.pads.openings import PHASES, Openings, drawn
 from veil.fhe.pads.parameters import PAD_BITS, PADS, ROWS
-from veil.fhe.pads.proof import SEED_BYTES, Proof, is_sound, prove
-from veil.fhe.publickey import PublicKey
+from veil.fhe.pads.proof import SEED_BYTES, PadProof, is_sound, prove
 
 _HEADER = struct.Struct(">4sBxHQ16s")
 _MAGIC = b"VLPB"
@@ -86,23 +86,23 @@ def check(key: PublicKey, context: bytes, content: bytes, blinding: Blinding = W
     ends = np.cumsum((_HEADER.size, *_PARTS)).tolist()
     pads, seed, r, errors, tables = (content[begin:end] for begin, end in pairwise(ends))
     sent = vectors.from_highest(pads, PAD_BITS, (PADS, 2, vectors.DIMENSION))
-    answers = Openings(
+    answers = PadOpenings(
         _unpacked(r, _R_BITS, _ROW),
         _unpacked(errors, _ERROR_BITS, (ROWS, 2, vectors.DIMENSION)),
         np.frombuffer(tables, dtype=np.uint8).astype(np.int64).reshape(_ROW),
     )
-    if answers.tables.max() >= PHASES or not is_sound(key, context, sent, Proof(seed, answers), blinding):
+    if answers.tables.max() >= PHASES or not is_sound(key, context, sent, PadProof(seed, answers), blinding):
         raise _invalid("a batch of pads whose proof does not hold")
     return _telemetry(key, sent)
 
 
-def _encrypted(key: PublicKey, seeds: tuple[bytes, ...]) -> tuple[ring.Polynomial, Openings]:
+def _encrypted(key: PublicKey, seeds: tuple[bytes, ...]) -> tuple[ring.Polynomial, PadOpenings]:
     """Pads as they are sent, and their openings: what is rounded off counts as errors."""
     openings = drawn(key, seeds)
     exact = openings.encrypt(key)
     unsent = np.uint64((1 << (64 - PAD_BITS)) - 1)
     sent = (exact + (unsent >> np.uint64(1)) + np.uint64(1)) & ~unsent
-    return sent, Openings(openings.r, openings.errors + (sent - exact).view(np.int64), openings.tables)
+    return sent, PadOpenings(openings.r, openings.errors + (sent - exact).view(np.int64), openings.tables)
 
 
 def _telemetry(key: PublicKey, sent: ring.Polynomial) -> tuple[bytes, ...]:

@@ -11,9 +11,9 @@ from typing import Protocol
 
 import numpy as np
 
-from veil.fhe import ring, vectors
 from veil.fhe.encoding import MESSAGE_BITS
-from veil.fhe.pads.openings import PHASES, Openings
+from veil.fhe.encryption import ring, vectors
+from veil.fhe.encryption.openings import PHASES, PadOpenings
 from veil.fhe.pads.parameters import (
     AMPLITUDE_MAX,
     BODY_ERROR_LOG2,
@@ -34,13 +34,13 @@ class Blinding(Protocol):
 
     version: int
 
-    def draw(self, rows: int) -> Openings: ...
+    def draw(self, rows: int) -> PadOpenings: ...
 
-    def keeps(self, answers: Openings, hidden: Openings) -> bool:
+    def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
         """Whether answers that are ``hidden`` and blinds are to be shown: then they are as likely whatever is hidden."""
         ...
 
-    def holds(self, answers: Openings) -> bool:
+    def holds(self, answers: PadOpenings) -> bool:
         """Whether they are as small as they have to be."""
         ...
 
@@ -48,15 +48,15 @@ class Blinding(Protocol):
 class Wide:
     version = 1
 
-    def draw(self, rows: int) -> Openings:
+    def draw(self, rows: int) -> PadOpenings:
         shape = (rows, vectors.DIMENSION)
         errors = np.stack([ring.uniform(shape, log2) for log2 in _ERROR_LOG2], axis=1)
-        return Openings(ring.uniform(shape, R_LOG2), errors, _tables(rows))
+        return PadOpenings(ring.uniform(shape, R_LOG2), errors, _tables(rows))
 
-    def keeps(self, answers: Openings, hidden: Openings) -> bool:
+    def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
         return self.holds(answers)
 
-    def holds(self, answers: Openings) -> bool:
+    def holds(self, answers: PadOpenings) -> bool:
         """Each answer is as likely whatever the openings are, as long as their sums are within R_SUM and ERROR_SUM."""
         inside = _is_inside(answers.r, (1 << R_LOG2) - R_SUM)
         return inside and all(
@@ -67,11 +67,11 @@ class Wide:
 class Narrow:
     version = 2
 
-    def draw(self, rows: int) -> Openings:
+    def draw(self, rows: int) -> PadOpenings:
         drawn = [ring.gaussian((rows, vectors.DIMENSION), one / 2.0**64).view(np.int64) for one in DEVIATIONS]
-        return Openings(drawn[0], np.stack(drawn[1:], axis=1), _tables(rows))
+        return PadOpenings(drawn[0], np.stack(drawn[1:], axis=1), _tables(rows))
 
-    def keeps(self, answers: Openings, hidden: Openings) -> bool:
+    def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
         """With probability f(z) / (M g(z)): f is the density of a blind, g that of a blind moved by what it hides."""
         moved = least = 0.0
         for answer, secret, deviation, length in zip(_parts(answers), _parts(hidden), DEVIATIONS, LENGTHS, strict=True):
@@ -84,7 +84,7 @@ class Narrow:
         drawn = (int.from_bytes(os.urandom(7), "big") + 1) / 2.0**56
         return math.log(drawn) <= -moved - TAIL * math.sqrt(least) - least / 2 and self.holds(answers)
 
-    def holds(self, answers: Openings) -> bool:
+    def holds(self, answers: PadOpenings) -> bool:
         """No value of their transforms is larger than chance makes it: nothing is a few waves, which would add up in products."""
         parts = zip(_parts(answers), DEVIATIONS, strict=True)
         return all(np.abs(ring.transformed(part)).max() <= AMPLITUDE_MAX * deviation for part, deviation in parts)
@@ -93,7 +93,7 @@ class Narrow:
 WIDE, NARROW = Wide(), Narrow()
 
 
-def _parts(openings: Openings) -> tuple[ring.Small, ring.Small, ring.Small]:
+def _parts(openings: PadOpenings) -> tuple[ring.Small, ring.Small, ring.Small]:
     return openings.r, openings.errors[:, 0], openings.errors[:, 1]
 
 

@@ -7,10 +7,10 @@ pad is used once, ever.
 import numpy as np
 
 from veil.errors import CiphertextInvalid
-from veil.fhe import vectors
 from veil.fhe.encoding import Table
-from veil.fhe.pads.openings import PHASES
-from veil.fhe.vectors import KeyName
+from veil.fhe.encryption import vectors
+from veil.fhe.encryption.openings import PHASES
+from veil.fhe.encryption.vectors import KeyName
 
 _BITS = PHASES.bit_length() - 1
 DIFFERENCE_BYTES = vectors.DIMENSION * _BITS // 8

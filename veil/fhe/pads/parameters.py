@@ -2,8 +2,8 @@
 
 import math
 
-from veil.fhe import vectors
-from veil.fhe.publickey import PublicKey
+from veil.fhe.encryption import vectors
+from veil.fhe.encryption.publickey import PublicKey
 
 PADS = 256
 """Of one batch: as many rounds as a node can take part in before it needs another one."""

@@ -14,11 +14,11 @@ import numpy as np
 import numpy.typing as npt
 
 from veil.errors import FheUnavailable
-from veil.fhe import ring
+from veil.fhe.encryption import ring
+from veil.fhe.encryption.openings import PHASES, PadOpenings
+from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.pads.blinding import WIDE, Blinding
-from veil.fhe.pads.openings import PHASES, Openings
 from veil.fhe.pads.parameters import PAD_BITS, ROWS, TRIES_MAX
-from veil.fhe.publickey import PublicKey
 
 SEED_BYTES = 32
 
@@ -26,28 +26,28 @@ _PAD_LIMB_BITS = PAD_BITS // 2
 
 
 @dataclass(frozen=True, slots=True)
-class Proof:
+class PadProof:
     """``seed`` is the hash that draws C."""
 
     seed: bytes
-    answers: Openings
+    answers: PadOpenings
 
 
-def prove(key: PublicKey, context: bytes, pads: ring.Polynomial, openings: Openings, blinding: Blinding = WIDE) -> Proof:
+def prove(key: PublicKey, context: bytes, pads: ring.Polynomial, openings: PadOpenings, blinding: Blinding = WIDE) -> PadProof:
     """That whoever names itself in ``context`` knows ``openings`` of ``pads`` (n, mask and body, N). About a second."""
     statement = _statement(key, context, pads)
     for _ in range(TRIES_MAX):
         blinds = blinding.draw(ROWS)
         seed = _seed(statement, blinds.encrypt(key))
         chosen = _matrix(seed, len(pads))
-        hidden = Openings(*(_small_sums(chosen, part) for part in (openings.r, openings.errors, openings.tables)))
-        answers = Openings(blinds.r + hidden.r, blinds.errors + hidden.errors, (blinds.tables + hidden.tables) % PHASES)
+        hidden = PadOpenings(*(_small_sums(chosen, part) for part in (openings.r, openings.errors, openings.tables)))
+        answers = PadOpenings(blinds.r + hidden.r, blinds.errors + hidden.errors, (blinds.tables + hidden.tables) % PHASES)
         if blinding.keeps(answers, hidden):
-            return Proof(seed, answers)
+            return PadProof(seed, answers)
     raise FheUnavailable("no proof for a batch of pads came about", hint="does this machine's /dev/urandom give random numbers?")
 
 
-def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: Proof, blinding: Blinding = WIDE) -> bool:
+def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: PadProof, blinding: Blinding = WIDE) -> bool:
     """Whether whoever ``context`` names is shown to be able to open each of ``pads``, multiples of 2^(64-PAD_BITS)."""
     if not blinding.holds(proof.answers):
         return False

@@ -17,7 +17,7 @@ from veil import memory
 from veil.errors import VeilError, WireInvalid
 from veil.identity import Identity
 from veil.mesh import control
-from veil.mesh.control import Failed, Setup
+from veil.mesh.control import Setup, StartFailed
 from veil.mesh.meshd.unused import MDNS, UNUSED, left_out, resolve_nothing
 from veil.types import Secret, SystemClock
 from veil.wire.codec import Message
@@ -86,7 +86,7 @@ async def run(descriptor: int) -> None:
         await daemon.run()
     except* VeilError as group:
         error = _first(group)
-        await parent.send(Failed(message=error.message, hint=error.hint))
+        await parent.send(StartFailed(message=error.message, hint=error.hint))
         raise
 
 

@@ -7,7 +7,7 @@ from veil.errors import MeshUnavailable
 from veil.mesh.meshd.wire import READ_BYTES, Wire
 
 
-class Circuit(ReadWriteCloser):
+class RelayedConnection(ReadWriteCloser):
     """A stream in the place of a TCP connection."""
 
     def __init__(self, wire: Wire) -> None:

@@ -18,33 +18,33 @@ from veil.mesh.control import (
     Announce,
     Ask,
     Done,
-    Fetch,
+    FetchBlob,
     GiveUp,
     Leave,
     Linked,
     Locate,
+    MemberSeen,
     Push,
     Ready,
-    Seen,
     Serve,
     Served,
     Setup,
 )
-from veil.mesh.meshd.exchange import Answer, Exchange
+from veil.mesh.meshd.exchange import Exchange, PeerReply
 from veil.mesh.meshd.heartbeat import Heartbeat
 from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.links import Links
+from veil.mesh.meshd.links import PeerLinks
 from veil.mesh.meshd.mdns import Neighbours
 from veil.mesh.meshd.pool import Pool
 from veil.mesh.meshd.quota import Quota
-from veil.mesh.meshd.reach import Reach
+from veil.mesh.meshd.reach import Announcer
 from veil.mesh.meshd.relay import Relay
 from veil.mesh.meshd.transfer import Transfer
 from veil.mesh.meshd.whereabouts import Whereabouts
 from veil.mesh.messages import BLOB_PROTOCOL, REQUEST_PROTOCOL, ReplyHead, RequestHead
 from veil.mesh.ports import Member
-from veil.mesh.swim.claims import KeySignatory
 from veil.mesh.swim.preset import PRESETS
+from veil.mesh.swim.statements import KeySignatory
 from veil.types import Clock, ClusterId, Digest, PeerId
 from veil.wire.codec import Message
 
@@ -74,7 +74,7 @@ class Daemon:
             raise ConfigInvalid(f"the mesh's limits: {error}") from error
         self._host = Host(identity.seed, self._allows, capture, limits)
         self._host.local = setup.local
-        self._links = Links(self._host, self._me, rng)
+        self._links = PeerLinks(self._host, self._me, rng)
         self._links.bring = Relay(self._host, rng, self._links.dial).bring
         self._store = BlobStore(Path(setup.blobs))
         self._store.sweep()
@@ -84,7 +84,7 @@ class Daemon:
         self._exchange = Exchange(self._host, requests, self._serve, limits)
         self._transfer = Transfer(self._host, blobs, self._store, Quota.within(self._store, limits), limits)
         self._linked: set[PeerId] = set()
-        self._news, self._news_out = trio.open_memory_channel[Seen | Linked](float("inf"))
+        self._news, self._news_out = trio.open_memory_channel[MemberSeen | Linked](float("inf"))
         self._heartbeat = Heartbeat(
             self._host,
             preset=PRESETS[setup.preset],
@@ -97,12 +97,12 @@ class Daemon:
         self._links.on_unreachable = self._heartbeat.unreachable
         registered = self._links.registered
         self._whereabouts = Whereabouts(self._host, registered)
-        self._reach = Reach(self._host, setup.announce, parent.send, local=setup.local, registered=registered, rng=rng)
+        self._reach = Announcer(self._host, setup.announce, parent.send, local=setup.local, registered=registered, rng=rng)
         cluster = ClusterId(setup.cluster)
         self._neighbours = Neighbours(self._host, cluster, self._links.hint, self._reach.addresses) if setup.mdns else None
         self._asked: dict[int, trio.CancelScope] = {}
         """The parent's calls that are being carried out."""
-        self._serving: dict[int, tuple[trio.Event, list[Answer]]] = {}
+        self._serving: dict[int, tuple[trio.Event, list[PeerReply]]] = {}
         self._calls = 0
 
     async def run(self) -> None:
@@ -134,7 +134,7 @@ class Daemon:
             case Announce():
                 heartbeat = self._heartbeat
                 heartbeat.carry_out(heartbeat.swim.set_metadata(head.metadata, heartbeat.now_s()))
-            case Ask() | Push() | Fetch() | Locate():
+            case Ask() | Push() | FetchBlob() | Locate():
                 self._asked[head.call] = trio.CancelScope()
                 nursery.start_soon(self._call, head, payload)
             case GiveUp():
@@ -143,7 +143,7 @@ class Daemon:
             case Served():
                 waiting = self._serving.get(head.call)
                 if waiting is not None:
-                    waiting[1].append(Answer(ReplyHead(status=head.status, size_bytes=len(payload)), payload))
+                    waiting[1].append(PeerReply(ReplyHead(status=head.status, size_bytes=len(payload)), payload))
                     waiting[0].set()
             case _:
                 raise WireInvalid(f"a parent does not say {type(head).__name__}")
@@ -166,13 +166,13 @@ class Daemon:
         self._links.noticed(peer)
         self._heartbeat.connection(peer, connected)
 
-    async def _call(self, head: Ask | Push | Fetch | Locate, payload: bytes) -> None:
+    async def _call(self, head: Ask | Push | FetchBlob | Locate, payload: bytes) -> None:
         with self._asked[head.call]:
             done, answer = await self._carry_out(head, payload)
             await self._parent.send(done, answer)
         del self._asked[head.call]
 
-    async def _carry_out(self, head: Ask | Push | Fetch | Locate, payload: bytes) -> tuple[Done, bytes]:
+    async def _carry_out(self, head: Ask | Push | FetchBlob | Locate, payload: bytes) -> tuple[Done, bytes]:
         status, message, answer = "ok", "", b""
         deadline_s = head.deadline_ms / 1000
         try:
@@ -194,7 +194,7 @@ class Daemon:
         reply, sealed = await self._exchange.ask(PeerId(head.peer), head.protocol, payload, deadline_s)
         return reply.status, sealed
 
-    async def _serve(self, peer: PeerId, head: RequestHead, sealed: bytes) -> Answer:
+    async def _serve(self, peer: PeerId, head: RequestHead, sealed: bytes) -> PeerReply:
         self._calls += 1
         call = self._calls
         answered, answers = self._serving[call] = (trio.Event(), [])
@@ -207,7 +207,7 @@ class Daemon:
             del self._serving[call]
 
     def _tell(self, member: Member) -> None:
-        seen = Seen(peer=member.peer, state=member.state, incarnation=member.incarnation, metadata=member.metadata)
+        seen = MemberSeen(peer=member.peer, state=member.state, incarnation=member.incarnation, metadata=member.metadata)
         self._news.send_nowait(seen)
 
     async def _tell_all(self) -> None:

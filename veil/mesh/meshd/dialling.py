@@ -13,7 +13,7 @@ from collections.abc import Sequence
 import trio
 
 from veil.errors import MeshUnavailable
-from veil.mesh.addresses import Place, leads_away
+from veil.mesh.addresses import TcpAddress, leads_away
 
 STAGGER_S = 0.25
 """How long one address has before the next is tried beside it; RFC 8305's figure."""
@@ -31,7 +31,7 @@ IDLE_S, IDLE_PROBES_S = 60, 5
 _FAMILIES = {"dns4": socket.AF_INET, "dns6": socket.AF_INET6}
 
 
-async def resolve(place: Place, *, away: bool = False) -> list[Place]:
+async def resolve(place: TcpAddress, *, away: bool = False) -> list[TcpAddress]:
     """``place`` by its IP addresses; with ``away`` by those alone that may be another machine's.
 
     Raises MeshUnavailable for a name that the system does not know, or that leads to none.
@@ -44,18 +44,18 @@ async def resolve(place: Place, *, away: bool = False) -> list[Place]:
     except OSError as error:
         raise MeshUnavailable(f"{place.host}: {error.strerror}", hint="see that this machine can resolve the name") from error
     kinds = {socket.AF_INET: "ip4", socket.AF_INET6: "ip6"}
-    places = dict.fromkeys(Place(kinds[one[0]], str(one[4][0]), place.port) for one in found if one[0] in kinds)
+    places = dict.fromkeys(TcpAddress(kinds[one[0]], str(one[4][0]), place.port) for one in found if one[0] in kinds)
     if away and not (places := {one: None for one in places if leads_away(str(one))}):
         raise MeshUnavailable(f"{place.host} leads to this machine itself", hint="have its operator publish another address")
     return list(places)
 
 
-async def first_to_answer(places: Sequence[Place], *, away: bool = False) -> tuple[Place, trio.SocketStream]:
+async def first_to_answer(places: Sequence[TcpAddress], *, away: bool = False) -> tuple[TcpAddress, trio.SocketStream]:
     """A connection to one of ``places``; ``away``: see :func:`resolve`. Raises MeshUnavailable with what became of each."""
     reasons: list[str] = []
-    answered: list[tuple[Place, trio.SocketStream]] = []
+    answered: list[tuple[TcpAddress, trio.SocketStream]] = []
 
-    async def attempt(place: Place, over: trio.Event) -> None:
+    async def attempt(place: TcpAddress, over: trio.Event) -> None:
         try:
             stream = await _connect(place, away=away)
         except MeshUnavailable as error:
@@ -89,7 +89,7 @@ def notice_breaks(stream: trio.SocketStream) -> None:
         stream.setsockopt(socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, 1000 * SILENCE_MAX_S)
 
 
-async def _connect(place: Place, *, away: bool) -> trio.SocketStream:
+async def _connect(place: TcpAddress, *, away: bool) -> trio.SocketStream:
     reason = f"{place}: no answer in {ANSWER_TIMEOUT_S} s"
     with trio.move_on_after(ANSWER_TIMEOUT_S):
         for one in await resolve(place, away=away):
@@ -111,7 +111,7 @@ def _words(error: OSError) -> str:
     return os.strerror(number).lower() if number else str(error)
 
 
-def check_free(place: Place) -> None:
+def check_free(place: TcpAddress) -> None:
     """Raises MeshUnavailable where nobody can listen, and for a port that another process has: libp2p would share it."""
     family = socket.AF_INET6 if place.kind == "ip6" else socket.AF_INET
     with socket.socket(family, socket.SOCK_STREAM) as probe:
@@ -119,7 +119,7 @@ def check_free(place: Place) -> None:
         try:
             probe.bind((place.host, place.port))
         except OSError as error:
-            everywhere = Place(place.kind, "::" if place.kind == "ip6" else "0.0.0.0", place.port)  # noqa: S104 (it is said)
+            everywhere = TcpAddress(place.kind, "::" if place.kind == "ip6" else "0.0.0.0", place.port)  # noqa: S104 (it is said)
             hints = {
                 errno.EADDRNOTAVAIL: f"set VEIL_LIBP2P_LISTEN={everywhere} and VEIL_LIBP2P_ANNOUNCE={place}",
                 errno.EADDRINUSE: "is another node using this port?",

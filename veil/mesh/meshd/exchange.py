@@ -37,12 +37,12 @@ RECEIVED_BURST_BYTES = 2 * HELD_MAX_BYTES
 PEERS_MAX = 4096
 
 
-class Answer(NamedTuple):
+class PeerReply(NamedTuple):
     head: ReplyHead
     sealed: bytes
 
 
-Serve = Callable[[PeerId, RequestHead, bytes], Awaitable[Answer]]
+Serve = Callable[[PeerId, RequestHead, bytes], Awaitable[PeerReply]]
 
 
 class Exchange:
@@ -57,7 +57,7 @@ class Exchange:
         self._received: Buckets[PeerId] = Buckets(RECEIVED_BURST_BYTES, per_s, PEERS_MAX, trio.current_time)
         host.serve(REQUEST_PROTOCOL, self._on_stream)
 
-    async def ask(self, peer: PeerId, protocol: str, sealed: bytes, deadline_s: float) -> Answer:
+    async def ask(self, peer: PeerId, protocol: str, sealed: bytes, deadline_s: float) -> PeerReply:
         """One request, one answer. Raises MeshUnavailable, DeadlineExceeded, WireInvalid."""
         head = RequestHead(protocol=protocol, size_bytes=len(sealed), deadline_ms=int(deadline_s * 1000))
         try:
@@ -65,7 +65,7 @@ class Exchange:
                 async with self._pool.borrow(peer) as wire:
                     await wire.write(head, sealed)
                     reply = await wire.read_head(ReplyHead)
-                    return Answer(reply, await wire.read_exactly(reply.size_bytes))
+                    return PeerReply(reply, await wire.read_exactly(reply.size_bytes))
         except trio.TooSlowError as error:
             raise DeadlineExceeded(f"{peer_id_text(peer)}, {protocol}: no answer within {deadline_s} s") from error
 
@@ -101,7 +101,7 @@ class Exchange:
         await trio.sleep(self._received.spend(wire.peer, head.size_bytes))
         sealed = await wire.read_exactly(head.size_bytes)
         reading.deadline = float("inf")
-        answer = Answer(ReplyHead(status="failed"), b"")
+        answer = PeerReply(ReplyHead(status="failed"), b"")
         with trio.move_on_after(min(DEADLINE_MAX_S, head.deadline_ms / 1000)):
             answer = await self._serve(wire.peer, head, sealed)
         with trio.move_on_after(FRAME_TIMEOUT_S) as writing:

@@ -16,11 +16,11 @@ from veil.mesh.budget import Buckets
 from veil.mesh.framing import FRAME_MAX_BYTES
 from veil.mesh.meshd.host import Host
 from veil.mesh.meshd.wire import Wire
-from veil.mesh.messages import SWIM_PROTOCOL, Frame
+from veil.mesh.messages import SWIM_PROTOCOL, SwimFrame
 from veil.mesh.ports import Member
-from veil.mesh.swim.claims import Signatory
 from veil.mesh.swim.preset import Preset
-from veil.mesh.swim.swim import Change, Effect, Swim
+from veil.mesh.swim.statements import Signatory
+from veil.mesh.swim.swim import Effect, MemberChange, Swim
 from veil.types import Clock, PeerId
 from veil.wire.codec import decode
 
@@ -74,7 +74,7 @@ class Heartbeat:
         self._clock = clock
         self._offset_s = clock.now_s() - clock.monotonic_s()
         self.swim = Swim(preset=preset, signatory=signatory, rng=rng, now_s=self.now_s())
-        self._outboxes: dict[PeerId, trio.MemorySendChannel[Frame]] = {}
+        self._outboxes: dict[PeerId, trio.MemorySendChannel[SwimFrame]] = {}
         self._wires: dict[PeerId, Wire] = {}
         """On which frames go out; what comes on others is read as well."""
         self._came: dict[PeerId, trio.Event] = {}
@@ -107,7 +107,7 @@ class Heartbeat:
 
     def _carry(self, effects: list[Effect]) -> None:
         for effect in effects:
-            if isinstance(effect, Change):
+            if isinstance(effect, MemberChange):
                 self._on_change(effect.member)
             else:
                 self._post(effect.peer, effect.frame)
@@ -133,18 +133,18 @@ class Heartbeat:
         self.carry_out(self.swim.leave(self.now_s()))
         await trio.sleep(LEAVE_S)
 
-    def _post(self, peer: PeerId, frame: Frame) -> None:
+    def _post(self, peer: PeerId, frame: SwimFrame) -> None:
         if self._nursery is None or not self._host.connected(peer):
             return
         if peer not in self._outboxes:
-            self._outboxes[peer], frames = trio.open_memory_channel[Frame](OUTBOX_MAX)
+            self._outboxes[peer], frames = trio.open_memory_channel[SwimFrame](OUTBOX_MAX)
             self._nursery.start_soon(self._send_all, peer, frames)
         try:
             self._outboxes[peer].send_nowait(frame)
         except trio.WouldBlock:
             logger.debug("a peer does not read its SWIM frames; one was dropped")
 
-    async def _send_all(self, peer: PeerId, frames: "trio.MemoryReceiveChannel[Frame]") -> None:
+    async def _send_all(self, peer: PeerId, frames: "trio.MemoryReceiveChannel[SwimFrame]") -> None:
         async for frame in frames:
             try:
                 with trio.fail_after(WRITE_TIMEOUT_S):
@@ -189,7 +189,7 @@ class Heartbeat:
                 await wire.started()
                 with trio.fail_after(FRAME_TIMEOUT_S):
                     data = await wire.read_frame(FRAME_MAX_BYTES)
-                self.carry_out(self.swim.receive(wire.peer, decode(data, Frame), self.now_s()))
+                self.carry_out(self.swim.receive(wire.peer, decode(data, SwimFrame), self.now_s()))
                 await trio.sleep(self._received.spend(wire.peer, max(FRAME_COST_BYTES, len(data))))
         except (MeshUnavailable, WireInvalid, trio.TooSlowError):
             pass  # the peer went away, talks nonsense or dribbles

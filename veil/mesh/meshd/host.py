@@ -3,7 +3,7 @@
 The stock host also accepts /plaintext and secio, with which anybody who knows a public key can pass for its owner. And its
 connection gate knows only IP addresses, so registration is checked here, right after the Noise handshake has proved the
 peer ID and before a muxer exists, and again for each stream, because a peer can be struck off while it connects. How many
-handshakes an address may cause is :mod:`veil.mesh.meshd.door`'s; what a peer's connection may hold,
+handshakes an address may cause is :mod:`veil.mesh.meshd.handshake_limit`'s; what a peer's connection may hold,
 :mod:`veil.mesh.meshd.muxer`'s.
 """
 
@@ -39,11 +39,11 @@ from veil.errors import ConfigInvalid, DeadlineExceeded, MeshUnavailable
 from veil.identity import parse_peer_id, peer_id_text
 from veil.mesh.addresses import parse_place
 from veil.mesh.capture import Capture
-from veil.mesh.meshd.circuit import Circuit
+from veil.mesh.meshd.circuit import RelayedConnection
 from veil.mesh.meshd.dialling import check_free, first_to_answer, notice_breaks, resolve
-from veil.mesh.meshd.door import Door
+from veil.mesh.meshd.handshake_limit import HandshakeLimit
 from veil.mesh.meshd.muxer import BoundedYamux, check_version
-from veil.mesh.meshd.readahead import ReadAhead, Session
+from veil.mesh.meshd.readahead import BufferedSession, ReadAhead
 from veil.mesh.meshd.wire import Wire, libp2p_errors
 from veil.types import PeerId, Secret
 
@@ -76,7 +76,7 @@ class GatedNoise(NoiseTransport):
     """Noise that lets only registered peers through."""
 
     allowed: Allowed
-    door: Door
+    door: HandshakeLimit
     refused = 0
 
     async def secure_inbound(self, conn: Any) -> Any:
@@ -96,7 +96,7 @@ class GatedNoise(NoiseTransport):
     async def _gate(self, secured: Any) -> Any:
         peer = _peer_of(secured.get_remote_peer())
         if peer is not None and self.allowed(peer):
-            return Session(secured)
+            return BufferedSession(secured)
         self.refused += 1
         await secured.close()
         raise _NotRegistered(f"{secured.get_remote_peer()} is not registered")
@@ -105,7 +105,7 @@ class GatedNoise(NoiseTransport):
 class _DoorGate(ConnectionGate):
     """libp2p asks it about every connection that it accepts, before the first byte, and about nothing else that Veil does."""
 
-    def __init__(self, door: Door) -> None:
+    def __init__(self, door: HandshakeLimit) -> None:
         super().__init__()
         self._door = door
 
@@ -150,7 +150,7 @@ class Host:
         keys = ed25519_key_pair(seed.reveal())
         self.noise = GatedNoise(keys, noise_privkey=x25519_key_pair().private_key)
         self.noise.allowed = allowed
-        self.door = self.noise.door = Door(time.monotonic, limits or MeshLimits())
+        self.door = self.noise.door = HandshakeLimit(time.monotonic, limits or MeshLimits())
         if limits is not None:
             BoundedYamux.limits = limits
         self.local = True
@@ -342,7 +342,7 @@ class Host:
 
     async def join(self, peer: PeerId, wire: Wire, *, dialled: bool) -> None:
         """Makes ``wire``, whose bytes a neighbour passes on, a connection to ``peer``. Raises MeshUnavailable."""
-        connection = RawConnection(Circuit(wire), dialled, ConnectionType.RELAYED)
+        connection = RawConnection(RelayedConnection(wire), dialled, ConnectionType.RELAYED)
         self._relayed.add(peer)
         try:
             with libp2p_errors(f"{peer_id_text(peer)} over {peer_id_text(wire.peer)}"):

@@ -77,7 +77,7 @@ async def _alone(peer: PeerId) -> None:
     raise MeshUnavailable(f"nobody was asked for {peer_id_text(peer)}")
 
 
-class Links:
+class PeerLinks:
     """Dials; hears from the host when connections come and go."""
 
     def __init__(self, host: Host, me: PeerId, rng: random.Random) -> None:

@@ -11,7 +11,7 @@ from contextlib import asynccontextmanager
 import trio
 
 from veil.mesh.meshd.host import Host
-from veil.mesh.meshd.links import Links
+from veil.mesh.meshd.links import PeerLinks
 from veil.mesh.meshd.wire import Wire
 from veil.types import PeerId
 
@@ -22,7 +22,7 @@ STREAMS_PER_PEER_MAX = 16
 class Pool:
     """The streams of one protocol."""
 
-    def __init__(self, host: Host, links: Links, protocol: str) -> None:
+    def __init__(self, host: Host, links: PeerLinks, protocol: str) -> None:
         self._host = host
         self._links = links
         self._protocol = protocol

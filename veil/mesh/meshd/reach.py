@@ -40,7 +40,7 @@ TRIES_BURST, TRIES_PER_S, PEERS_MAX = 4.0, 1 / 30, 4096
 """How often one peer has its addresses tried."""
 
 
-class Reach:
+class Announcer:
     """``announced`` are the operator's words; ``local``: the whole cluster is on this machine. ``registered`` gives the addresses
     that the registry has of a peer."""
 

@@ -33,7 +33,7 @@ class ReadAhead:
         return getattr(self._connection, name)
 
 
-class Session(SecureSession):
+class BufferedSession(SecureSession):
     """An encrypted connection whose messages are cut, not copied."""
 
     def __init__(self, secured: SecureSession) -> None:

@@ -18,7 +18,7 @@ from veil.identity import peer_id_text
 from veil.mesh.budget import Buckets
 from veil.mesh.meshd.host import Host
 from veil.mesh.meshd.wire import READ_BYTES, Wire
-from veil.mesh.messages import BRING_PROTOCOL, WANTED_PROTOCOL, Bring, Wanted, Way
+from veil.mesh.messages import BRING_PROTOCOL, WANTED_PROTOCOL, Bring, ConnectionWanted, RelayAnswer
 from veil.types import PeerId
 
 NEIGHBOURS_ASKED = 3
@@ -65,7 +65,7 @@ class Relay:
         wire = await self._host.open(neighbour, BRING_PROTOCOL)
         try:
             await wire.write(Bring(peer=peer))
-            way = (await wire.read_head(Way)).kind
+            way = (await wire.read_head(RelayAnswer)).kind
             if way == "circuit":
                 await self._host.join(peer, wire, dialled=True)
                 return True
@@ -89,8 +89,8 @@ class Relay:
                 other = await self._host.open(wanted, WANTED_PROTOCOL)
             try:
                 with trio.fail_after(ANSWER_TIMEOUT_S):
-                    await other.write(Wanted(peer=wire.peer))
-                    way = await other.read_head(Way)
+                    await other.write(ConnectionWanted(peer=wire.peer))
+                    way = await other.read_head(RelayAnswer)
                     if way.kind != "circuit":
                         await _finish(wire, way.kind)
                         return
@@ -132,13 +132,13 @@ class Relay:
         """A neighbour says that a peer wants this node and cannot dial it."""
         try:
             with trio.fail_after(ANSWER_TIMEOUT_S):
-                peer = PeerId((await wire.read_head(Wanted)).peer)
+                peer = PeerId((await wire.read_head(ConnectionWanted)).peer)
                 if not self._host.allows(peer) or not self._asked.take(wire.peer):
                     await _finish(wire, "none")
                 elif await self._is_dialled(peer):
                     await _finish(wire, "dialled")
                 else:
-                    await wire.write(Way(kind="circuit"))
+                    await wire.write(RelayAnswer(kind="circuit"))
                     await self._host.join(peer, wire, dialled=False)
                 return
         except (MeshUnavailable, WireInvalid, trio.TooSlowError):
@@ -157,5 +157,5 @@ class Relay:
 
 async def _finish(wire: Wire, kind: Literal["none", "dialled"]) -> None:
     """Answers, and leaves the end to the neighbour that asked: a reset could overtake the answer."""
-    await wire.write(Way(kind=kind))
+    await wire.write(RelayAnswer(kind=kind))
     await wire.close()

@@ -9,11 +9,11 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
-from veil.mesh.messages import Frame
+from veil.mesh.messages import SwimFrame
 from veil.mesh.ports import PeerState
 from veil.mesh.swim.awareness import Awareness
 from veil.mesh.swim.preset import Preset
-from veil.mesh.swim.roster import Entry, Roster
+from veil.mesh.swim.roster import Roster, RosterEntry
 from veil.mesh.swim.timers import Timers
 from veil.types import PeerId
 
@@ -31,7 +31,7 @@ PROBED = (PeerState.ALIVE, PeerState.SUSPECT)
 
 @dataclass(slots=True, kw_only=True)
 class _Probe:
-    entry: Entry
+    entry: RosterEntry
     ends_s: float
     helpers: list[PeerId] = field(default_factory=list)
     nacks: set[PeerId] = field(default_factory=set)
@@ -55,9 +55,9 @@ class Prober:
         awareness: Awareness,
         timers: Timers,
         rng: random.Random,
-        send: Callable[[PeerId, Frame], None],
+        send: Callable[[PeerId, SwimFrame], None],
     ) -> None:
-        self.on_failure: Callable[[Entry, float], None] = lambda entry, now_s: None
+        self.on_failure: Callable[[RosterEntry, float], None] = lambda entry, now_s: None
         self._preset = preset
         self._roster = roster
         self._awareness = awareness
@@ -89,14 +89,14 @@ class Prober:
             self._rotation = [entry.peer for entry in self._roster if entry.state in PROBED and self._has_met(entry, now_s)]
             self._rng.shuffle(self._rotation)
 
-    def probe(self, entry: Entry, now_s: float) -> None:
+    def probe(self, entry: RosterEntry, now_s: float) -> None:
         """Probes ``entry`` now, unless that is going on already, or it is too early to have met."""
         if not self._has_met(entry, now_s) or any(probe.entry is entry for probe in self._probes.values()):
             return
         sequence = self._next()
         ends_s = now_s + self._awareness.scale(self._preset.probe_interval_s)
         self._probes[sequence] = _Probe(entry=entry, ends_s=ends_s)
-        self._send(entry.peer, Frame(kind="ping", sequence=sequence))
+        self._send(entry.peer, SwimFrame(kind="ping", sequence=sequence))
         self._timers.at(now_s + self._awareness.scale(self._preset.probe_timeout_s), partial(self._ask_helpers, sequence))
 
     def answered(self, sender: PeerId, sequence: int, acked: bool, now_s: float) -> None:
@@ -104,7 +104,7 @@ class Prober:
         relay = self._relays.get(sequence)
         if relay is not None and acked and sender == relay.target:
             del self._relays[sequence]
-            self._send(relay.asker, Frame(kind="ack", sequence=relay.sequence))
+            self._send(relay.asker, SwimFrame(kind="ack", sequence=relay.sequence))
             return
         probe = self._probes.get(sequence)
         if probe is None:
@@ -118,11 +118,11 @@ class Prober:
     def relay(self, asker: PeerId, sequence: int, target: PeerId, now_s: float) -> None:
         """``asker`` wants ``target`` to be pinged from here."""
         if self._roster.get(target) is None or len(self._relays) >= RELAYS_MAX:
-            self._send(asker, Frame(kind="nack", sequence=sequence))
+            self._send(asker, SwimFrame(kind="nack", sequence=sequence))
             return
         own = self._next()
         self._relays[own] = _Relay(asker=asker, sequence=sequence, target=target)
-        self._send(target, Frame(kind="ping", sequence=own))
+        self._send(target, SwimFrame(kind="ping", sequence=own))
         self._timers.at(now_s + NACK_SHARE * self._preset.probe_timeout_s, partial(self._give_up_relay, own))
 
     def _ask_helpers(self, sequence: int, now_s: float) -> None:
@@ -135,7 +135,7 @@ class Prober:
             lambda entry: entry.state is PeerState.ALIVE and entry.link == "up" and entry is not probe.entry,
         )
         for helper in probe.helpers:
-            self._send(helper, Frame(kind="probe", sequence=sequence, target=probe.entry.peer))
+            self._send(helper, SwimFrame(kind="probe", sequence=sequence, target=probe.entry.peer))
         # A late call must still leave the helpers their time.
         ends_s = max(probe.ends_s, now_s + self._preset.probe_timeout_s)
         self._timers.at(ends_s, partial(self._conclude, sequence))
@@ -152,9 +152,9 @@ class Prober:
     def _give_up_relay(self, sequence: int, now_s: float) -> None:
         relay = self._relays.pop(sequence, None)
         if relay is not None:
-            self._send(relay.asker, Frame(kind="nack", sequence=relay.sequence))
+            self._send(relay.asker, SwimFrame(kind="nack", sequence=relay.sequence))
 
-    def _has_met(self, entry: Entry, now_s: float) -> bool:
+    def _has_met(self, entry: RosterEntry, now_s: float) -> bool:
         """Whether silence of ``entry`` says anything. Who has not met it yet leaves it to those who have."""
         return entry.link in ("up", "cut") or (entry.link == "failed" and now_s >= entry.allowed_s + MEETING_S)
 

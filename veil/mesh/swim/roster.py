@@ -13,9 +13,9 @@ from dataclasses import dataclass, field
 from typing import Literal
 
 from veil.errors import SignatureInvalid, WireInvalid
-from veil.mesh.messages import Claim
+from veil.mesh.messages import Statement
 from veil.mesh.ports import Member, PeerState
-from veil.mesh.swim.claims import Signatory
+from veil.mesh.swim.statements import Signatory
 from veil.mesh.swim.suspicion import Suspicion
 from veil.types import PeerId
 from veil.wire.signed import Signed
@@ -33,7 +33,7 @@ DRAWS = 4
 
 
 @dataclass(slots=True, kw_only=True)
-class Entry:
+class RosterEntry:
     """One other member. ``incarnation`` 0 means never heard of."""
 
     peer: PeerId
@@ -59,7 +59,7 @@ class Entry:
         """What the subject must hear to be able to refute it."""
         return (*self.deaths.values(), *self.suspects.values())
 
-    def renew(self, claim: Claim, signed: Signed) -> None:
+    def renew(self, claim: Statement, signed: Signed) -> None:
         """It spoke for itself: everything said about its past is void."""
         self.incarnation = claim.incarnation
         self.own = signed
@@ -81,13 +81,13 @@ class Roster:
         self.refused = 0
         """Claims that were forged, out of bounds or about strangers."""
         self._signatory = signatory
-        self._entries: dict[PeerId, Entry] = {}
-        self._all: list[Entry] = []
+        self._entries: dict[PeerId, RosterEntry] = {}
+        self._all: list[RosterEntry] = []
 
-    def __iter__(self) -> Iterator[Entry]:
+    def __iter__(self) -> Iterator[RosterEntry]:
         return iter(self._entries.values())
 
-    def get(self, peer: PeerId) -> Entry | None:
+    def get(self, peer: PeerId) -> RosterEntry | None:
         return self._entries.get(peer)
 
     def allow(self, peers: Iterable[PeerId], now_s: float) -> tuple[list[PeerId], list[PeerId]]:
@@ -99,11 +99,11 @@ class Roster:
         for peer in gone:
             del self._entries[peer]
         for peer in new:
-            self._entries[peer] = Entry(peer=peer, allowed_s=now_s)
+            self._entries[peer] = RosterEntry(peer=peer, allowed_s=now_s)
         self._all = list(self._entries.values())
         return new, gone
 
-    def sample(self, rng: random.Random, count: int, fits: Callable[[Entry], bool]) -> list[PeerId]:
+    def sample(self, rng: random.Random, count: int, fits: Callable[[RosterEntry], bool]) -> list[PeerId]:
         """Up to ``count`` random members that fit. Among many it draws rather than look at all: it is done 5 times a second."""
         if len(self._all) > DRAWS * count:
             drawn = [entry.peer for entry in rng.sample(self._all, DRAWS * count) if fits(entry)]
@@ -130,7 +130,7 @@ class Roster:
         """Members that this one is connected to, itself included."""
         return 1 + sum(entry.link == "up" for entry in self)
 
-    def weigh(self, signed: Signed, now_s: float) -> Claim | None:
+    def weigh(self, signed: Signed, now_s: float) -> Statement | None:
         """The claim if it says something new and its author may say it; verified. Else None.
 
         Whether it is new is decided first: most gossip is old, and a signature check costs 0.1 ms.
@@ -153,7 +153,7 @@ class Roster:
             return None
         return claim
 
-    def _is_news(self, claim: Claim, author: PeerId) -> bool:
+    def _is_news(self, claim: Statement, author: PeerId) -> bool:
         entry = self._entries.get(PeerId(claim.peer))
         if entry is None:
             return False

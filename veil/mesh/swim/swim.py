@@ -15,14 +15,14 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 
 from veil.errors import LimitExceeded
-from veil.mesh.messages import Claim, Frame
+from veil.mesh.messages import Statement, SwimFrame
 from veil.mesh.ports import METADATA_MAX_BYTES, Member, PeerState
 from veil.mesh.swim.awareness import Awareness
 from veil.mesh.swim.broadcast import Broadcasts
-from veil.mesh.swim.claims import Signatory
 from veil.mesh.swim.preset import Preset
 from veil.mesh.swim.probing import PROBED, Prober
-from veil.mesh.swim.roster import Entry, Roster
+from veil.mesh.swim.roster import Roster, RosterEntry
+from veil.mesh.swim.statements import Signatory
 from veil.mesh.swim.suspicion import Suspicion
 from veil.mesh.swim.timers import Timers
 from veil.types import PeerId
@@ -42,21 +42,21 @@ suspected one, who are as many as this member has met."""
 
 
 @dataclass(frozen=True, slots=True)
-class Send:
+class SendFrame:
     """Give ``frame`` to ``peer``; losing it is allowed."""
 
     peer: PeerId
-    frame: Frame
+    frame: SwimFrame
 
 
 @dataclass(frozen=True, slots=True)
-class Change:
+class MemberChange:
     """A member (possibly this one) is not what it was: its state, incarnation or metadata."""
 
     member: Member
 
 
-Effect = Send | Change
+Effect = SendFrame | MemberChange
 
 
 class Swim:
@@ -103,7 +103,7 @@ class Swim:
             action(now_s)
         return self._drain(now_s)
 
-    def receive(self, sender: PeerId, frame: Frame, now_s: float) -> list[Effect]:
+    def receive(self, sender: PeerId, frame: SwimFrame, now_s: float) -> list[Effect]:
         """Takes in one frame that ``sender`` (authenticated) sent."""
         entry = self.roster.get(sender)
         if entry is None or self._left:
@@ -114,7 +114,7 @@ class Swim:
         if frame.kind in ("ack", "nack"):
             self._prober.answered(sender, frame.sequence, frame.kind == "ack", now_s)
         elif frame.kind == "ping":
-            self._send(sender, Frame(kind="ack", sequence=frame.sequence))
+            self._send(sender, SwimFrame(kind="ack", sequence=frame.sequence))
         elif frame.kind == "probe":
             self._prober.relay(sender, frame.sequence, PeerId(frame.target), now_s)
         elif frame.kind == "pull":
@@ -173,7 +173,7 @@ class Swim:
         self._own = self._speak("left")
         for entry in self.roster:
             if entry.state in (PeerState.ALIVE, PeerState.SUSPECT):
-                self._effects.append(Send(entry.peer, Frame(kind="gossip", claims=(self._own,))))
+                self._effects.append(SendFrame(entry.peer, SwimFrame(kind="gossip", claims=(self._own,))))
         self._left = True
         return self._drain(now_s)
 
@@ -197,7 +197,7 @@ class Swim:
         if entry is not None:
             self._apply(entry, claim, signed, now_s)
 
-    def _apply(self, entry: Entry, claim: Claim, signed: Signed, now_s: float) -> None:
+    def _apply(self, entry: RosterEntry, claim: Statement, signed: Signed, now_s: float) -> None:
         """Takes a claim that :meth:`Roster.weigh` found to be news."""
         before, author = entry.member(), PeerId(signed.signer)
         self._news.add(entry.peer, claim.kind, author, signed)
@@ -206,11 +206,11 @@ class Swim:
         else:
             self._count_accusation(entry, claim, author, signed, now_s)
         if entry.member() != before:
-            self._effects.append(Change(entry.member()))
+            self._effects.append(MemberChange(entry.member()))
         if entry.state is not before.state or not before.incarnation:
             self._hurry(now_s)
 
-    def _count_accusation(self, entry: Entry, claim: Claim, author: PeerId, signed: Signed, now_s: float) -> None:
+    def _count_accusation(self, entry: RosterEntry, claim: Statement, author: PeerId, signed: Signed, now_s: float) -> None:
         (entry.suspects if claim.kind == "suspect" else entry.deaths)[author] = signed
         if len(entry.deaths) >= self.roster.accusers_for_death:
             entry.state = PeerState.DEAD
@@ -229,7 +229,7 @@ class Swim:
         if author != self._me and self._me not in entry.suspects and self._rng.random() < CONFIRMERS / self.roster.linked():
             self._prober.probe(entry, now_s)
 
-    def _refute(self, claim: Claim, signed: Signed, now_s: float) -> None:
+    def _refute(self, claim: Statement, signed: Signed, now_s: float) -> None:
         """An accusation, or a claim of an earlier life of this member: outbid it."""
         if claim.kind in ("suspect", "dead"):
             if claim.incarnation != self._incarnation:
@@ -244,7 +244,7 @@ class Swim:
 
     def _speak(self, kind: str) -> Signed:
         metadata = self._metadata if kind == "alive" else b""
-        claim = Claim(kind=kind, peer=self._me, incarnation=self._incarnation, metadata=metadata)  # type: ignore[arg-type]
+        claim = Statement(kind=kind, peer=self._me, incarnation=self._incarnation, metadata=metadata)  # type: ignore[arg-type]
         signed = self._signatory.sign(claim)
         self._news.add(self._me, kind, self._me, signed)
         return signed
@@ -256,19 +256,19 @@ class Swim:
         self._announced_s = now_s
         self._incarnation += 1
         self._own = self._speak("alive")
-        self._effects.append(Change(self.members()[0]))
+        self._effects.append(MemberChange(self.members()[0]))
 
-    def _accuse(self, entry: Entry, now_s: float) -> None:
+    def _accuse(self, entry: RosterEntry, now_s: float) -> None:
         """This member's own probe of ``entry`` failed."""
         if entry.incarnation == 0 or self._me in entry.suspects or entry.state not in (PeerState.ALIVE, PeerState.SUSPECT):
             return
         self._say_of(entry, "suspect", now_s)
 
-    def _say_of(self, entry: Entry, kind: str, now_s: float) -> None:
-        claim = Claim(kind=kind, peer=entry.peer, incarnation=entry.incarnation)  # type: ignore[arg-type]
+    def _say_of(self, entry: RosterEntry, kind: str, now_s: float) -> None:
+        claim = Statement(kind=kind, peer=entry.peer, incarnation=entry.incarnation)  # type: ignore[arg-type]
         self._apply(entry, claim, self._signatory.sign(claim), now_s)
 
-    def _await_end(self, entry: Entry, suspicion: Suspicion) -> None:
+    def _await_end(self, entry: RosterEntry, suspicion: Suspicion) -> None:
         def end(now_s: float) -> None:
             if entry.suspicion is not suspicion or self._left:
                 return
@@ -281,17 +281,17 @@ class Swim:
 
         self._timers.at(suspicion.ends_s(), end)
 
-    def _send(self, peer: PeerId, frame: Frame) -> None:
+    def _send(self, peer: PeerId, frame: SwimFrame) -> None:
         """With news on its back; a member under suspicion hears of it first (Lifeguard's buddy system)."""
         entry = self.roster.get(peer)
         accusations = entry.accusations() if entry is not None else ()
         news = self._news.take(self._preset.retransmits(self.roster.size))
-        carried = Frame(kind=frame.kind, sequence=frame.sequence, target=frame.target, claims=(*accusations, *news))
-        self._effects.append(Send(peer, carried))
+        carried = SwimFrame(kind=frame.kind, sequence=frame.sequence, target=frame.target, claims=(*accusations, *news))
+        self._effects.append(SendFrame(peer, carried))
 
     def _give_all(self, peer: PeerId, kind: str) -> None:
         claims = (self._own, *self.roster.testimony())
-        self._effects.append(Send(peer, Frame(kind=kind, claims=claims)))  # type: ignore[arg-type]
+        self._effects.append(SendFrame(peer, SwimFrame(kind=kind, claims=claims)))  # type: ignore[arg-type]
 
     # What is done at intervals
 
@@ -309,7 +309,7 @@ class Swim:
     def _pass_on(self) -> None:
         for peer in self.roster.sample(self._rng, self._preset.gossip_nodes, _hears):
             if self._news:
-                self._send(peer, Frame(kind="gossip"))
+                self._send(peer, SwimFrame(kind="gossip"))
 
     def _hurry(self, now_s: float) -> None:
         """Passes on at once that somebody came, went or is suspected; at most doubles the gossip, whatever happens at once."""
@@ -342,6 +342,6 @@ class Swim:
         return effects
 
 
-def _hears(entry: Entry) -> bool:
+def _hears(entry: RosterEntry) -> bool:
     """Whether what is sent to it arrives, as far as is known here: news told to nobody would count as told."""
     return entry.link == "up" and entry.state in PROBED

@@ -9,9 +9,9 @@ import asyncio
 import logging
 
 from veil.errors import ClassUnreachable, Unavailable
-from veil.fhe.evaluator import ChildEvaluator
-from veil.fhe.installed import EvaluatorMissing
-from veil.node.health import Verdict
+from veil.fhe.evaluation.evaluator import ChildEvaluator
+from veil.fhe.evaluation.installed import EvaluatorMissing
+from veil.node.conditions.health import ConditionVerdict
 
 log = logging.getLogger(__name__)
 
@@ -21,7 +21,9 @@ EVALUATOR_RETRY_S = 300.0
 BUSY_RETRY_S = 10.0
 """The same after the first attempt that the machine had no time or memory for; doubled each time, up to EVALUATOR_RETRY_S."""
 
-NOT_IN_COMMITTEE = Verdict(True, "NotInCommittee", "this node holds no share of the epoch's key: others evaluate and decrypt")
+NOT_IN_COMMITTEE = ConditionVerdict(
+    True, "NotInCommittee", "this node holds no share of the epoch's key: others evaluate and decrypt"
+)
 
 _REASONS = {ClassUnreachable: "ClassUnreachable", EvaluatorMissing: "EvaluatorMissing"}
 
@@ -46,14 +48,14 @@ class MemberEvaluator:
         return None if self._abstains is not None else self.child
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> ConditionVerdict:
         """For the node's condition."""
         if self._abstains is not None:
             reason = next((word for kind, word in _REASONS.items() if isinstance(self._abstains, kind)), "EvaluatorAway")
-            return Verdict(False, reason, f"this member abstains: {self._abstains.message}")
+            return ConditionVerdict(False, reason, f"this member abstains: {self._abstains.message}")
         if not self.pid:
-            return Verdict(False, "EvaluatorAway", "the evaluator has ended and is being started again")
-        return Verdict(True, "InClass")
+            return ConditionVerdict(False, "EvaluatorAway", "the evaluator has ended and is being started again")
+        return ConditionVerdict(True, "InClass")
 
     async def keep_running(self) -> None:
         """Start a child that is not there, unless an attempt has failed lately. Failing is no error here.

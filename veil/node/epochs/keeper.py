@@ -16,8 +16,8 @@ from collections.abc import Callable
 
 from veil.errors import VeilError
 from veil.memory import give_back
+from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.loading import EpochLoader, LoadedEpoch
-from veil.node.health import Verdict
 from veil.placement.ports import EpochParts
 from veil.store.projection import Projection
 from veil.store.rows import EpochRow
@@ -69,10 +69,10 @@ class EpochKeeper:
         return working.member.pid if working is not None and working.member is not None else 0
 
     @property
-    def fhe(self) -> Verdict:
+    def fhe(self) -> ConditionVerdict:
         """Whether this node does its share of evaluating and decrypting, or why it abstains."""
         working = self._loaded.get(self._working) if self._working is not None else None
-        return working.verdict if working is not None else Verdict(False, "EpochMissing", self.problem)
+        return working.verdict if working is not None else ConditionVerdict(False, "EpochMissing", self.problem)
 
     @property
     def abstains(self) -> int:
@@ -84,17 +84,19 @@ class EpochKeeper:
         return parts.key_epoch.epoch if parts is not None and self.fhe.reason in FOR_GOOD else 0
 
     @property
-    def prepared(self) -> Verdict:
+    def prepared(self) -> ConditionVerdict:
         """Whether this node can go over to the next epoch."""
         if self._next is None:
-            return Verdict(True, "NoNextEpoch")
+            return ConditionVerdict(True, "NoNextEpoch")
         if self._next_problem:
-            return Verdict(False, "NotPrepared", f"epoch {self._next.epoch}: {self._next_problem}")
+            return ConditionVerdict(False, "NotPrepared", f"epoch {self._next.epoch}: {self._next_problem}")
         loaded = self._loaded.get(self._next.digest)
         if loaded is None:
-            return Verdict(False, "NotPrepared", f"epoch {self._next.epoch} is being loaded")
+            return ConditionVerdict(False, "NotPrepared", f"epoch {self._next.epoch} is being loaded")
         well, reason, message = loaded.verdict
-        return Verdict(True, "Prepared", f"epoch {self._next.epoch}") if well else Verdict(False, reason, message)
+        return (
+            ConditionVerdict(True, "Prepared", f"epoch {self._next.epoch}") if well else ConditionVerdict(False, reason, message)
+        )
 
     async def sync(self) -> None:
         """Raises what kept an epoch from being complete; it is tried again."""

@@ -1,8 +1,8 @@
 """One key epoch made into working parts: fetched by the digests that the chain names, verified, on a member with its share.
 
 Evaluation keys are tens of megabytes: only members of the committee fetch them, and keep them on disk.
-A share is used by the journal that took it and by no other (:mod:`veil.node.epochs.claims`): a member that lost its journal works
-with the epoch's public parts, and abstains.
+A share is used by the journal that took it and by no other (:mod:`veil.node.epochs.share_ownership`): a member that lost its
+journal works with the epoch's public parts, and abstains.
 """
 
 from collections.abc import Callable
@@ -12,17 +12,17 @@ from pathlib import Path
 
 from veil.ceremony.publication import material_digests, material_of
 from veil.errors import ConfigInvalid, FheUnavailable, NotFound, Unavailable, Untrusted, WireInvalid
-from veil.fhe import publickey
-from veil.fhe.combiner import ThresholdCombiner
-from veil.fhe.decryptor import ThresholdDecryptor
+from veil.fhe.decryption.combiner import ThresholdCombiner
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.encryption import publickey
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.evaluator import ChildEvaluator
+from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.material import EpochMaterial
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
-from veil.node.epochs.claims import Claim, ShareClaims
+from veil.node.conditions.health import ConditionVerdict
 from veil.node.epochs.evaluating import NOT_IN_COMMITTEE, MemberEvaluator
-from veil.node.health import Verdict
+from veil.node.epochs.share_ownership import ShareClaims, ShareOwner
 from veil.placement.ports import EpochParts
 from veil.store.journal import Journal
 from veil.store.rows import EpochRow
@@ -33,7 +33,7 @@ from veil.wire.nodes import KeyEpoch
 EPOCH_FETCH_TIMEOUT_S = 5.0
 KEYS_FETCH_TIMEOUT_S = 60.0
 
-JOURNAL_LOST = Verdict(
+JOURNAL_LOST = ConditionVerdict(
     False,
     "JournalLost",
     "this member abstains until the next key epoch: another journal than the present one took its share, so what that one "
@@ -47,11 +47,11 @@ class LoadedEpoch:
 
     parts: EpochParts
     member: MemberEvaluator | None = None
-    abstains: Verdict | None = None
+    abstains: ConditionVerdict | None = None
     """Why a committee member has no share to use."""
 
     @property
-    def verdict(self) -> Verdict:
+    def verdict(self) -> ConditionVerdict:
         """Whether this node does its share of evaluating and decrypting."""
         if self.abstains is not None:
             return self.abstains
@@ -107,7 +107,7 @@ class EpochLoader:
             self._claim(Epoch(epoch.epoch))
         if not is_member:
             return LoadedEpoch(parts)
-        if self._claims.of(Epoch(epoch.epoch)) is Claim.ANOTHERS:
+        if self._claims.of(Epoch(epoch.epoch)) is ShareOwner.ANOTHERS:
             return LoadedEpoch(parts, abstains=JOURNAL_LOST)
         member = await self._member(epoch)
         parts = replace(parts, decryptor=ThresholdDecryptor(await self._share(epoch)))
@@ -128,7 +128,7 @@ class EpochLoader:
     async def _member(self, epoch: KeyEpoch) -> MemberEvaluator:
         """An evaluator, not yet started. Once all that it needs is on this node's disk, each child is given it from there."""
         material = await self._material(epoch)
-        if self._claims.of(Epoch(epoch.epoch)) is not Claim.OURS:
+        if self._claims.of(Epoch(epoch.epoch)) is not ShareOwner.OURS:
             raise FheUnavailable(
                 f"the registry does not name this node's journal for its share of epoch {epoch.epoch} yet",
                 hint="the node publishes it by itself; its operator's account needs funds for that",
@@ -141,7 +141,7 @@ class EpochLoader:
 
     def _claim(self, epoch: Epoch) -> None:
         """Done first: the registry is told while the large blobs are on their way."""
-        if self._claims.of(epoch) is Claim.NOBODYS:
+        if self._claims.of(epoch) is ShareOwner.NOBODYS:
             self._claims.claim(epoch)
             self._on_claim()
 

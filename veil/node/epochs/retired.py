@@ -12,7 +12,7 @@ import logging
 from veil.ceremony.publication import material_digests
 from veil.errors import DigestMismatch, NotFound, WireInvalid
 from veil.mesh.blobs import BlobStore
-from veil.store.journal import Shares
+from veil.store.journal import StoredShares
 from veil.store.projection import Projection
 from veil.types import Clock, Digest
 from veil.wire.codec import decode
@@ -26,7 +26,7 @@ KEPT_S = 3600.0
 class RetiredEpochs:
     """Removes their keys. :meth:`sync` is level-triggered, and asked every few minutes."""
 
-    def __init__(self, blobs: BlobStore, shares: Shares, projection: Projection, clock: Clock) -> None:
+    def __init__(self, blobs: BlobStore, shares: StoredShares, projection: Projection, clock: Clock) -> None:
         self._blobs = blobs
         self._shares = shares
         self._projection = projection

@@ -10,8 +10,8 @@ from collections.abc import Awaitable, Callable
 from veil.identity import parse_peer_id
 from veil.node.instances.looking import look_at
 from veil.objects.canonical import Admitted
-from veil.placement.eligibility import anchored, eligible
 from veil.placement.ports import ClusterView
+from veil.placement.rules.eligibility import anchored, eligible
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId

@@ -19,7 +19,7 @@ PORTS_OPEN = "PortsOpen"
 ENTRANCE_TAKEN = "EntranceTaken"
 
 
-class Said(NamedTuple):
+class NameCondition(NamedTuple):
     """A condition."""
 
     true: bool
@@ -27,30 +27,32 @@ class Said(NamedTuple):
     message: str
 
 
-def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> Said:
+def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCondition:
     """``ready`` replicas take connections behind it. A fault is told before that: nobody gets ready by waiting for it."""
     if fault is not None:
-        return Said(False, fault.reason, fault.message)
+        return NameCondition(False, fault.reason, fault.message)
     if ready:
-        return Said(True, ENDPOINTS_READY, f"{ready} {'replica takes' if ready == 1 else 'replicas take'} connections")
-    return Said(False, NONE_READY, f"nobody is ready behind {name}")
+        return NameCondition(True, ENDPOINTS_READY, f"{ready} {'replica takes' if ready == 1 else 'replicas take'} connections")
+    return NameCondition(False, NONE_READY, f"nobody is ready behind {name}")
 
 
-def of_silence(namespace: str) -> Said:
+def of_silence(namespace: str) -> NameCondition:
     """Where no home node answers this one."""
-    return Said(False, HOMES_SILENT, f"no home node of {namespace} answers: names lead to whom the last one named, for an hour")
+    return NameCondition(
+        False, HOMES_SILENT, f"no home node of {namespace} answers: names lead to whom the last one named, for an hour"
+    )
 
 
-def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping[int, str]) -> Said:
+def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping[int, str]) -> NameCondition:
     """Of the ports of this machine that a Service wants; ``others`` are Services that have one already."""
     taken = sorted(set(wanted) - set(open_) | (others.keys() & set(wanted)))
     if not taken:
-        return Said(True, PORTS_OPEN, f"at port {', '.join(map(str, sorted(wanted)))} of this machine")
+        return NameCondition(True, PORTS_OPEN, f"at port {', '.join(map(str, sorted(wanted)))} of this machine")
     whose = [f"port {port} is that of {f'Service {others[port]}' if port in others else 'another program'}" for port in taken]
-    return Said(False, ENTRANCE_TAKEN, f"{', '.join(whose)} on this machine; it opens once it is free")
+    return NameCondition(False, ENTRANCE_TAKEN, f"{', '.join(whose)} on this machine; it opens once it is free")
 
 
-def with_conditions(status: Obj, said: Mapping[str, Said | None], now: str) -> Obj:
+def with_conditions(status: Obj, said: Mapping[str, NameCondition | None], now: str) -> Obj:
     """``status`` with these conditions, None for one that is not there. Others stay, and so does the time of what held before."""
     before = {entry["type"]: entry for entry in status.get("conditions") or []}
     kept = [entry for kind, entry in before.items() if kind not in said]

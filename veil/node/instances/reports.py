@@ -28,7 +28,7 @@ from veil.store.rows import ObjectRow
 from veil.types import Clock, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc3339
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope, object_id
-from veil.wire.rounds import AnyBound, Bound, InstanceStatus
+from veil.wire.placement.rounds import AnyBound, Bound, InstanceStatus
 
 log = logging.getLogger(__name__)
 

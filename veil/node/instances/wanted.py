@@ -3,7 +3,7 @@
 from collections.abc import Callable, Iterator
 from typing import Any
 
-from veil.placement.ports import Wanted
+from veil.placement.ports import WantedReplica
 from veil.store.objects import ObjectStore
 from veil.types import Generation, Obj, ObjectId, ReplicaKey
 from veil.wire.objects import object_id
@@ -26,7 +26,7 @@ def visible_to_controllers(obj: Obj, coordinates: Coordinates, acts: Callable[[O
     return obj["kind"] not in ("Workload", "Instance") or coordinates(object_of(obj))
 
 
-def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[Wanted]:
+def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
     """Every replica with an Instance object here, of the shards coordinated here, but for those that end."""
     return [one for one, ends in _replicas(store, coordinates) if not ends]
 
@@ -36,12 +36,12 @@ def ending_replicas(store: ObjectStore, coordinates: Coordinates) -> list[Replic
     return [one.key for one, ends in _replicas(store, coordinates) if ends]
 
 
-def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[Wanted, bool]]:
+def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[WantedReplica, bool]]:
     for instance in store.list("Instance"):
         of, spec, metadata = object_of(instance), instance["spec"], instance["metadata"]
         if coordinates(of):
             generation = Generation(spec["generation"])
-            replica = Wanted(of, generation, int(spec["replica"]), metadata["namespace"], metadata["name"])
+            replica = WantedReplica(of, generation, int(spec["replica"]), metadata["namespace"], metadata["name"])
             yield replica, "deletionTimestamp" in metadata
 
 

@@ -11,17 +11,17 @@ from veil.manifest.marks import place_of
 from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
 from veil.mesh.blobs import BlobStore
 from veil.mesh.client import LibP2PMesh
-from veil.node.chain_events import ChainEvents
-from veil.node.disk import Disk
-from veil.node.endpoint import Endpoint
+from veil.node.access.listeners import Endpoint
+from veil.node.chain_follower import ChainFollower
+from veil.node.conditions.disk import DiskCheck
+from veil.node.conditions.faults import Faults
+from veil.node.conditions.funds import Funds
 from veil.node.epochs.budget import DecryptionBudget
-from veil.node.epochs.claims import ShareClaims
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.epochs.loading import EpochLoader
 from veil.node.epochs.retired import RetiredEpochs
-from veil.node.faults import Faults
-from veil.node.following import ChainFollower
-from veil.node.funds import Funds
+from veil.node.epochs.share_ownership import ShareClaims
+from veil.node.events.chain import ChainEvents
 from veil.node.instances.reports import InstanceReports
 from veil.node.loop import LevelLoop
 from veil.node.membership import is_dev_chain
@@ -101,7 +101,7 @@ class Knowing:
             local=self._is_local,
             limits=settings.mesh,
         )
-        self.disk = Disk(self.journal, directory)
+        self.disk = DiskCheck(self.journal, directory)
         self.follower = ChainFollower(self.chain, self.projection, self._clock, lambda block: self.chain_events.hear(block))
         self._make_keys()
         self.contents = Contents(self.mesh, self.identity)

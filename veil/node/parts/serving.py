@@ -14,29 +14,29 @@ from veil.channel.contract import ChannelContract
 from veil.errors import ConfigInvalid
 from veil.manifest.references import Objects as Contents
 from veil.mesh.ports import PeerState
+from veil.node.access.console import ConsoleListener
+from veil.node.access.guests import Guests
 from veil.node.channel import ChannelSwitch
-from veil.node.console import ConsoleDoor
+from veil.node.conditions.checks import NodeConditions
+from veil.node.conditions.health import NodeHealth
+from veil.node.conditions.readiness import Readiness
 from veil.node.controllers import ControllersChild
 from veil.node.drafts import PolicyDrafts
 from veil.node.epochs.facts import facts_of, sealing_keys
-from veil.node.guests import Guests
-from veil.node.health import Health
-from veil.node.images_given import ImagesGiven
+from veil.node.events.nodes import NodeEvents
+from veil.node.gitops.previews import Previews
+from veil.node.image_grants import ImagesGiven
 from veil.node.instances.claim_places import ClaimPlaces
 from veil.node.instances.endings import Endings
 from veil.node.instances.everywhere import Everywhere
 from veil.node.loop import LevelLoop
 from veil.node.membership import Membership
-from veil.node.node_events import NodeEvents
-from veil.node.own_conditions import NodeConditions
 from veil.node.parts.talking import Talking
-from veil.node.previews import Previews
-from veil.node.readiness import Readiness
 from veil.node.runtimes import registries_of
-from veil.node.scheduled import Schedule
-from veil.node.sites.certificates import Certificates
+from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.certified import pem_in
 from veil.node.sites.directory import SiteDirectory
+from veil.node.timelock_queue import TimelockQueue
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.resharing import whose_turn
@@ -105,13 +105,13 @@ class Parts(Talking):
             use=self.use,
             rounds=self.rounds,
             drafts=PolicyDrafts(self.chain, self.projection, self.mesh),
-            schedule=Schedule(self.chain, self.projection, self._clock),
+            schedule=TimelockQueue(self.chain, self.projection, self._clock),
             lacks=lambda: self.readiness.lacks(),
             pids=self._pids,
             access_log=self.access_log,
         )
         guests = Guests(self.api, self.store, self.projection, self.view.access, directory / "guests", self.chain.operator)
-        self.console = ConsoleDoor(
+        self.console = ConsoleListener(
             settings,
             self.endpoint,
             guests,
@@ -167,14 +167,16 @@ class Parts(Talking):
             abstains=lambda: self.epochs.abstains,
         )
         self._make_sites()
-        self.health = Health(self.store, self._own_name, self._conditions().all(), self._now, lambda: facts_of(self.epochs.parts))
+        self.health = NodeHealth(
+            self.store, self._own_name, self._conditions().all(), self._now, lambda: facts_of(self.epochs.parts)
+        )
         self.node_events = NodeEvents(self.store, self.reports.events)
         self.readiness = Readiness(lambda: self.health.found)
 
     def _make_sites(self) -> None:
         """Host names under which clients from outside reach services of namespaces that this operator owns."""
         settings, running = self.settings, self.services
-        self.certificates = Certificates(
+        self.certificates = SiteCertificates(
             store=self.store,
             apply=self.writer.apply,
             acts=self._certifies,

@@ -5,20 +5,20 @@ from veil.agent.machine.use import Measuring
 from veil.api.server import ApiServer
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
+from veil.node.gitops.sources import Sources
 from veil.node.loop import LevelLoop
 from veil.node.parts.working import Working
 from veil.node.peers.auditing import Auditing
-from veil.node.peers.calling import Calling
-from veil.node.peers.doors import Doors
+from veil.node.peers.callbacks import Calling
 from veil.node.peers.down_marks import DownMarks
 from veil.node.peers.execs import MeshExecs
 from veil.node.peers.logs import MeshLogs
+from veil.node.peers.reachability import Reachability
 from veil.node.peers.rounds import MeshRounds
 from veil.node.peers.services import ServiceDirectory
 from veil.node.peers.use import MeshUse
 from veil.node.peers.viewing import Viewing
 from veil.node.peers.words import MeshWords
-from veil.node.sources import Sources
 from veil.rollout.names import instance_name
 from veil.types import PeerId, ReplicaKey
 
@@ -66,7 +66,7 @@ class Talking(Working):
             verify=self.chain.verify_placement,
         )
         running = self.services
-        self.doors = Doors(
+        self.doors = Reachability(
             self.mesh,
             self.projection,
             self._clock,

@@ -16,12 +16,12 @@ from veil.agent.volumes.nfs import NfsMounts
 from veil.manifest.marks import APART, belongs_to_nodes, marked_place
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
-from veil.node.given import Given
+from veil.node.grants import Grants
 from veil.node.loop import LevelLoop
 from veil.node.parts.knowing import Knowing
 from veil.node.runtimes import make_networks, make_services, most_given
-from veil.placement.eligibility import anchored
-from veil.placement.policies import Traits
+from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.policies import Traits
 from veil.placement.service import PlacementService
 from veil.placement.settings import PRESETS
 from veil.store.pads import PadFiles
@@ -88,7 +88,7 @@ class Working(Knowing):
             ports=settings.host_ports,
         )
         nfs = NfsMounts(settings.nfs_mounts)
-        self.given = Given(self.consent, paths=settings.host_paths, nfs=nfs, owns=self._is_own)
+        self.given = Grants(self.consent, paths=settings.host_paths, nfs=nfs, owns=self._is_own)
         self.services = make_services(settings, self._services_told)
         self.agent = Agent(
             self.runtime,

@@ -16,21 +16,21 @@ from veil.access.table import Content, Party
 from veil.errors import DigestMismatch, InvalidInput, NotFound, VeilError
 from veil.identity import peer_id_text
 from veil.mesh.ports import Mesh, PeerState
-from veil.placement.audit import Evidence, Report, State, audit
+from veil.placement.audit import CheckState, Evidence, Report, audit
 from veil.placement.committee.request import demand_vector
-from veil.placement.draws import places_of
 from veil.placement.local import Local
 from veil.placement.messages import read_commits, read_round
+from veil.placement.rules.draws import places_of
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
 from veil.store.rows import LogRow
 from veil.store.transcripts import Role, Transcripts
 from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard
-from veil.wire.audits import AuditAnswer, AuditQuestion, SignedAuditAnswer, read_answer
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of
 from veil.wire.objects import KINDS
-from veil.wire.rounds import Bound, LeafBatch, Transcript, read_bound
+from veil.wire.peers.audits import AuditAnswer, AuditQuestion, SignedAuditAnswer, read_answer
+from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 
 log = logging.getLogger(__name__)
 
@@ -41,7 +41,7 @@ AUDIT = "audit/1"
 ASK_DEADLINE_S = 5.0
 """For another node's answer, and for a content."""
 
-VERDICTS = {State.OK: "agreed", State.LIE: "lie", State.MISSING: "incomplete"}
+VERDICTS = {CheckState.OK: "agreed", CheckState.LIE: "lie", CheckState.MISSING: "incomplete"}
 
 
 class Auditing:

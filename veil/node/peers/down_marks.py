@@ -22,11 +22,11 @@ from veil.identity import peer_id_text
 from veil.mesh.budget import Bucket, Buckets
 from veil.mesh.ports import Mesh, PeerState
 from veil.placement.local import Local
-from veil.placement.ranking import shard_of
+from veil.placement.rules.ranking import shard_of
 from veil.store.rows import MEMBER_STATUSES, NodeRow
 from veil.types import Address, ObjectId, PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.marks import MarkDownAnswer, MarkDownQuestion
+from veil.wire.peers.down_marks import MarkDownAnswer, MarkDownQuestion
 
 log = logging.getLogger(__name__)
 

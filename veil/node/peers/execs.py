@@ -19,11 +19,20 @@ from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
 from veil.node.instances.placed import placed
-from veil.node.peers.shares import Shares
+from veil.node.peers.shares import MemberSlots
 from veil.runtime.ports import ExecSession
 from veil.types import Generation, Obj, ObjectId, PeerId, Random, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.execs import ERROR_MAX_CHARS, EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput, PortOpen, RestartOne
+from veil.wire.peers.execs import (
+    ERROR_MAX_CHARS,
+    EXEC_CHUNK_MAX_BYTES,
+    ExecInput,
+    ExecNext,
+    ExecOpen,
+    ExecOutput,
+    PortOpen,
+    RestartOne,
+)
 
 log = logging.getLogger(__name__)
 
@@ -71,7 +80,7 @@ class MeshExecs:
         self._access = access
         self._random = random
         self._served: dict[bytes, _Served] = {}
-        self._shares = Shares(SESSIONS_MAX, self._forget)
+        self._shares = MemberSlots(SESSIONS_MAX, self._forget)
         self._ending: set[asyncio.Task[None]] = set()
         for protocol, serve in (
             (OPEN, self._serve_open),

@@ -16,10 +16,10 @@ from veil.errors import NotFound, VeilError
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.node.instances.placed import placed
-from veil.node.peers.shares import Shares
+from veil.node.peers.shares import MemberSlots
 from veil.types import Generation, LogOptions, Obj, ObjectId, PeerId, Random, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
+from veil.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen, log_open
 
 log = logging.getLogger(__name__)
 
@@ -54,7 +54,7 @@ class MeshLogs:
         self._access = access
         self._random = random
         self._readers: dict[bytes, _Reader] = {}
-        self._shares = Shares(READERS_MAX, self._forget)
+        self._shares = MemberSlots(READERS_MAX, self._forget)
         mesh.serve(OPEN, self._serve_open)
         mesh.serve(NEXT, self._serve_next)
 

@@ -12,7 +12,7 @@ from veil.placement.coordinator.notes import Noted
 from veil.types import Obj, ObjectId, PeerId, rfc3339
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
-from veil.wire.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
+from veil.wire.peers.round_notes import NOTES_MAX, RoundNote, RoundsAnswer, RoundsQuestion
 
 log = logging.getLogger(__name__)
 

@@ -25,7 +25,7 @@ from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances import reachable
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import members_of
-from veil.node.peers.doors import ASK_DEADLINE_S, Doors
+from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.state import Replica, Service, ServiceBackend, Space
 from veil.services.supervisor import Running
 from veil.services.tickets import give
@@ -35,7 +35,7 @@ from veil.types import Clock, ClusterId, Obj, ObjectId, PeerId, rfc3339
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.network_policies import NamespacePolicies
 from veil.wire.objects import KINDS, object_id
-from veil.wire.services import (
+from veil.wire.peers.services import (
     NAMED_MAX,
     SERVICE_PORTS_MAX,
     SERVICE_WORKLOADS_MAX,
@@ -112,7 +112,7 @@ class ServiceDirectory:
         reports: InstanceReports,
         clock: Clock,
         running: Running | None,
-        doors: Doors,
+        doors: Reachability,
     ) -> None:
         self._identity = identity
         self._cluster = cluster
@@ -213,14 +213,14 @@ class ServiceDirectory:
         for obj in self._store.list("Workload"):
             self._say(obj, obj.get("status") or {}, {reachable.REACHABLE: self._reached(obj)})
 
-    def _say(self, obj: Obj, status: Obj, said: Mapping[str, reachable.Said | None]) -> None:
+    def _say(self, obj: Obj, status: Obj, said: Mapping[str, reachable.NameCondition | None]) -> None:
         before = obj.get("status") or {}
         kept = {"conditions": before["conditions"]} if "conditions" in before else {}
         status = reachable.with_conditions(status | kept, said, rfc3339(self._clock.now_s()))
         if before != status:
             self._store.put({**obj, "status": status})
 
-    def _reached(self, obj: Obj) -> reachable.Said | None:
+    def _reached(self, obj: Obj) -> reachable.NameCondition | None:
         """Whether a Service's or a workload's name leads anywhere; None where it has no name, or this node cannot tell."""
         namespace, name = str(obj["metadata"]["namespace"]), str(obj["metadata"]["name"])
         of = object_id(namespace, "")[:16]

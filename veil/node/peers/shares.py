@@ -7,7 +7,7 @@ from veil.errors import AlreadyExists, LimitExceeded
 from veil.types import PeerId
 
 
-class Shares:
+class MemberSlots:
     """``most`` places, each with a name that the member gives it.
 
     While places are free a member takes as many as it likes. When there are none, the member that has the most gives its oldest

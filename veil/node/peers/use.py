@@ -17,7 +17,7 @@ from veil.node.instances.placed import placed
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
-from veil.wire.use import (
+from veil.wire.peers.use import (
     CONTAINERS_MAX,
     OBJECTS_MAX,
     ContainerFigures,

@@ -23,7 +23,7 @@ from veil.store.projection import Projection
 from veil.types import Digest, Generation, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import KINDS, Envelope
-from veil.wire.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
+from veil.wire.peers.views import VIEW_REPLICAS_MAX, ViewAnswer, ViewedReplica, ViewedWorkload, ViewQuestion
 
 log = logging.getLogger(__name__)
 

@@ -14,7 +14,7 @@ from veil.mesh.ports import Mesh
 from veil.node.instances.reports import InstanceReports
 from veil.types import Clock, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.words import OBJECTS_MAX, REPLICAS_MAX, ReplicaWords, WordsAnswer, WordsQuestion
+from veil.wire.peers.words import OBJECTS_MAX, REPLICAS_MAX, ReplicaWords, WordsAnswer, WordsQuestion
 
 log = logging.getLogger(__name__)
 

@@ -34,7 +34,7 @@ AGAIN_S, AGAIN_MAX_S = 900.0, 6 * 3600.0
 ACCOUNT_KEY = "account.json"
 
 
-class Certificates:
+class SiteCertificates:
     """``acts``: whether this node asks for a namespace; ``sites`` are those that are served here.
 
     ``directory`` is the address of the issuer's; empty for none. :meth:`sync` is level-triggered.

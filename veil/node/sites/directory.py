@@ -7,7 +7,7 @@ import asyncio
 from collections.abc import Callable, Sequence
 
 from veil.manifest.withheld import withheld_from
-from veil.node.sites.certificates import Certificates
+from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.planning import Problem, key_of, planned
 from veil.services.proxy import ProxyStatus, mark
 from veil.services.supervisor import Running
@@ -41,7 +41,7 @@ class SiteDirectory:
         me: PeerId,
         entrances: Callable[[str], Sequence[PeerId]],
         hosts: Callable[[], Sequence[str]],
-        certificates: Certificates,
+        certificates: SiteCertificates,
         own: Callable[[], str],
         clock: Clock,
         node: str,

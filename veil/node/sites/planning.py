@@ -34,7 +34,7 @@ class Problem(NamedTuple):
 MALFORMED = Problem("Malformed", "it was not written by this version of Veil, which does not take it")
 
 
-class Plan(NamedTuple):
+class SitePlan(NamedTuple):
     """``problems`` are by Ingress."""
 
     sites: tuple[Site, ...]
@@ -50,7 +50,7 @@ def planned(
     thumbprints: Mapping[str, str],
     own: Callable[[], str],
     now_s: float,
-) -> Plan:
+) -> SitePlan:
     """``held``: the namespaces of the hosts that are served now; ``thumbprints``: of their accounts, by namespace.
 
     ``own`` gives the node's own certificate, or raises InvalidInput.
@@ -99,7 +99,7 @@ def planned(
         for host, below in ways.items()
     ]
     certificates = [Certificate(tuple(named), pem) for pem, named in certified.items() if named]
-    return Plan(tuple(sites), tuple(certificates), problems)
+    return SitePlan(tuple(sites), tuple(certificates), problems)
 
 
 def key_of(ingress: Obj) -> Key:

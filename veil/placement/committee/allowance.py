@@ -2,11 +2,11 @@
 
 from collections.abc import Sequence
 
-from veil.placement.company import strangers_of
 from veil.placement.local import Local
 from veil.placement.ports import AskedTable
+from veil.placement.rules.company import strangers_of
 from veil.types import ObjectId, PeerId, ReplicaKey
-from veil.wire.rounds import Open
+from veil.wire.placement.rounds import Open
 
 
 class Allowance:

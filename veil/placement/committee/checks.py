@@ -8,20 +8,21 @@ ends. Everything is checked against this node's own view of the chain, nothing a
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 
-from veil.placement import draws, reasons
-from veil.placement.committee.exclusions import Known, is_certain, is_founded
-from veil.placement.company import has_company, keeps_company
-from veil.placement.decision import possible_checkers
-from veil.placement.eligibility import anchored, anchored_demand, candidates_of, choose_circuit, circuit_of, eligible
+from veil.placement import reasons
+from veil.placement.committee.exclusions import EarlierRound, is_certain, is_founded
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
-from veil.placement.ranking import shard_of
+from veil.placement.rules import draws
+from veil.placement.rules.company import has_company, keeps_company
+from veil.placement.rules.decision import possible_checkers
+from veil.placement.rules.eligibility import anchored, anchored_demand, candidates_of, choose_circuit, circuit_of, eligible
+from veil.placement.rules.ranking import shard_of
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
-from veil.wire.rounds import DrawnOpen, Exclusion, Inputs, Open, ReleaseRequest
+from veil.wire.placement.rounds import DrawnOpen, Exclusion, Inputs, Open, ReleaseRequest
 
 
 @dataclass(frozen=True, slots=True)
-class Finding:
+class Objection:
     """Why nothing is released."""
 
     reason: str
@@ -60,7 +61,7 @@ class Case:
     """Of telemetry committed to and of pads, who first sent it for which round, as far as this member has seen."""
     exclusions: Sequence[Exclusion] = ()
     """Whom the coordinator leaves out, and why."""
-    earlier: Mapping[RoundId, Known] = field(default_factory=dict)
+    earlier: Mapping[RoundId, EarlierRound] = field(default_factory=dict)
     """What this member knows of the rounds that the exclusions name."""
     search: Search | None = None
     """For commitments of this round."""
@@ -70,107 +71,107 @@ class Case:
     """Excluded nodes about which, by this member's own count, the epoch allows no more decisions."""
 
 
-Check = Callable[[Case], Finding | None]
+Check = Callable[[Case], Objection | None]
 
 
-def form_is_due(case: Case) -> Finding | None:
+def form_is_due(case: Case) -> Objection | None:
     """The cluster's policy may want rounds that leave their coordinator no choice; one that knows of no such rounds is out."""
     if draws.are_due(case.local.view) and not isinstance(case.open, DrawnOpen):
-        return Finding(reasons.FORM_OUTDATED, "the cluster's policy wants rounds of a later form", wait=True)
+        return Objection(reasons.FORM_OUTDATED, "the cluster's policy wants rounds of a later form", wait=True)
     return None
 
 
-def epoch_is_ours(case: Case) -> Finding | None:
+def epoch_is_ours(case: Case) -> Objection | None:
     if case.open.epoch != case.parts.key_epoch.epoch:
-        return Finding(reasons.EPOCH_DIFFERS, "the round is of another key epoch")
+        return Objection(reasons.EPOCH_DIFFERS, "the round is of another key epoch")
     return None
 
 
-def circuit_is_registered(case: Case) -> Finding | None:
+def circuit_is_registered(case: Case) -> Objection | None:
     """By name, in the epoch, large enough, of the cluster's profile, and no more telling than the round needs."""
     epoch, opened = case.parts.key_epoch, case.open
     found, profile = circuit_of(epoch, opened.circuit), case.local.view.profile()
     if found is None or found.candidates < len(opened.candidates):
-        return Finding(reasons.CIRCUIT_UNKNOWN, "the epoch registers no such circuit for so many candidates")
+        return Objection(reasons.CIRCUIT_UNKNOWN, "the epoch registers no such circuit for so many candidates")
     if profile is None:
-        return Finding(reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy", wait=True)
+        return Objection(reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy", wait=True)
     fitting = choose_circuit(epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas))
     if fitting is None or (found.profile, found.shape) != (fitting.profile, fitting.shape):
-        return Finding(reasons.CIRCUIT_UNKNOWN, "a circuit of another profile or shape than the round needs", wait=True)
+        return Objection(reasons.CIRCUIT_UNKNOWN, "a circuit of another profile or shape than the round needs", wait=True)
     return None
 
 
-def coordinator_is_ranked(case: Case) -> Finding | None:
+def coordinator_is_ranked(case: Case) -> Objection | None:
     shard, term = Shard(case.open.shard), Term(case.open.term)
     if shard != shard_of(ObjectId(case.open.object_id)):
-        return Finding(reasons.NOT_COORDINATOR, "the object belongs to another shard")
+        return Objection(reasons.NOT_COORDINATOR, "the object belongs to another shard")
     if not case.local.ranking.may_coordinate(case.coordinator, shard, term):
         behind = term > case.local.ranking.term()
-        return Finding(reasons.NOT_COORDINATOR, "not among the first ranks of the shard in this term", wait=behind)
+        return Objection(reasons.NOT_COORDINATOR, "not among the first ranks of the shard in this term", wait=behind)
     return None
 
 
-def round_is_open(case: Case) -> Finding | None:
+def round_is_open(case: Case) -> Objection | None:
     if case.local.wall_s() > case.open.expires_s:
-        return Finding(reasons.ROUND_EXPIRED, "the round is over")
+        return Objection(reasons.ROUND_EXPIRED, "the round is over")
     if case.open.expires_s > case.local.latest_end_s():
-        return Finding(reasons.ROUND_EXPIRED, "the round would last longer than any may")
+        return Objection(reasons.ROUND_EXPIRED, "the round would last longer than any may")
     return None
 
 
-def members_are_a_quorum(case: Case) -> Finding | None:
+def members_are_a_quorum(case: Case) -> Objection | None:
     """The threshold or up to two more, sorted, of this epoch's committee, this member among them.
 
     The threshold alone only if nobody is left who could check their decision; this member may hear later of who is gone.
     """
     decryptor, epoch, members = case.parts.decryptor, case.parts.key_epoch, case.request.members
     if decryptor is None:
-        return Finding(reasons.NO_SHARE, "this node holds no share of the epoch's key")
+        return Objection(reasons.NO_SHARE, "this node holds no share of the epoch's key")
     sizes = range(epoch.threshold, epoch.threshold + 3)
     sound = list(members) == sorted(set(members)) and len(members) in sizes and members[-1] <= len(epoch.committee)
     if not sound or decryptor.member not in members:
-        return Finding(reasons.MEMBERS_WRONG, "not a sorted quorum that includes this member")
+        return Objection(reasons.MEMBERS_WRONG, "not a sorted quorum that includes this member")
     if len(members) == epoch.threshold and possible_checkers(epoch, members, case.local.cannot_check):
-        return Finding(reasons.MEMBERS_WRONG, "nobody would check the decision, and a member that is alive could", wait=True)
+        return Objection(reasons.MEMBERS_WRONG, "nobody would check the decision, and a member that is alive could", wait=True)
     return None
 
 
-def generation_is_anchored(case: Case) -> Finding | None:
+def generation_is_anchored(case: Case) -> Objection | None:
     """The template's generation is the chain's, and the replicas are wanted: scaling up may not be in this member's view yet."""
     found = anchored(case.local.view, ObjectId(case.open.object_id))
     if found is None or found.generation < case.open.generation:
-        return Finding(reasons.NOT_ANCHORED, "the chain has no such generation", wait=True)
+        return Objection(reasons.NOT_ANCHORED, "the chain has no such generation", wait=True)
     if found.generation > case.open.generation:
-        return Finding(reasons.NOT_ANCHORED, "the chain has a newer generation")
+        return Objection(reasons.NOT_ANCHORED, "the chain has a newer generation")
     if list(case.open.replicas) != sorted(set(case.open.replicas)):
-        return Finding(reasons.NOT_ANCHORED, "the replicas are not ascending")
+        return Objection(reasons.NOT_ANCHORED, "the replicas are not ascending")
     if case.open.replicas[-1] >= found.envelope.replicas:
-        return Finding(reasons.NOT_ANCHORED, "the chain has fewer replicas", wait=True)
+        return Objection(reasons.NOT_ANCHORED, "the chain has fewer replicas", wait=True)
     return None
 
 
-def demand_is_anchored(case: Case) -> Finding | None:
+def demand_is_anchored(case: Case) -> Objection | None:
     """The demand is the chain's for this workload and epoch, and was made from the resources that the envelope names."""
     found = anchored(case.local.view, ObjectId(case.open.object_id))
     demand = anchored_demand(case.local.view, ObjectId(case.open.object_id), case.open.epoch)
     if found is None or demand is None or demand.demand != case.open.demand:
-        return Finding(reasons.DEMAND_NOT_ANCHORED, "the chain has no such demand in this epoch", wait=True)
+        return Objection(reasons.DEMAND_NOT_ANCHORED, "the chain has no such demand in this epoch", wait=True)
     if demand.resources != found.envelope.resources:
-        return Finding(reasons.DEMAND_NOT_ANCHORED, "the demand is that of other resources", wait=True)
+        return Objection(reasons.DEMAND_NOT_ANCHORED, "the demand is that of other resources", wait=True)
     return None
 
 
-def candidates_are_complete(case: Case) -> Finding | None:
+def candidates_are_complete(case: Case) -> Objection | None:
     """Every eligible node but the excluded ones, in the order that was drawn; nobody else, nobody twice."""
     found = anchored(case.local.view, ObjectId(case.open.object_id))
     if found is None:
-        return Finding(reasons.NOT_ANCHORED, "the chain has no such workload", wait=True)
+        return Objection(reasons.NOT_ANCHORED, "the chain has no such workload", wait=True)
     listed = tuple(PeerId(peer) for peer in case.open.candidates)
     able = eligible(case.local.view, found.envelope) - {PeerId(peer) for peer in case.open.excluded}
     profile, replicas = case.local.view.profile(), len(case.open.replicas)
     circuit = choose_circuit(case.parts.key_epoch, profile, candidates=len(able), replicas=replicas) if profile else None
     if isinstance(case.open, DrawnOpen) and case.open.draw > draws.DRAWS_AHEAD_MAX + case.decided():
-        return Finding(reasons.CANDIDATES_WRONG, "a later draw of candidates than decisions lead to")
+        return Objection(reasons.CANDIDATES_WRONG, "a later draw of candidates than decisions lead to")
     if isinstance(case.open, DrawnOpen) and circuit:
         expected = draws.drawn(case.local.view, found, Term(case.open.term), case.open.draw, able, circuit)
     else:
@@ -178,23 +179,23 @@ def candidates_are_complete(case: Case) -> Finding | None:
     if listed == expected:
         return None
     if missing := tuple(peer for peer in expected if peer not in listed):
-        return Finding(
+        return Objection(
             reasons.CANDIDATE_OMITTED, "an eligible node is neither a candidate nor excluded", wait=True, peers=missing
         )
-    return Finding(reasons.CANDIDATES_WRONG, "a candidate is not eligible, or the order is not the beacon's", wait=True)
+    return Objection(reasons.CANDIDATES_WRONG, "a candidate is not eligible, or the order is not the beacon's", wait=True)
 
 
-def candidates_have_company(case: Case) -> Finding | None:
+def candidates_have_company(case: Case) -> Objection | None:
     """It is no question to a few strangers without their leave, which may not be in this member's view yet."""
     object_id = ObjectId(case.open.object_id)
     found = anchored(case.local.view, object_id)
     if found is None or has_company(case.local.view, object_id, found.envelope):
         return None
     message = "the workload selects few nodes of other organisations, without their leave"
-    return Finding(reasons.FEW_CANDIDATES, message, wait=True)
+    return Objection(reasons.FEW_CANDIDATES, message, wait=True)
 
 
-def company_is_left(case: Case) -> Finding | None:
+def company_is_left(case: Case) -> Objection | None:
     """Nor does it become one by leaving the others out: only reasons that no coordinator can bring about make them fewer."""
     found, circuit = anchored(case.local.view, ObjectId(case.open.object_id)), circuit_of(case.parts.key_epoch, case.open.circuit)
     if found is None or circuit is None or not isinstance(case.open, DrawnOpen):
@@ -202,16 +203,16 @@ def company_is_left(case: Case) -> Finding | None:
     certain = {PeerId(one.peer) for one in case.exclusions if is_certain(one, case.earlier, case.used_up, case.local)}
     if keeps_company(case.local.view, found, map(PeerId, case.open.candidates), certain, most=circuit.candidates):
         return None
-    return Finding(reasons.FEW_CANDIDATES, "too few nodes of other organisations are left beside those that are left out")
+    return Objection(reasons.FEW_CANDIDATES, "too few nodes of other organisations are left beside those that are left out")
 
 
-def exclusions_are_founded(case: Case) -> Finding | None:
+def exclusions_are_founded(case: Case) -> Objection | None:
     """Nobody is left out for a reason that this member knows to be wrong; of who is gone its view may be behind."""
     committee = tuple(case.parts.key_epoch.committee)
     wrong = [one for one in case.exclusions if not is_founded(one, case.open, case.earlier, case.local, committee)]
     if not wrong:
         return None
-    return Finding(
+    return Objection(
         reasons.EXCLUSION_UNFOUNDED,
         f"a node is left out as {wrong[0].reason}, which this member cannot confirm",
         wait=all(one.reason == reasons.GONE for one in wrong),
@@ -219,7 +220,7 @@ def exclusions_are_founded(case: Case) -> Finding | None:
     )
 
 
-def silence_is_heard(case: Case) -> Finding | None:
+def silence_is_heard(case: Case) -> Objection | None:
     """A candidate without a commitment did not answer this member either.
 
     The coordinator waits twice as long as counts here, so that what this member passes on still reaches it.
@@ -230,15 +231,15 @@ def silence_is_heard(case: Case) -> Finding | None:
     search, patience_s = case.search, case.local.settings.commit_s / 4
     if search is None or not search.peers.issuperset(absent):
         message = "a candidate that did not commit, and this member was not told to look for it"
-        return Finding(reasons.CANDIDATE_OMITTED, message, wait=True, peers=absent)
+        return Objection(reasons.CANDIDATE_OMITTED, message, wait=True, peers=absent)
     if found := tuple(peer for peer in absent if search.found_s.get(peer, float("inf")) <= search.begun_s + patience_s):
-        return Finding(reasons.CANDIDATE_OMITTED, "a candidate that did commit, to this member", peers=found)
+        return Objection(reasons.CANDIDATE_OMITTED, "a candidate that did commit, to this member", peers=found)
     if case.local.now() < search.begun_s + patience_s:
-        return Finding(reasons.CANDIDATE_OMITTED, "a candidate that this member still looks for", wait=True, peers=absent)
+        return Objection(reasons.CANDIDATE_OMITTED, "a candidate that this member still looks for", wait=True, peers=absent)
     return None
 
 
-def telemetry_is_fresh(case: Case) -> Finding | None:
+def telemetry_is_fresh(case: Case) -> Objection | None:
     """No digest twice in the round, and none that another signer or round has used; nor any pad."""
     digests = list(case.commits.values())
     copied = [peer for peer, digest in case.commits.items() if digests.count(digest) > 1]
@@ -246,17 +247,17 @@ def telemetry_is_fresh(case: Case) -> Finding | None:
     for named in (case.commits, case.pads):
         copied += [peer for peer, digest in named.items() if case.used.get(digest, (peer, round)) != (peer, round)]
     if copied:
-        return Finding(
+        return Objection(
             reasons.CIPHERTEXT_REUSED, "a commitment to telemetry that was used before", peers=tuple(dict.fromkeys(copied))
         )
     return None
 
 
-def telemetry_is_here(case: Case) -> Finding | None:
+def telemetry_is_here(case: Case) -> Objection | None:
     """All that was committed, from its signer, with the digest that was committed."""
     missing = tuple(peer for peer, digest in case.commits.items() if case.held.get(peer) != digest)
     if missing:
-        return Finding(reasons.TELEMETRY_MISSING, "committed telemetry has not arrived", wait=True, peers=missing)
+        return Objection(reasons.TELEMETRY_MISSING, "committed telemetry has not arrived", wait=True, peers=missing)
     return None
 
 
@@ -280,7 +281,7 @@ MEMBER_CHECKS: Sequence[Check] = (
 """In this order: what is wrong for good before what may still come."""
 
 
-def first_finding(case: Case, checks: Sequence[Check] = MEMBER_CHECKS) -> Finding | None:
+def first_finding(case: Case, checks: Sequence[Check] = MEMBER_CHECKS) -> Objection | None:
     """None when every check is content. What can be waited for comes after what cannot."""
     found = [finding for check in checks if (finding := check(case)) is not None]
     return min(found, key=lambda finding: finding.wait, default=None)

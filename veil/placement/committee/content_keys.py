@@ -10,19 +10,19 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Untrusted, WireInvalid
-from veil.placement.bindings import is_bound
-from veil.placement.decision import check_choice
-from veil.placement.effects import Effects, Fetch
-from veil.placement.eligibility import anchored_in
+from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
-from veil.placement.ranking import shard_of
+from veil.placement.rules.decision import check_choice
+from veil.placement.rules.eligibility import anchored_in
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.codec import decode, sha256
 from veil.wire.objects import SealedPart
-from veil.wire.rounds import KeyRequest, KeyShare, Open, transcript_root
+from veil.wire.placement.rounds import ContentKeyShare, KeyRequest, Open, transcript_root
 
 log = logging.getLogger(__name__)
 
@@ -65,7 +65,7 @@ class KeyKeeper:
             self._waiting.popitem(last=False)
         if wanted in self._parts:
             return self.on_content(wanted, self._parts[wanted])
-        return [Fetch(wanted)]
+        return [FetchContent(wanted)]
 
     def chosen(self, round: RoundId) -> frozenset[PeerId]:
         """Whom this member was asked to give keys to, of the nodes that ``round`` decided for."""
@@ -76,7 +76,7 @@ class KeyKeeper:
         now = self.local.now()
         for key in [key for key, granted in self._waiting.items() if now > granted.until_s]:
             del self._waiting[key]
-        return [Fetch(wanted) for wanted, _, _ in self._waiting]
+        return [FetchContent(wanted) for wanted, _, _ in self._waiting]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """The sealed part that a granted request waits for."""
@@ -105,7 +105,7 @@ class KeyKeeper:
         except (Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", wanted.hex()[:8], error)
             return []
-        reply = KeyShare(round=granted.opened.round, piece=part.piece, part=wanted, member=index + 1, share=share)
+        reply = ContentKeyShare(round=granted.opened.round, piece=part.piece, part=wanted, member=index + 1, share=share)
         return [self.local.send(granted.winner, reply)]
 
     # what must hold

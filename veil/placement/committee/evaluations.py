@@ -30,7 +30,7 @@ class Due:
     evaluate: Evaluate
 
 
-class Evaluations:
+class EvaluationQueue:
     """One at a time: the evaluator uses all cores."""
 
     def __init__(self, local: Local) -> None:

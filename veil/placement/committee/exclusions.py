@@ -17,12 +17,12 @@ from veil.placement import reasons
 from veil.placement.local import Local
 from veil.placement.refusals import is_refusal, lacks_room
 from veil.types import Digest, PeerId, RoundId
-from veil.wire.rounds import DrawnOpen, Exclusion, Exclusions, Open, Withheld
+from veil.wire.placement.rounds import DrawnOpen, Exclusion, Exclusions, Open, Withheld
 from veil.wire.signed import Signed, open_signed
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
-class Known:
+class EarlierRound:
     """What this member knows of an earlier round, because it was asked in it."""
 
     open: Open
@@ -49,7 +49,7 @@ def read_exclusions(local: Local, opened: Open, signed: Signed, by: PeerId) -> t
 
 
 def is_founded(
-    exclusion: Exclusion, opened: Open, known: Mapping[RoundId, Known], local: Local, committee: tuple[bytes, ...]
+    exclusion: Exclusion, opened: Open, known: Mapping[RoundId, EarlierRound], local: Local, committee: tuple[bytes, ...]
 ) -> bool:
     """False when this member knows better, or would have to know and does not."""
     if exclusion.reason == reasons.GONE:
@@ -72,7 +72,7 @@ def is_founded(
     return _says(exclusion, local, committee)
 
 
-def is_certain(exclusion: Exclusion, known: Mapping[RoundId, Known], used_up: Collection[PeerId], local: Local) -> bool:
+def is_certain(exclusion: Exclusion, known: Mapping[RoundId, EarlierRound], used_up: Collection[PeerId], local: Local) -> bool:
     """Whether a founded reason is the node's own doing: no coordinator, and no other member, can have brought it about."""
     peer, earlier = PeerId(exclusion.peer), known.get(RoundId(exclusion.round))
     match exclusion.reason:
@@ -85,7 +85,7 @@ def is_certain(exclusion: Exclusion, known: Mapping[RoundId, Known], used_up: Co
     return peer in used_up
 
 
-def _is_before(earlier: Known, opened: Open, local: Local) -> bool:
+def _is_before(earlier: EarlierRound, opened: Open, local: Local) -> bool:
     """Of the same replicas' workload, and not long over."""
     before = earlier.open
     same = (before.object_id, before.generation, before.epoch) == (opened.object_id, opened.generation, opened.epoch)

@@ -13,26 +13,25 @@ from veil import metrics, traces
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.placement import reasons
 from veil.placement.committee.allowance import Allowance
-from veil.placement.committee.checks import MEMBER_CHECKS, Case, Check, Finding, Search, first_finding
-from veil.placement.committee.evaluations import Due, Evaluations
-from veil.placement.committee.exclusions import Known, read_exclusions
-from veil.placement.committee.pads import HeldPads
-from veil.placement.committee.pads import Missing as PadMissing
-from veil.placement.committee.request import Request, State, demand_vector
-from veil.placement.draws import DECISIONS_COUNT_S, Places, places_of, read_result
-from veil.placement.effects import Effects, Evaluate, Fetch, Keep, Send
-from veil.placement.eligibility import anchored
+from veil.placement.committee.checks import MEMBER_CHECKS, Case, Check, Objection, Search, first_finding
+from veil.placement.committee.evaluations import Due, EvaluationQueue
+from veil.placement.committee.exclusions import EarlierRound, read_exclusions
+from veil.placement.committee.pads import HeldPads, MissingPad
+from veil.placement.committee.request import Request, RequestState, demand_vector
+from veil.placement.effects import Effects, Evaluate, FetchContent, Keep, Send
 from veil.placement.local import Local
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening, read_round
 from veil.placement.ports import AskedTable, SpentRounds
+from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, places_of, read_result
+from veil.placement.rules.eligibility import anchored
 from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROUNDS_PER_CANDIDATE_MAX, TELEMETRY_PASSED_MAX
 from veil.store.journal import SpentRound
 from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.codec import sha256
-from veil.wire.rounds import (
+from veil.wire.placement.rounds import (
     Commit,
     Exclusion,
-    Missing,
+    MissingContents,
     Over,
     Partial,
     Passed,
@@ -47,11 +46,11 @@ from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
-BUSY = Finding(reasons.COMMITTEE_BUSY, "this member has more rounds to evaluate than it can in time")
-TOO_LATE = Finding(reasons.ROUND_EXPIRED, "the coordinator does not wait any more")
+BUSY = Objection(reasons.COMMITTEE_BUSY, "this member has more rounds to evaluate than it can in time")
+TOO_LATE = Objection(reasons.ROUND_EXPIRED, "the coordinator does not wait any more")
 
 
-class Member:
+class CommitteeMember:
     """``checks`` are all of DESIGN 4.3 but the journal and the budget, which are inseparable from the release itself.
 
     ``chosen`` names the nodes that a round decided for and whose keys this member was asked for.
@@ -82,7 +81,7 @@ class Member:
         self._requests: OrderedDict[RoundId, Request] = OrderedDict()
         self._signed: OrderedDict[tuple[PeerId, RoundId], Signed] = OrderedDict()
         self._searches: OrderedDict[RoundId, Search] = OrderedDict()
-        self._evaluations = Evaluations(local)
+        self._evaluations = EvaluationQueue(local)
 
     # telemetry
 
@@ -97,7 +96,7 @@ class Member:
             log.warning("telemetry of the wrong form from %s", signer.hex()[:16])
             return []
         self._signed[signer, round] = signed
-        if isinstance(read, PadMissing):
+        if isinstance(read, MissingPad):
             self._unread[signer, round] = (telemetry, signed)
             self._forget(signer)
             return self._pads.look_for(signer, telemetry.epoch, read.batch)
@@ -150,7 +149,7 @@ class Member:
 
     # what has not come
 
-    def on_missing(self, sender: PeerId, missing: Missing) -> Effects:
+    def on_missing(self, sender: PeerId, missing: MissingContents) -> Effects:
         """Look for commitments that a coordinator has not got; give another member telemetry that it has not got."""
         opened = read_opening(missing.open, self.local.cluster)
         parts, round = self.local.parts_of(opened.epoch), RoundId(opened.round)
@@ -186,7 +185,7 @@ class Member:
         entry.looked = True
         committee = self.local.parts_of(entry.open.epoch)
         others = [committee.key_epoch.committee[member - 1] for member in entry.request.members] if committee else []
-        missing = Missing(open=entry.request.open, what="telemetry", peers=tuple(peers))
+        missing = MissingContents(open=entry.request.open, what="telemetry", peers=tuple(peers))
         passed: Effects = [self.local.send(peer, Passed(message=entry.request.inputs)) for peer in peers]
         return passed + [self.local.send(PeerId(peer), missing) for peer in others if peer != self.local.peer]
 
@@ -209,7 +208,7 @@ class Member:
         if known is not None and set(request.members) < set(known.request.members):
             return []
         if known is not None and (known.request.open, known.request.inputs) != (request.open, request.inputs):
-            return [self._withheld(sender, round, Finding(reasons.ROUND_SPENT, "the round was opened differently before"))]
+            return [self._withheld(sender, round, Objection(reasons.ROUND_SPENT, "the round was opened differently before"))]
         now = self.local.now()
         deadline, until = now + self.local.settings.telemetry_s, now + self.local.settings.release_s
         result = known.result if known else b""
@@ -234,10 +233,10 @@ class Member:
     def on_over(self, sender: PeerId, over: Over) -> Effects:
         """The coordinator does not wait any more: nothing is evaluated or decrypted for it."""
         entry = self._requests.get(RoundId(over.round))
-        if entry is not None and entry.coordinator == sender and entry.state is not State.ANSWERED:
+        if entry is not None and entry.coordinator == sender and entry.state is not RequestState.ANSWERED:
             log.info("round %s abandoned", over.round.hex()[:8])
             metrics.ROUNDS.labels("member", "Abandoned").inc()
-            entry.state, entry.let_off, entry.until_s = State.ANSWERED, True, self.local.now()
+            entry.state, entry.let_off, entry.until_s = RequestState.ANSWERED, True, self.local.now()
             self._evaluations.drop(RoundId(over.round))
         return []
 
@@ -249,13 +248,13 @@ class Member:
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
         """``result`` None: the evaluator failed."""
         effects, entry = self.on_evaluator_free(round), self._requests.get(round)
-        if entry is None or entry.state is State.ANSWERED:
+        if entry is None or entry.state is RequestState.ANSWERED:
             return effects
         entry.result = self._places(entry)[0].lot + result if result else entry.result
-        if entry.state is State.CHECKING:
+        if entry.state is RequestState.CHECKING:
             return effects
         if result is None:
-            return effects + self._answer(entry, Finding(reasons.FHE_UNAVAILABLE, "the evaluator failed"))
+            return effects + self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, "the evaluator failed"))
         return effects + self._release(entry)
 
     # how a request goes on
@@ -307,11 +306,11 @@ class Member:
         round = RoundId(entry.open.round)
         return {peer: pad for peer in entry.commits if (pad := self._padded.get((peer, round))) is not None}
 
-    def _earlier(self, exclusions: Sequence[Exclusion]) -> dict[RoundId, Known]:
+    def _earlier(self, exclusions: Sequence[Exclusion]) -> dict[RoundId, EarlierRound]:
         """Of the rounds that are given as reasons, those in which this member was asked."""
         named = {RoundId(exclusion.round) for exclusion in exclusions}
         return {
-            round: Known(
+            round: EarlierRound(
                 open=entry.open,
                 commits=entry.commits,
                 asked_s=entry.begun_s,
@@ -329,11 +328,11 @@ class Member:
         return self._rounds.used_by(telemetry) or self._used.get(telemetry)
 
     def _advance(self, entry: Request) -> Effects:
-        if entry.state is not State.CHECKING:
+        if entry.state is not RequestState.CHECKING:
             return []
         case = self._case(entry)
         if case is None:
-            return self._answer(entry, Finding(reasons.EPOCH_MISSING, "this node has no key epoch"))
+            return self._answer(entry, Objection(reasons.EPOCH_MISSING, "this node has no key epoch"))
         finding = first_finding(case, self._checks)
         if finding is not None:
             if finding.wait and self.local.now() < entry.deadline_s:
@@ -343,23 +342,23 @@ class Member:
         if (finding := self._over_budget(entry, case)) is not None:
             return self._answer(entry, finding)
         if case.parts.evaluator is None:
-            return self._answer(entry, Finding(reasons.FHE_UNAVAILABLE, "this node has no evaluator"))
+            return self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, "this node has no evaluator"))
         return self._evaluate(entry)
 
     def _evaluate(self, entry: Request) -> Effects:
         demand = self.local.demands.get(Digest(entry.open.demand))
         if demand is None:
             if self.local.now() >= entry.deadline_s:
-                return self._answer(entry, Finding(reasons.DEMAND_NOT_ANCHORED, "nobody reachable has the demand"))
-            return [Fetch(Digest(entry.open.demand))]
-        entry.state = State.EVALUATING
+                return self._answer(entry, Objection(reasons.DEMAND_NOT_ANCHORED, "nobody reachable has the demand"))
+            return [FetchContent(Digest(entry.open.demand))]
+        entry.state = RequestState.EVALUATING
         self._reached(entry, "checked")
         if entry.result:
             return self._release(entry)
         vector = demand_vector(self.local, entry.open, demand)
         if vector is None:
             message = "nobody has shown that the workload's demand is a sound ciphertext of this epoch"
-            return self._answer(entry, Finding(reasons.DEMAND_NOT_PROVEN, message))
+            return self._answer(entry, Objection(reasons.DEMAND_NOT_PROVEN, message))
         places, revealed = self._places(entry)
         telemetry = [revealed.get(peer) for peer in places.order]
         evaluate = Evaluate(RoundId(entry.open.round), entry.open.epoch, entry.open.circuit, vector, telemetry)
@@ -387,18 +386,18 @@ class Member:
             return self._answer(entry, TOO_LATE)
         case = self._case(entry)
         if case is None or case.parts.decryptor is None:
-            return self._answer(entry, Finding(reasons.EPOCH_MISSING, "this node has no key epoch any more"))
+            return self._answer(entry, Objection(reasons.EPOCH_MISSING, "this node has no key epoch any more"))
         evaluation = sha256(entry.result)
         finding = first_finding(case, self._checks)
         if finding is None and entry.request.evaluation not in (b"", evaluation):
-            finding = Finding(reasons.EVALUATION_DIFFERS, "this member's own evaluation is another one")
+            finding = Objection(reasons.EVALUATION_DIFFERS, "this member's own evaluation is another one")
         finding = finding or self._over_budget(entry, case) or self._unspent(entry, evaluation)
         if finding is not None:
             return self._answer(entry, finding)
         try:
             part = case.parts.decryptor.partial(read_result(entry.open, entry.result)[1], entry.request.members)
         except (CiphertextInvalid, FheUnavailable) as error:
-            return self._answer(entry, Finding(reasons.FHE_UNAVAILABLE, error.message[:100]))
+            return self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, error.message[:100]))
         partial = Partial(
             round=entry.open.round,
             member=case.parts.decryptor.member,
@@ -411,7 +410,7 @@ class Member:
         metrics.ROUNDS.labels("member", "Released").inc()
         self._tell(entry, "Released")
         release = Release(partial=self.local.sign(partial), result=entry.result)
-        entry.state, entry.answer = State.ANSWERED, self.local.send(entry.coordinator, release)
+        entry.state, entry.answer = RequestState.ANSWERED, self.local.send(entry.coordinator, release)
         return [entry.answer, self._transcript(entry, release)]
 
     def _reached(self, entry: Request, step: str) -> None:
@@ -424,26 +423,28 @@ class Member:
         took_s = self.local.now() - entry.begun_s
         traces.round_ended(entry.open.round, "member", took_s, entry.steps_ms, outcome=outcome, epoch=entry.open.epoch)
 
-    def _over_budget(self, entry: Request, case: Case) -> Finding | None:
+    def _over_budget(self, entry: Request, case: Case) -> Objection | None:
         """Looked at before evaluating, to save the work, and once more before the round is spent. A spent one is paid for."""
         epoch = Epoch(entry.open.epoch)
         if self._rounds.is_spent(RoundId(entry.open.round)):
             return None
         if self._rounds.count(epoch) >= case.parts.key_epoch.max_decryptions:
-            return Finding(reasons.BUDGET_EXHAUSTED, "the epoch's decryptions are used up")
+            return Objection(reasons.BUDGET_EXHAUSTED, "the epoch's decryptions are used up")
         of, limit = ObjectId(entry.open.object_id), self.local.view.decision_limit(ObjectId(entry.open.object_id))
         if 0 < limit <= self._rounds.of_namespace(epoch, of[:16]):
-            return Finding(
+            return Objection(
                 reasons.NAMESPACE_LIMIT, "the decisions that the registry allows the namespace in the epoch are used up"
             )
         if not self._allowance.allows(entry.open):
-            return Finding(
+            return Objection(
                 reasons.HOURLY_LIMIT, "the replicas that others' nodes decide about in an hour for the namespace are used up"
             )
         most = self.local.view.decisions_per_candidate()
         over = tuple(peer for peer in entry.commits if self._rounds.decisions(epoch, peer) >= most)
         return (
-            Finding(reasons.BUDGET_EXHAUSTED, "candidates whose decisions in the epoch are used up", peers=over) if over else None
+            Objection(reasons.BUDGET_EXHAUSTED, "candidates whose decisions in the epoch are used up", peers=over)
+            if over
+            else None
         )
 
     def _transcript(self, entry: Request, release: Release) -> Keep:
@@ -459,14 +460,14 @@ class Member:
         )
         return Keep(round, "member", transcript)
 
-    def _unspent(self, entry: Request, evaluation: Digest) -> Finding | None:
+    def _unspent(self, entry: Request, evaluation: Digest) -> Objection | None:
         """None once the journal has it."""
         try:
             spent = self._spend(entry, evaluation)
         except StorageUnavailable as error:
             log.error("round %s: %s", entry.open.round.hex()[:8], error.message)
-            return Finding(reasons.STORAGE_UNAVAILABLE, "the disk of a committee member takes no writes")
-        return None if spent else Finding(reasons.ROUND_SPENT, "the round was used before")
+            return Objection(reasons.STORAGE_UNAVAILABLE, "the disk of a committee member takes no writes")
+        return None if spent else Objection(reasons.ROUND_SPENT, "the round was used before")
 
     def _spend(self, entry: Request, evaluation: Digest) -> bool:
         if not self._rounds.is_spent(RoundId(entry.open.round)):
@@ -487,14 +488,14 @@ class Member:
         )
         return self._rounds.spend(spent)
 
-    def _answer(self, entry: Request, finding: Finding) -> Effects:
-        entry.state, entry.named = State.ANSWERED, frozenset(finding.peers)
+    def _answer(self, entry: Request, finding: Objection) -> Effects:
+        entry.state, entry.named = RequestState.ANSWERED, frozenset(finding.peers)
         entry.let_off = finding in (BUSY, TOO_LATE)
         self._tell(entry, finding.reason)
         entry.answer = self._withheld(entry.coordinator, RoundId(entry.open.round), finding)
         return [entry.answer]
 
-    def _withheld(self, to: PeerId, round: RoundId, finding: Finding) -> Send:
+    def _withheld(self, to: PeerId, round: RoundId, finding: Objection) -> Send:
         log.info("round %s withheld: %s", round.hex()[:8], finding.reason)
         metrics.ROUNDS.labels("member", "Withheld").inc()
         metrics.WITHHELD.labels(finding.reason).inc()

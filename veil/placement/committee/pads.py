@@ -11,13 +11,13 @@ from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
 from veil.errors import StorageUnavailable
-from veil.placement.effects import CheckPads, Drop, Effects, Fetch
+from veil.placement.effects import CheckPads, DropContent, Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.types import Digest, PeerId
 from veil.wire.codec import decode, sha256
 from veil.wire.merkle import root_of
-from veil.wire.pads import Difference, PadsAnswer, PadsQuestion, PadsVouched, PadsVoucher
+from veil.wire.placement.pads import Difference, PadsAnswer, PadsQuestion, PadsVouched, PadsVoucher
 
 log = logging.getLogger(__name__)
 
@@ -48,7 +48,7 @@ class PadStore(Protocol):
         ...
 
 
-class Telemetry(NamedTuple):
+class CandidateVector(NamedTuple):
     """One candidate's vector."""
 
     vector: bytes
@@ -56,7 +56,7 @@ class Telemetry(NamedTuple):
     """The name of the pad under which it came."""
 
 
-class Missing(NamedTuple):
+class MissingPad(NamedTuple):
     """A difference under a pad that is not held here yet."""
 
     batch: Digest
@@ -96,7 +96,7 @@ class HeldPads:
 
     def keep(self, epoch: int, batch: Digest, pads: Sequence[bytes]) -> Effects:
         """This node's own, which it need not prove to itself; what it made before a restart goes. Raises StorageUnavailable."""
-        return [Drop(one) for one in self._store.put(epoch, self.local.peer, batch, pads)]
+        return [DropContent(one) for one in self._store.put(epoch, self.local.peer, batch, pads)]
 
     def look_for(self, maker: PeerId, epoch: int, batch: Digest) -> Effects:
         """A batch that is not held here; other members may have it, too."""
@@ -106,18 +106,18 @@ class HeldPads:
         wanted = self._wanted.get((maker, batch))
         if wanted is not None:
             wanted.until_s = self.local.now() + WANTED_S
-            return [] if wanted.is_here else [Fetch(batch)]
+            return [] if wanted.is_here else [FetchContent(batch)]
         if sum(one == maker for one, _ in self._wanted) >= WANTED_MAX or not self._may_check(maker):
             return []
         self._wanted[maker, batch] = _Wanted(epoch, self.local.now() + WANTED_S)
-        return [Fetch(batch)]
+        return [FetchContent(batch)]
 
     def tick(self) -> Effects:
         """Ask again for what has not come."""
         now = self.local.now()
         for key in [key for key, one in self._wanted.items() if now > one.until_s and not one.is_here]:
             del self._wanted[key]
-        return [Fetch(batch) for (_, batch), one in self._wanted.items() if not one.is_here]
+        return [FetchContent(batch) for (_, batch), one in self._wanted.items() if not one.is_here]
 
     def on_content(self, batch: Digest, content: bytes | None) -> Effects:
         effects: Effects = []
@@ -135,24 +135,24 @@ class HeldPads:
             return []
         if pads is None:
             log.warning("a batch of pads of %s does not prove what it should", maker.hex()[:16])
-            return [Drop(batch)]
+            return [DropContent(batch)]
         try:
             replaced = self._store.put(wanted.epoch, maker, batch, pads)
         except StorageUnavailable as error:
             log.error("pads are not held: %s", error.message)
             return []
-        return [Drop(one) for one in replaced]
+        return [DropContent(one) for one in replaced]
 
-    def read(self, parts: EpochParts, signer: PeerId, sent: bytes) -> Telemetry | Missing:
+    def read(self, parts: EpochParts, signer: PeerId, sent: bytes) -> CandidateVector | MissingPad:
         """What ``signer`` sent in a round of that epoch. Raises CiphertextInvalid, WireInvalid."""
         if not parts.encryptor.uses_pads:
             parts.encryptor.check_telemetry(sent)
-            return Telemetry(sent)
+            return CandidateVector(sent)
         difference = decode(sent, Difference)
         pad = self._store.get(signer, Digest(difference.batch), int.from_bytes(difference.place, "big"))
         if pad is None:
-            return Missing(Digest(difference.batch))
-        return Telemetry(parts.encryptor.add(pad, difference.difference), name_of(difference))
+            return MissingPad(Digest(difference.batch))
+        return CandidateVector(parts.encryptor.add(pad, difference.difference), name_of(difference))
 
     def _may_check(self, maker: PeerId) -> bool:
         checked_s = self._checked_s.get(maker)

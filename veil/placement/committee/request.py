@@ -11,12 +11,12 @@ from veil.placement.local import Local
 from veil.types import Digest, PeerId
 from veil.wire.codec import decode, digest
 from veil.wire.objects import Demand
-from veil.wire.rounds import Exclusion, Inputs, Open, ReleaseRequest
+from veil.wire.placement.rounds import Exclusion, Inputs, Open, ReleaseRequest
 
 log = logging.getLogger(__name__)
 
 
-class State(Enum):
+class RequestState(Enum):
     """``ANSWERED`` is also what nobody waits for any more."""
 
     CHECKING = auto()
@@ -39,9 +39,9 @@ class Request:
     """How long the coordinator waits for an answer."""
     looked: bool = False
     """Whether other members were asked for telemetry that has not come."""
-    state: State = State.CHECKING
+    state: RequestState = RequestState.CHECKING
     result: bytes = b""
-    """As this member signs it (:mod:`veil.placement.draws`)."""
+    """As this member signs it (:mod:`veil.placement.rules.draws`)."""
     answer: Send | None = None
     let_off: bool = False
     """It did not come to a release, and not because of the round: nobody waited any more, or there was too much to do."""

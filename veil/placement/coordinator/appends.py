@@ -13,12 +13,12 @@ from dataclasses import dataclass, field
 
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.effects import Append, Effects
-from veil.placement.leaves import key_of, make_bound
 from veil.placement.local import Local
+from veil.placement.log.leaves import key_of, make_bound
 from veil.types import Digest, PeerId, ReplicaKey, Shard
 from veil.wire.codec import encode
 from veil.wire.merkle import leaf_hash, root_of
-from veil.wire.rounds import AnyBound, Bound, LeafBatch
+from veil.wire.placement.rounds import AnyBound, Bound, LeafBatch
 
 LEAVES_MAX = 1024
 """Leaves in one append: what a LeafBatch takes."""
@@ -32,7 +32,7 @@ EXPIRY_MARGIN_S = 1
 
 
 @dataclass(frozen=True, slots=True)
-class Waiting:
+class WaitingLeaf:
     """One accepted leaf; ``base`` counts the appends of others that were known when its round was opened."""
 
     accepted: Accepted
@@ -50,7 +50,7 @@ class _Flight:
     """One append under way."""
 
     sequence: int
-    batch: list[Waiting]
+    batch: list[WaitingLeaf]
     root: Digest
     effect: Append
     retry_s: float
@@ -78,10 +78,10 @@ class ShardAppends:
     """How often in a row another's append came first."""
     closed_until_s: float = 0.0
     """Unix time: until this node's turn, or the end of another's."""
-    _queue: list[Waiting] = field(default_factory=list)
+    _queue: list[WaitingLeaf] = field(default_factory=list)
     _flight: _Flight | None = None
 
-    def add(self, waiting: Waiting) -> None:
+    def add(self, waiting: WaitingLeaf) -> None:
         assert waiting.key not in self, "a replica is appended once at a time"
         self._queue.append(waiting)
 
@@ -150,7 +150,7 @@ class ShardAppends:
         self._flight = self._depart(sequence, batch)
         return [self._flight.effect]
 
-    def _depart(self, sequence: int, batch: list[Waiting]) -> _Flight:
+    def _depart(self, sequence: int, batch: list[WaitingLeaf]) -> _Flight:
         hashes = tuple(leaf_hash(waiting.accepted.leaf) for waiting in batch)
         root = root_of(hashes)
         data = encode(LeafBatch(shard=self.shard, sequence=sequence, leaves=hashes))
@@ -158,7 +158,7 @@ class ShardAppends:
         effect = Append(self.shard, sequence, root, len(batch), data, holders)
         return _Flight(sequence, batch, root, effect, float("inf"))
 
-    def _expired(self, waiting: Waiting, margin_s: int) -> bool:
+    def _expired(self, waiting: WaitingLeaf, margin_s: int) -> bool:
         return self.local.wall_s() + margin_s >= waiting.accepted.expires_s
 
     def on_answer(self, sequence: int, outcome: str) -> Appended | None:

@@ -8,17 +8,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from veil.placement.local import Local
-from veil.placement.ports import Wanted
-from veil.placement.ranking import shard_of
+from veil.placement.ports import WantedReplica
+from veil.placement.rules.ranking import shard_of
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, Shard
-from veil.wire.rounds import Exclusion
+from veil.wire.placement.rounds import Exclusion
 
 
 @dataclass(slots=True)
-class Entry:
+class BacklogEntry:
     """One wanted replica."""
 
-    wanted: Wanted
+    wanted: WantedReplica
     since_s: float
     """When it was first wanted (monotonic)."""
     due_s: float
@@ -45,28 +45,28 @@ class Backlog:
 
     def __init__(self, local: Local) -> None:
         self.local = local
-        self._entries: dict[ReplicaKey, Entry] = {}
+        self._entries: dict[ReplicaKey, BacklogEntry] = {}
 
     def __contains__(self, key: ReplicaKey) -> bool:
         return key in self._entries
 
-    def get(self, key: ReplicaKey) -> Entry | None:
+    def get(self, key: ReplicaKey) -> BacklogEntry | None:
         return self._entries.get(key)
 
-    def set_wanted(self, wanted: list[Wanted]) -> set[ReplicaKey]:
+    def set_wanted(self, wanted: list[WantedReplica]) -> set[ReplicaKey]:
         """Replace the whole list; gives back what is not wanted any more."""
         named = {one.key: one for one in wanted}
         gone = set(self._entries) - set(named)
         for key in gone:
             del self._entries[key]
         for key, one in named.items():
-            self._entries.setdefault(key, Entry(one, self.local.now(), self.local.now())).wanted = one
+            self._entries.setdefault(key, BacklogEntry(one, self.local.now(), self.local.now())).wanted = one
         return gone
 
-    def due(self, waits: Callable[[ReplicaKey], bool] = lambda key: True) -> list[list[Entry]]:
+    def due(self, waits: Callable[[ReplicaKey], bool] = lambda key: True) -> list[list[BacklogEntry]]:
         """Entries that wait and may be tried now, longest due first, those together that one round can place."""
         now = self.local.now()
-        groups: dict[object, list[Entry]] = {}
+        groups: dict[object, list[BacklogEntry]] = {}
         due = [entry for key, entry in self._entries.items() if entry.due_s <= now and waits(key)]
         for entry in sorted(due, key=lambda entry: entry.due_s):
             key = entry.wanted.key
@@ -83,10 +83,10 @@ class Backlog:
         """What is wanted in that shard, placed or not."""
         return [key for key in self._entries if shard_of(key.object_id) == shard]
 
-    def entries(self) -> list[Entry]:
+    def entries(self) -> list[BacklogEntry]:
         return list(self._entries.values())
 
-    def later(self, entry: Entry, setting: object) -> None:
+    def later(self, entry: BacklogEntry, setting: object) -> None:
         """The last attempt placed nothing: wait, twice as long each time, and let everybody be asked again then."""
         settings = self.local.settings
         pause = min(settings.backoff_max_s, settings.backoff_min_s * 2**entry.attempts)
@@ -96,24 +96,26 @@ class Backlog:
         _forgive(entry)
         entry.setting = setting
 
-    def soon(self, entry: Entry, *, without: Sequence[Exclusion] = (), optimistic: bool = False, spent: bool = False) -> None:
+    def soon(
+        self, entry: BacklogEntry, *, without: Sequence[Exclusion] = (), optimistic: bool = False, spent: bool = False
+    ) -> None:
         """The next attempt has a reason to end differently: make it now, without those who spoilt this one."""
         entry.left_out |= {PeerId(exclusion.peer): exclusion for exclusion in without}
         entry.spent |= spent
         entry.optimistic = optimistic
 
-    def insist(self, entry: Entry, disputed: frozenset[PeerId]) -> None:
+    def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
         """Try again now, and ask those whom members would not see left out."""
         for peer in disputed:
             entry.left_out.pop(peer, None)
         entry.insisted |= disputed
         entry.disputes += 1
 
-    def draw_on(self, entry: Entry, *, decided: bool, refused: bool) -> None:
+    def draw_on(self, entry: BacklogEntry, *, decided: bool, refused: bool) -> None:
         """The last attempt placed nothing. After a decision others are asked; ``refused``: members know of fewer decisions."""
         entry.draw = 0 if refused else entry.draw + decided
 
-    def reconsider(self, entry: Entry, setting: object) -> None:
+    def reconsider(self, entry: BacklogEntry, setting: object) -> None:
         """What the last outcome depended on is ``setting`` now."""
         if entry.setting is not None and entry.setting != setting:
             entry.attempts, entry.due_s, entry.setting = 0, self.local.now(), None
@@ -126,7 +128,7 @@ class Backlog:
             _forgive(entry)
 
 
-def _forgive(entry: Entry) -> None:
+def _forgive(entry: BacklogEntry) -> None:
     """Everybody may be asked again."""
     entry.left_out.clear()
     entry.insisted.clear()

@@ -4,10 +4,10 @@ from veil.manifest.marks import marked_place
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.effects import Effects, Show
-from veil.placement.eligibility import anchored
 from veil.placement.local import Local
+from veil.placement.rules.eligibility import anchored
 from veil.types import ReplicaKey
-from veil.wire.rounds import REASON_MAX_CHARS, InstanceStatus
+from veil.wire.placement.rounds import REASON_MAX_CHARS, InstanceStatus
 
 _CONDITIONS = {
     reason: reason

@@ -9,34 +9,34 @@ import logging
 from collections.abc import Collection
 
 from veil.placement import reasons
-from veil.placement.company import has_company
-from veil.placement.coordinator.appends import Appended, ShardAppends, Waiting
-from veil.placement.coordinator.backlog import Backlog, Entry
+from veil.placement.coordinator.appends import Appended, ShardAppends, WaitingLeaf
+from veil.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.placement.coordinator.conditions import Conditions, condition_of
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.notes import Notes
-from veil.placement.coordinator.openings import Openings
+from veil.placement.coordinator.openings import RoundOpenings
 from veil.placement.coordinator.outcome import Accepted
-from veil.placement.coordinator.pace import Pace
+from veil.placement.coordinator.pace import RoundPace
 from veil.placement.coordinator.round import Round
 from veil.placement.coordinator.shards import Shards
-from veil.placement.coordinator.signatures import Signatures
+from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.coordinator.unappended import Unappended
 from veil.placement.coordinator.winners import Winners
-from veil.placement.effects import Append, Effects, Gone, KeepLeaf, TakeTurn
-from veil.placement.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
-from veil.placement.leaves import key_of
+from veil.placement.effects import Append, Effects, KeepLeaf, ReplicaGone, TakeTurn
 from veil.placement.local import Local
-from veil.placement.policies import manner_of
-from veil.placement.ports import EpochParts, Wanted
-from veil.placement.ranking import shard_of
+from veil.placement.log.leaves import key_of
+from veil.placement.ports import EpochParts, WantedReplica
+from veil.placement.rules.company import has_company
+from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
+from veil.placement.rules.policies import manner_of
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import DISPUTES_MAX
 from veil.placement.turns import Turns
 from veil.types import ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import sha256
 from veil.wire.objects import DemandEnvelope
-from veil.wire.rounds import (
+from veil.wire.placement.rounds import (
     CANDIDATES_MAX,
     REPLICAS_PER_ROUND_MAX,
     Accept,
@@ -64,16 +64,16 @@ class Coordinator:
         self.shards = Shards(local)
         leases.knows_for = self.shards.knows_for
         self.backlog = Backlog(local)
-        self.pace = Pace(local)
+        self.pace = RoundPace(local)
         self.notes = Notes()
-        self._openings = Openings(local)
+        self._openings = RoundOpenings(local)
         self._turns: Turns[bytes] = Turns()
         """Of namespaces."""
         self._rounds: dict[RoundId, Round] = {}
         self._parting: Effects = []
         """What is to be said yet of rounds that ended while nothing could be said."""
         self._appends: dict[Shard, ShardAppends] = {}
-        self._signatures = Signatures(local, countersigner)
+        self._signatures = Countersignatures(local, countersigner)
         self._unappended = Unappended(local, leases, self.shards)
         self._winners = Winners(local, leases)
         self._silent: frozenset[int] = frozenset()
@@ -83,7 +83,7 @@ class Coordinator:
 
     # what is told
 
-    def set_wanted(self, wanted: list[Wanted], ending: Collection[ReplicaKey] = ()) -> None:
+    def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
         """All replicas with an Instance object here. One that is no longer among them, of a shard coordinated here, retires.
 
         So do those that are ``ending``, whose objects stay until nobody holds them.
@@ -229,7 +229,7 @@ class Coordinator:
     def _has_room(self) -> bool:
         return self.pace.allows(sum(round.undecided for round in self._rounds.values()))
 
-    def _try(self, group: list[Entry]) -> Effects:
+    def _try(self, group: list[BacklogEntry]) -> Effects:
         """One round for all of ``group``, which are replicas of one workload."""
         object_id, generation, _ = group[0].wanted.key
         shard = shard_of(object_id)
@@ -257,13 +257,13 @@ class Coordinator:
             return self._postpone(group, reasons.DEMAND_NOT_IN_EPOCH, "its demand is not encrypted for the present key epoch")
         return self._open(group, parts, found, demand)
 
-    def _gathers(self, group: list[Entry], found: Anchored) -> bool:
+    def _gathers(self, group: list[BacklogEntry], found: Anchored) -> bool:
         """Whether replicas of the workload may still be on their way here, so that one round can place them with these."""
         known = self.backlog.count(found.object_id, found.generation)
         newest_s = max(entry.since_s for entry in group)
         return known < found.envelope.replicas and self.local.now() < newest_s + self.local.settings.gather_s
 
-    def _open(self, group: list[Entry], parts: EpochParts, found: Anchored, demand: DemandEnvelope) -> Effects:
+    def _open(self, group: list[BacklogEntry], parts: EpochParts, found: Anchored, demand: DemandEnvelope) -> Effects:
         key, view, profile = group[0].wanted.key, self.local.view, self.local.view.profile()
         members = self._members(parts, key.object_id)
         if profile is None:
@@ -312,7 +312,7 @@ class Coordinator:
         self.notes.keep(round.noted)
         return [*self._show_all(group, reasons.PLACING, "a round is open"), *round.start()]
 
-    def _exclusions(self, entry: Entry, able: set[PeerId]) -> list[Exclusion]:
+    def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:
         """Whom the next round leaves out, and why."""
         gone = {peer for peer in able - entry.insisted if self.local.liveness.gone(peer) and peer != self.local.peer}
         out = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
@@ -345,13 +345,13 @@ class Coordinator:
     def _after(self, round: Round) -> Effects:
         """Take over what nodes have accepted; and the end of the round, when it is over."""
         effects: Effects = []
-        appends, won = self._shard(round.shard), dict[bytes, list[Waiting]]()
+        appends, won = self._shard(round.shard), dict[bytes, list[WaitingLeaf]]()
         for accepted in round.accepted():
             key = key_of(accepted.leaf)
             lease = self.leases.get(key)
             free = lease is None or (round.held and lease.moving)
             if self.backlog.get(key) is not None and free and key not in appends and key not in self._signatures.keys:
-                won.setdefault(accepted.leaf.peer, []).append(Waiting(accepted, round.base, round.held))
+                won.setdefault(accepted.leaf.peer, []).append(WaitingLeaf(accepted, round.base, round.held))
                 effects += self._conditions.show(key, reasons.APPENDING, "a node has accepted it")
         for group in won.values():
             effects += self._bind(round.shard, group)
@@ -363,7 +363,7 @@ class Coordinator:
             effects += self._left(round)
         return effects
 
-    def _bind(self, shard: Shard, group: list[Waiting]) -> Effects:
+    def _bind(self, shard: Shard, group: list[WaitingLeaf]) -> Effects:
         """By a second coordinator's signature where the cluster has a state channel, and else by the log."""
         asked = self._signatures.ask(shard, self.shards.last_sequence(shard), group)
         for waiting in group if not asked else []:
@@ -413,7 +413,7 @@ class Coordinator:
         decided = {key for appends in self._appends.values() for key in appends.keys}
         return decided.union(self._signatures.keys, *(round.keys for round in self._rounds.values()))
 
-    def _is_held(self, entry: Entry) -> bool:
+    def _is_held(self, entry: BacklogEntry) -> bool:
         return self.leases.get(entry.wanted.key) is not None
 
     def _forget(self, key: ReplicaKey, *, moving: bool = False) -> None:
@@ -486,10 +486,10 @@ class Coordinator:
         for key in self.leases.retiring():
             if self._is_free(key) and self.shards.may_place(shard_of(key.object_id), 0):
                 self.leases.has_gone(key)
-                effects.append(Gone(key))
+                effects.append(ReplicaGone(key))
         return effects
 
-    def _postpone(self, group: list[Entry], reason: str, message: str) -> Effects:
+    def _postpone(self, group: list[BacklogEntry], reason: str, message: str) -> Effects:
         if reason == reasons.NO_NODE_FITS and group[0].spent:
             reason, message = (
                 reasons.BUDGET_EXHAUSTED,
@@ -507,5 +507,5 @@ class Coordinator:
         company = found is not None and has_company(self.local.view, key.object_id, found.envelope)
         return parts.key_epoch.epoch if parts else 0, demand, able, company, self.local.view.decision_limit(key.object_id)
 
-    def _show_all(self, group: list[Entry], reason: str, message: str) -> Effects:
+    def _show_all(self, group: list[BacklogEntry], reason: str, message: str) -> Effects:
         return [effect for entry in group for effect in self._conditions.show(entry.wanted.key, reason, message)]

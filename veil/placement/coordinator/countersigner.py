@@ -10,23 +10,23 @@ from collections.abc import Sequence
 
 from veil.errors import FheUnavailable, StorageUnavailable, Untrusted
 from veil.placement.coordinator.leases import LeaseTable
-from veil.placement.decision import check_choice
 from veil.placement.effects import Effects
-from veil.placement.leaves import hash_of, key_of
 from veil.placement.local import Local
+from veil.placement.log.leaves import hash_of, key_of
 from veil.placement.messages import read_commits, read_round
-from veil.placement.ports import SignedLeaves
-from veil.placement.ranking import shard_of
+from veil.placement.ports import SignedLeafRecord
+from veil.placement.rules.decision import check_choice
+from veil.placement.rules.ranking import shard_of
 from veil.types import ObjectId, PeerId, Shard, Term
 from veil.wire.codec import sha256
 from veil.wire.merkle import root_of
-from veil.wire.rounds import Countersign, Countersignature, Leaf, Open, transcript_root
+from veil.wire.placement.rounds import Countersign, Countersignature, Leaf, Open, transcript_root
 
 log = logging.getLogger(__name__)
 
 
 class Countersigner:
-    def __init__(self, local: Local, signed: SignedLeaves, leases: LeaseTable) -> None:
+    def __init__(self, local: Local, signed: SignedLeafRecord, leases: LeaseTable) -> None:
         self.local = local
         self._signed = signed
         self._leases = leases

@@ -3,11 +3,11 @@
 from dataclasses import dataclass, field
 
 from veil.placement.coordinator.offers import Offers
-from veil.placement.coordinator.outcome import Proof
-from veil.placement.coordinator.quorum import Given
+from veil.placement.coordinator.outcome import DecisionProof
+from veil.placement.coordinator.quorum import MemberAnswer
 from veil.types import Digest, PeerId
 from veil.wire.codec import sha256
-from veil.wire.rounds import Leaf, Open, transcript_root
+from veil.wire.placement.rounds import Leaf, Open, transcript_root
 from veil.wire.signed import Signed
 
 
@@ -18,7 +18,7 @@ class Decided:
     open: Open
     signed_open: Signed
     signed_inputs: Signed
-    given: dict[int, Given]
+    given: dict[int, MemberAnswer]
     """The answers that agree, by member."""
     checked: bool
     offers: Offers
@@ -37,10 +37,10 @@ class Decided:
     def transcript(self) -> Digest:
         return transcript_root(self.signed_open, self.signed_inputs, sha256(self.result))
 
-    def proof(self, peer: PeerId) -> Proof:
+    def proof(self, peer: PeerId) -> DecisionProof:
         """That the round chose ``peer``, at its place in the order."""
         members, signed = tuple(self.given), tuple(one.signed for one in self.given.values())
-        return Proof(self.signed_open, self.signed_inputs, members, signed, self.result, self.offers.place(peer))
+        return DecisionProof(self.signed_open, self.signed_inputs, members, signed, self.result, self.offers.place(peer))
 
     def leaf(self, peer: PeerId, replica: int, salt: bytes) -> Leaf:
         return Leaf(

@@ -11,13 +11,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from veil.placement import reasons
-from veil.placement.bindings import is_bound, rank_of
-from veil.placement.eligibility import WORKLOAD, anchored
-from veil.placement.leaves import hash_of, key_of
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound, rank_of
+from veil.placement.log.leaves import hash_of, key_of
+from veil.placement.rules.eligibility import WORKLOAD, anchored
 from veil.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 from veil.types import Digest, PeerId, ReplicaKey, Shard
-from veil.wire.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
+from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
 
 
 @dataclass(slots=True)

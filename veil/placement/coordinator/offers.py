@@ -7,8 +7,8 @@ node that refused any of them is full and is not asked again in this round.
 
 from collections.abc import Sequence
 
-from veil.placement.decision import shown_max
-from veil.placement.policies import Manner
+from veil.placement.rules.decision import shown_max
+from veil.placement.rules.policies import Manner
 from veil.types import PeerId
 
 

@@ -6,18 +6,19 @@ from typing import Any
 
 from msgspec.structs import replace
 
-from veil.placement import draws, reasons
-from veil.placement.company import keeps_company
-from veil.placement.eligibility import Anchored, candidates_of
+from veil.placement import reasons
 from veil.placement.local import Local
 from veil.placement.refusals import lacks_room
+from veil.placement.rules import draws
+from veil.placement.rules.company import keeps_company
+from veil.placement.rules.eligibility import Anchored, candidates_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import PeerId, RoundId, Term
 from veil.wire.nodes import CircuitInfo
-from veil.wire.rounds import DrawnOpen, Exclusion, Open, round_name
+from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 
 
-class Openings:
+class RoundOpenings:
     """One coordinator's."""
 
     def __init__(self, local: Local) -> None:

@@ -4,12 +4,12 @@ from dataclasses import dataclass
 from typing import Literal
 
 from veil.types import PeerId
-from veil.wire.rounds import AnyBound, Countersigned, Exclusion, KeyRequest, Leaf
+from veil.wire.placement.rounds import AnyBound, Countersigned, Exclusion, KeyRequest, Leaf
 from veil.wire.signed import Signed
 
 
 @dataclass(frozen=True, slots=True)
-class Proof:
+class DecisionProof:
     """What shows others whom the round chose: committee members, and with a state channel another coordinator."""
 
     opened: Signed
@@ -27,13 +27,13 @@ class Accepted:
 
     leaf: Leaf
     expires_s: int
-    proof: Proof | None
+    proof: DecisionProof | None
     signed: Countersigned | None = None
     """By what its winner holds it already; then there is no proof."""
 
 
 @dataclass(frozen=True, slots=True)
-class Failed:
+class RoundFailure:
     """Why replicas are left."""
 
     reason: str
@@ -47,7 +47,7 @@ class Failed:
 
 
 def key_request(
-    proof: Proof, winner: PeerId, piece: Literal["resources", "template"], bound: AnyBound | None = None
+    proof: DecisionProof, winner: PeerId, piece: Literal["resources", "template"], bound: AnyBound | None = None
 ) -> KeyRequest:
     """What committee members are shown to release a content key's shares to ``winner``."""
     return KeyRequest(

@@ -5,12 +5,12 @@ after each decision. Members take coordinators in turn, so that whoever comes ba
 """
 
 from veil.placement import reasons
-from veil.placement.coordinator.outcome import Failed
+from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.local import Local
 from veil.placement.settings import ROUNDS_AT_ONCE, WAIT_SHARE
 
 
-class Pace:
+class RoundPace:
     """One coordinator's, for all its workloads: they ask the same committee."""
 
     def __init__(self, local: Local) -> None:
@@ -22,7 +22,7 @@ class Pace:
         """Whether another round may be opened beside so many of which no decision is known yet."""
         return undecided < self._at_once and self.local.now() >= self._rests_until_s
 
-    def ended(self, *, decided: bool, failed: Failed | None) -> None:
+    def ended(self, *, decided: bool, failed: RoundFailure | None) -> None:
         """What came of a round."""
         if decided:
             self.decided()

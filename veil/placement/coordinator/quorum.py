@@ -11,12 +11,12 @@ is behind, the others go on, and it is asked once more when the first of them ha
 from collections.abc import Sequence
 from dataclasses import dataclass, field
 
-from veil.wire.rounds import Partial
+from veil.wire.placement.rounds import Partial
 from veil.wire.signed import Signed
 
 
 @dataclass(frozen=True, slots=True)
-class Given:
+class MemberAnswer:
     """One member's answer: its partials, as signed, and the result that they decrypt."""
 
     partial: Partial
@@ -32,7 +32,7 @@ class Quorum:
     members: Sequence[int]
     asked: tuple[int, ...] = ()
     enlarged: bool = False
-    _given: dict[int, Given] = field(default_factory=dict)
+    _given: dict[int, MemberAnswer] = field(default_factory=dict)
     _withheld: set[int] = field(default_factory=set)
     _busy: set[int] = field(default_factory=set)
     """Of those that withheld; in time they may answer."""
@@ -60,7 +60,7 @@ class Quorum:
         self._busy.clear()
         return True
 
-    def give(self, given: Given) -> bool:
+    def give(self, given: MemberAnswer) -> bool:
         """False for what was not asked."""
         partial = given.partial
         if partial.members != self.asked or partial.member not in self.asked:
@@ -104,9 +104,9 @@ class Quorum:
         return set(self.asked) - set(self._given) - self._withheld
 
     @property
-    def agreeing(self) -> dict[int, Given]:
+    def agreeing(self) -> dict[int, MemberAnswer]:
         """The largest set of members whose evaluations are the same, bit for bit."""
-        sets: dict[bytes, dict[int, Given]] = {}
+        sets: dict[bytes, dict[int, MemberAnswer]] = {}
         for member in sorted(self._given):
             given = self._given[member]
             sets.setdefault(given.partial.evaluation, {})[member] = given

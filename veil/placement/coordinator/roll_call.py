@@ -12,7 +12,7 @@ from veil.chain.ports import NodeStatus
 from veil.placement.effects import AskHoldings, Effects
 from veil.placement.local import Local
 from veil.types import PeerId, Shard
-from veil.wire.holdings import HoldingsQuestion, ShardEnd
+from veil.wire.placement.holdings import HoldingsQuestion, ShardEnd
 
 
 class RollCall:

@@ -15,24 +15,24 @@ from veil.placement import reasons
 from veil.placement.coordinator.decided import Decided
 from veil.placement.coordinator.notes import Noted
 from veil.placement.coordinator.offers import Offers
-from veil.placement.coordinator.outcome import Accepted, Failed, key_request
-from veil.placement.coordinator.quorum import Given, Quorum
-from veil.placement.decision import candidates_in_order, possible_checkers
-from veil.placement.draws import read_result
+from veil.placement.coordinator.outcome import Accepted, RoundFailure, key_request
+from veil.placement.coordinator.quorum import MemberAnswer, Quorum
 from veil.placement.effects import Effects, Keep, Send
 from veil.placement.local import Local
-from veil.placement.policies import FILL, Manner
 from veil.placement.ports import EpochParts
+from veil.placement.rules.decision import candidates_in_order, possible_checkers
+from veil.placement.rules.draws import read_result
+from veil.placement.rules.policies import FILL, Manner
 from veil.types import Epoch, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import sha256
-from veil.wire.rounds import (
+from veil.wire.placement.rounds import (
     Accept,
     Commit,
     Decline,
     Exclusion,
     Exclusions,
     Inputs,
-    Missing,
+    MissingContents,
     Offer,
     Open,
     Over,
@@ -93,7 +93,7 @@ class Round:
             left_out=tuple((PeerId(exclusion.peer), exclusion.reason) for exclusion in exclusions),
         )
         self.phase = Phase.COMMITTING
-        self.failed: Failed | None = None
+        self.failed: RoundFailure | None = None
         self.silent: set[int] = set()
         """Committee members that did not answer in time."""
         self.liars: tuple[int, ...] = ()
@@ -110,9 +110,9 @@ class Round:
         """How long the members that were asked last may take: they evaluate nothing that they could not release by then."""
         self._commits: dict[PeerId, Signed] = {}
         self._quorum = Quorum(parts.key_epoch.threshold, members)
-        self._finding: Failed | None = None
+        self._finding: RoundFailure | None = None
         self._decided: Decided | None = None
-        self._refusal = Failed(reasons.CAPACITY_SHORT, "the chosen nodes did not take it")
+        self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not take it")
         self._accepted: list[Accepted] = []
         self._withdrawn: set[int] = set()
 
@@ -184,7 +184,7 @@ class Round:
         """A member's partials for exactly the quorum that was asked."""
         if self.phase is not Phase.RELEASING or self._index(signer) != partial.member or sha256(result) != partial.evaluation:
             return []
-        if not self._quorum.give(Given(partial, signed, result)):
+        if not self._quorum.give(MemberAnswer(partial, signed, result)):
             return []
         effects = self._ask_the_busy()
         if self._quorum.enough:
@@ -198,7 +198,7 @@ class Round:
             return []
         if busy:
             return self._on_busy()
-        found = self._finding or Failed(withheld.reason)
+        found = self._finding or RoundFailure(withheld.reason)
         known = {exclusion.peer for exclusion in found.without}
         named = tuple(
             Exclusion(peer=peer, reason=withheld.reason, round=self.open.round, word=signed)
@@ -212,13 +212,13 @@ class Round:
         disputed = frozenset(map(PeerId, left_out.get(withheld.reason, frozenset()) & frozenset(withheld.peers)))
         if named or disputed or not (found.without or found.disputed):
             without, disputed = (*found.without, *named), found.disputed | disputed
-            self._finding = Failed(withheld.reason, withheld.message, without=without, disputed=disputed)
+            self._finding = RoundFailure(withheld.reason, withheld.message, without=without, disputed=disputed)
         return self._consider()
 
     def _on_busy(self) -> Effects:
         if self._quorum.turned_away:
             message = "the committee has more rounds to evaluate than it can in time"
-            return self._fail(Failed(reasons.COMMITTEE_BUSY, message, turned_away=True))
+            return self._fail(RoundFailure(reasons.COMMITTEE_BUSY, message, turned_away=True))
         return self._ask_the_busy() + self._consider()
 
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
@@ -231,7 +231,7 @@ class Round:
             if replica not in self._withdrawn:
                 self._accepted.append(Accepted(decided.leaf(signer, replica, salt), accept.expires_s, proof))
         if accept.replicas != accept.offered:
-            self._refusal = Failed(reasons.CAPACITY_SHORT, "the chosen nodes did not take it")
+            self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not take it")
             decided.refusals[signer] = signed
         return self._go_on(decided, signer, accept.replicas)
 
@@ -239,7 +239,7 @@ class Round:
         decided = self._answering(signer, decline.replicas)
         if decided is None:
             return []
-        self._refusal = Failed(decline.reason, "the chosen nodes did not take it")
+        self._refusal = RoundFailure(decline.reason, "the chosen nodes did not take it")
         decided.refusals[signer] = signed
         return self._go_on(decided, signer, ())
 
@@ -261,18 +261,18 @@ class Round:
         """Have those who will check see for themselves who is silent: they may also hear what was lost on its way here."""
         self._look_s = float("inf")
         peers = tuple(peer for peer in self.open.candidates if peer not in self._commits)
-        missing = Missing(open=self._signed_open, what="commitments", peers=peers)
+        missing = MissingContents(open=self._signed_open, what="commitments", peers=peers)
         return [self.local.send(self._peer(member), missing) for member in self._quorum.askable]
 
     def _close(self) -> Effects:
         if not self._commits:
-            return self._fail(Failed(reasons.NO_CANDIDATES, "no candidate sent a commitment"))
+            return self._fail(RoundFailure(reasons.NO_CANDIDATES, "no candidate sent a commitment"))
         ordered = tuple(self._commits[peer] for peer in map(PeerId, self.open.candidates) if peer in self._commits)
         self._reached("committed")
         self._signed_inputs = self.local.sign(Inputs(round=self.open.round, commits=ordered))
         effects: Effects = [Send(peer, self._signed_inputs) for peer in self._commits]
         if not self._quorum.begin():
-            return effects + self._fail(Failed(reasons.QUORUM_MISSING, "too few committee members are reachable"))
+            return effects + self._fail(RoundFailure(reasons.QUORUM_MISSING, "too few committee members are reachable"))
         return effects + self._ask(b"")
 
     def _ask(self, evaluation: bytes) -> Effects:
@@ -309,7 +309,7 @@ class Round:
         if quorum.missing and not waited:
             return []
         if quorum.differing:
-            self._finding = Failed(reasons.EVALUATION_DIFFERS, "committee members evaluated differently")
+            self._finding = RoundFailure(reasons.EVALUATION_DIFFERS, "committee members evaluated differently")
         if not quorum.whole:
             agreed = quorum.agreeing
             evaluation = next(iter(agreed.values())).partial.evaluation if quorum.enough else b""
@@ -328,12 +328,12 @@ class Round:
             possible_checkers(self.parts.key_epoch, agreeing, self.local.cannot_check)
         )
 
-    def _unanswered(self) -> Failed:
+    def _unanswered(self) -> RoundFailure:
         """Too few answers in time, and no reason given: are there too few members, or have they too much to do?"""
         missing = {member for member in self._quorum.missing if not self.local.is_gone(self._peer(member))}
         if len(missing | set(self._quorum.agreeing)) >= self._quorum.threshold:
-            return Failed(reasons.COMMITTEE_BUSY, "committee members are there, and did not answer in time")
-        return Failed(reasons.QUORUM_MISSING, "committee members did not answer in time")
+            return RoundFailure(reasons.COMMITTEE_BUSY, "committee members are there, and did not answer in time")
+        return RoundFailure(reasons.QUORUM_MISSING, "committee members did not answer in time")
 
     def _open_result(self) -> Effects:
         quorum = self._quorum
@@ -347,15 +347,15 @@ class Round:
             evaluation = next(iter(given.values())).partial.evaluation
             if quorum.enlarge():
                 return self._ask(evaluation)
-            disputed = Failed(reasons.DECRYPTION_DISPUTED, error.message[:100])
+            disputed = RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100])
             return [self._transcript_kept(given, result), *self._fail(disputed)]
         except PartialInvalid as error:
             log.warning("round %s: %s", self.name, error.message)
             quorum.discard(error.member)
-            self._finding = self._finding or Failed(reasons.DECRYPTION_DISPUTED, error.message[:100])
+            self._finding = self._finding or RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100])
             return self._consider(waited=True)
         except (CiphertextInvalid, FheUnavailable) as error:
-            return self._fail(Failed(reasons.FHE_UNAVAILABLE, error.message[:100]))
+            return self._fail(RoundFailure(reasons.FHE_UNAVAILABLE, error.message[:100]))
         kept: Effects = [self._transcript_kept(given, result)]
         if opened.liars:
             self.liars = opened.liars
@@ -373,13 +373,13 @@ class Round:
             offers=Offers(order, replicas, self._manner),
         )
         if not order:
-            return kept + self._fail(Failed(reasons.NO_NODE_FITS, "no eligible node has room for it"))
+            return kept + self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node has room for it"))
         self._reached("decided")
         kept += self._let_go()
         self.phase = Phase.OFFERING
         return kept + self._make_offers(self._decided)
 
-    def _transcript_kept(self, given: Mapping[int, Given], result: bytes) -> Keep:
+    def _transcript_kept(self, given: Mapping[int, MemberAnswer], result: bytes) -> Keep:
         """The decision and how it came about, wrong partials included, for whoever checks it later."""
         assert self._signed_inputs is not None
         transcript = Transcript(
@@ -434,7 +434,7 @@ class Round:
                 Exclusion(peer=peer, reason=reasons.REFUSED, round=self.open.round, word=decided.refusals.get(peer))
                 for peer in sorted(decided.offers.refused)
             )
-            return effects + self._fail(Failed(self._refusal.reason, self._refusal.message, without=refused))
+            return effects + self._fail(RoundFailure(self._refusal.reason, self._refusal.message, without=refused))
         self._reached("accepted")
         self._is_over("Placed")
         return effects
@@ -444,11 +444,11 @@ class Round:
         if not decided.checked and self.local.now() >= decided.keys_asked_s + self.local.settings.offer_s / KEYS_ASKED_MAX:
             effects += [effect for peer in decided.deadlines_s for effect in self._ask_for_keys(decided, peer)]
         for peer in [peer for peer, deadline_s in decided.deadlines_s.items() if self.local.now() >= deadline_s]:
-            self._refusal = Failed(reasons.KEY_UNAVAILABLE, "a chosen node did not answer in time")
+            self._refusal = RoundFailure(reasons.KEY_UNAVAILABLE, "a chosen node did not answer in time")
             effects += self._go_on(decided, peer, ())
         return effects
 
-    def _fail(self, failed: Failed) -> Effects:
+    def _fail(self, failed: RoundFailure) -> Effects:
         self.failed = self.failed or failed
         return self.end()
 

@@ -15,10 +15,10 @@ from dataclasses import dataclass
 from veil.placement.coordinator.roll_call import RollCall
 from veil.placement.effects import Effects
 from veil.placement.local import Local
-from veil.placement.tails import LogTail
+from veil.placement.log.tails import LogTail
 from veil.store.rows import LogRow
 from veil.types import SHARDS, Digest, PeerId, Shard
-from veil.wire.holdings import ShardEnd
+from veil.wire.placement.holdings import ShardEnd
 
 
 @dataclass(slots=True)

@@ -7,14 +7,14 @@ append, as does a replica that was given to another node in this term already.
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from veil.placement.coordinator.appends import Waiting
+from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.effects import Effects
-from veil.placement.leaves import hash_of
 from veil.placement.local import Local
+from veil.placement.log.leaves import hash_of
 from veil.types import Digest, PeerId, ReplicaKey, Shard, Term
 from veil.wire.merkle import proof_of
-from veil.wire.rounds import Countersign, Countersignature, Countersigned
+from veil.wire.placement.rounds import Countersign, Countersignature, Countersigned
 from veil.wire.signed import Signed
 
 
@@ -22,7 +22,7 @@ from veil.wire.signed import Signed
 class _Asked:
     """The leaves of one acceptance. ``waiting`` has those that still want a place, by their position under the root."""
 
-    waiting: dict[int, Waiting]
+    waiting: dict[int, WaitingLeaf]
     hashes: Sequence[Digest]
     said: Countersignature
     own: Signed
@@ -34,10 +34,10 @@ class SignedLeaf:
     """Two coordinators have signed it: tell the winner."""
 
     bound: Countersigned
-    waiting: Waiting
+    waiting: WaitingLeaf
 
 
-class Signatures:
+class Countersignatures:
     """Of all shards."""
 
     def __init__(self, local: Local, countersigner: Countersigner) -> None:
@@ -50,7 +50,7 @@ class Signatures:
     def keys(self) -> set[ReplicaKey]:
         return {waiting.key for asked in self._asked.values() for waiting in asked.waiting.values()}
 
-    def ask(self, shard: Shard, after: int, group: Sequence[Waiting]) -> Effects:
+    def ask(self, shard: Shard, after: int, group: Sequence[WaitingLeaf]) -> Effects:
         """For leaves of one winner and round. Nothing when they have to be appended."""
         proof, term = group[0].accepted.proof, self.local.ranking.term()
         ranks = self.local.ranking.coordinators(shard, term)
@@ -84,7 +84,7 @@ class Signatures:
         del self._asked[Digest(said.root)]
         return [SignedLeaf(_countersigned(asked, signed, index), waiting) for index, waiting in asked.waiting.items()]
 
-    def overdue(self) -> list[Waiting]:
+    def overdue(self) -> list[WaitingLeaf]:
         """Those that nobody signed in time: they are to be appended."""
         over = [root for root, asked in self._asked.items() if self.local.now() >= asked.until_s]
         return [waiting for root in over for waiting in self._asked.pop(root).waiting.values()]

@@ -7,13 +7,13 @@ may read the chain, and ends what it runs when the log has news.
 
 from collections.abc import Collection
 
-from veil.placement.bindings import is_overdue
-from veil.placement.coordinator.appends import Waiting
+from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.shards import Shards
-from veil.placement.leaves import key_of
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_overdue
+from veil.placement.log.leaves import key_of
 from veil.types import ReplicaKey, Shard
 
 APPEND_S = 60
@@ -35,13 +35,13 @@ class Unappended:
             if ends or is_overdue(self.local, bound) or key_of(bound.leaf) in given_up
         }
 
-    def of(self, shard: Shard, under_way: Collection[ReplicaKey]) -> list[Waiting]:
+    def of(self, shard: Shard, under_way: Collection[ReplicaKey]) -> list[WaitingLeaf]:
         """To be appended with the next ones of ``shard``. None while this node does not know what others hold of it."""
         if not self._shards.is_acting(shard) or not self._shards.may_place(shard, 0):
             return []
         expires_s, news = self.local.wall_s() + APPEND_S, self._shards.news(shard)
         return [
-            Waiting(Accepted(bound.leaf, expires_s, proof=None, signed=bound), news)
+            WaitingLeaf(Accepted(bound.leaf, expires_s, proof=None, signed=bound), news)
             for bound in self._leases.unappended()
             if bound.shard == shard and (key := key_of(bound.leaf)) not in under_way and not self._leases.is_retired(key)
         ]

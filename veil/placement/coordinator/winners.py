@@ -4,13 +4,13 @@ from collections.abc import Callable
 
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
-from veil.placement.coordinator.outcome import Accepted, Proof, key_request
+from veil.placement.coordinator.outcome import Accepted, DecisionProof, key_request
 from veil.placement.effects import Effects
-from veil.placement.eligibility import anchored
 from veil.placement.local import Local
-from veil.placement.ranking import shard_of
+from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.ranking import shard_of
 from veil.types import ObjectId, PeerId, ReplicaKey, Shard
-from veil.wire.rounds import AnyBound
+from veil.wire.placement.rounds import AnyBound
 
 
 class Winners:
@@ -19,7 +19,7 @@ class Winners:
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
         self._leases = leases
-        self._proofs: dict[ReplicaKey, Proof] = {}
+        self._proofs: dict[ReplicaKey, DecisionProof] = {}
         self._due_s = 0.0
 
     def won(self, key: ReplicaKey, bound: AnyBound, accepted: Accepted) -> Effects:
@@ -45,7 +45,7 @@ class Winners:
                 effects += self._tell(lease.bound, self._proofs.get(key))
         return effects
 
-    def _tell(self, bound: AnyBound, proof: Proof | None) -> Effects:
+    def _tell(self, bound: AnyBound, proof: DecisionProof | None) -> Effects:
         """The proof to the winner; for a confidential workload also its template's key."""
         winner = PeerId(bound.leaf.peer)
         effects: Effects = [self.local.send(winner, bound)]

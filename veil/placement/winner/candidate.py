@@ -14,24 +14,25 @@ from typing import Any
 from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.manifest.machine_needs import needs_of
 from veil.manifest.marks import leaves_data, marked_place, place_of
-from veil.placement import draws, reasons
-from veil.placement.company import may_be_asked_alone
-from veil.placement.effects import Effects, Fetch, Send
-from veil.placement.eligibility import Anchored, anchored, anchored_in
+from veil.placement import reasons
+from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening
-from veil.placement.policies import NEVER, Standing, forbids, score
 from veil.placement.ports import CapacityPort, CounterTable, EpochParts
-from veil.placement.ranking import shard_of
+from veil.placement.rules import draws
+from veil.placement.rules.company import may_be_asked_alone
+from veil.placement.rules.eligibility import Anchored, anchored, anchored_in
+from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.opening import is_asked_for, is_member, open_with
-from veil.placement.winner.pads import OwnPads, Told
+from veil.placement.winner.pads import OwnPads, RoundTelemetry
 from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Resources, SealedPart
-from veil.wire.rounds import Accept, Commit, Decline, DrawnOpen, Inputs, KeyShare, Leaf, Offer, Open, Telemetry
+from veil.wire.placement.rounds import Accept, Commit, ContentKeyShare, Decline, DrawnOpen, Inputs, Leaf, Offer, Open, Telemetry
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -54,7 +55,7 @@ class _Answered:
 
     opened: Signed
     coordinator: PeerId
-    told: Told
+    told: RoundTelemetry
     commit: Send
 
 
@@ -84,7 +85,7 @@ class Candidate:
         self._rounds: OrderedDict[RoundId, _Answered] = OrderedDict()
         self._offers: OrderedDict[tuple[RoundId, tuple[int, ...]], _Offered] = OrderedDict()
         """By round and the replicas offered: a second offer in one round is one of others that somebody refused."""
-        self._early: OrderedDict[RoundId, dict[int, KeyShare]] = OrderedDict()
+        self._early: OrderedDict[RoundId, dict[int, ContentKeyShare]] = OrderedDict()
         """Key shares that came before their offer."""
         self._unseen: OrderedDict[RoundId, tuple[PeerId, Open, Signed]] = OrderedDict()
         """Openings of workloads that are not in this view yet, or that came before this node's first pads."""
@@ -171,10 +172,10 @@ class Candidate:
         is_open = may_be_asked_alone(self.local.view, found.object_id, self.local.peer)
         return is_open and marked_place(found.envelope.labels, replica) in ("", place_of(self.local.peer))
 
-    def _standing(self, found: Anchored, left_over: float = 0.0, *, besides: ReplicaKey | None = None) -> Standing:
+    def _standing(self, found: Anchored, left_over: float = 0.0, *, besides: ReplicaKey | None = None) -> CandidateState:
         held = [one for one in self._holdings.bindings() if one.state != "superseded" and one.key != besides]
         owners = [of.owner for one in held if (of := anchored(self.local.view, one.object_id)) is not None]
-        return Standing(
+        return CandidateState(
             left_over=left_over,
             since_last_s=self._since_last_s(found.owner),
             holds_same=any((one.object_id, one.generation) == (found.object_id, found.generation) for one in held),
@@ -233,7 +234,7 @@ class Candidate:
         _trim(self._offers)
         early = self._early.pop(round, {}).values()
         offered.shares = {one.member: one.share for one in early if one.part == found.envelope.resources}
-        return [Fetch(Digest(found.envelope.resources)), *again]
+        return [FetchContent(Digest(found.envelope.resources)), *again]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """The sealed part of an offer."""
@@ -249,7 +250,7 @@ class Candidate:
             effects += self._try(offered)
         return effects
 
-    def on_key_share(self, sender: PeerId, share: KeyShare) -> Effects:
+    def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
         """One share of the key, from the committee member whose index it names."""
         round = RoundId(share.round)
         if share.piece != "resources" or not is_member(self.local, sender, share.member):
@@ -275,7 +276,7 @@ class Candidate:
             if self.local.now() >= offered.deadline_s:
                 effects.append(self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE)))
             elif offered.part is None:
-                effects.append(Fetch(Digest(offered.found.envelope.resources)))
+                effects.append(FetchContent(Digest(offered.found.envelope.resources)))
         return effects + self.cover()
 
     def _try(self, offered: _Offered) -> Effects:

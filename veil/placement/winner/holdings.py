@@ -19,25 +19,25 @@ from dataclasses import dataclass, field, replace
 from veil.errors import WireInvalid
 from veil.manifest.machine_needs import needs_of, port_of
 from veil.placement import reasons
-from veil.placement.bindings import is_bound
-from veil.placement.effects import Effects, Fetch, Send
-from veil.placement.eligibility import anchored, anchored_in
-from veil.placement.leaves import key_of, leaf_is_appended
+from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound
+from veil.placement.log.leaves import key_of, leaf_is_appended
+from veil.placement.log.tails import LogTails
 from veil.placement.ports import BindingTable, CapacityPort
-from veil.placement.ranking import shard_of
-from veil.placement.tails import LogTails
+from veil.placement.rules.eligibility import anchored, anchored_in
+from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.fencing import START_LEASES, ChainSight, Permit, Tenure, is_fenced
 from veil.placement.winner.opening import is_member, open_with
-from veil.placement.winner.renewals import ANSWER_MAX_S, Renewals, bound_of
+from veil.placement.winner.renewals import ANSWER_MAX_S, RenewalSchedule, bound_of
 from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.codec import decode, encode
-from veil.wire.holdings import HoldingsAnswer, ShardEnd
 from veil.wire.merkle import leaf_hash, proof_of, root_of
 from veil.wire.objects import Resources, SealedPart
-from veil.wire.renewals import RENEWALS_MAX
-from veil.wire.rounds import AnyBound, Bound, Countersigned, Decline, KeyShare, Leaf, LeafBatch, RenewReply
+from veil.wire.placement.holdings import HoldingsAnswer, ShardEnd
+from veil.wire.placement.renewals import RENEWALS_MAX
+from veil.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, Leaf, LeafBatch, RenewReply
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -87,7 +87,7 @@ class Holdings:
         local: Local,
         table: BindingTable,
         capacity: CapacityPort,
-        renewals: Renewals,
+        renewals: RenewalSchedule,
         changed: Callable[[], None] = lambda: None,
     ) -> None:
         self.local = local
@@ -225,7 +225,7 @@ class Holdings:
             effects += self._look_at(key)
         return effects
 
-    def on_key_share(self, sender: PeerId, share: KeyShare) -> Effects:
+    def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
         """A share of the key of a confidential template."""
         effects: Effects = []
         for key, binding in list(self._held.items()):
@@ -350,7 +350,7 @@ class Holdings:
     def _search_log(self, key: ReplicaKey) -> Effects:
         """The leaves of appends that may have the replica's."""
         tail = self._tails.of(shard_of(key.object_id))
-        return [Fetch(row.data) for row in tail.after(self._progress[key].searched)]
+        return [FetchContent(row.data) for row in tail.after(self._progress[key].searched)]
 
     @staticmethod
     def _lacks_append(binding: Binding) -> bool:
@@ -465,7 +465,7 @@ class Holdings:
         if found is None or found.generation != key.generation:
             return []
         progress.content = Digest(found.envelope.template or found.envelope.body)
-        return [Fetch(progress.content)] if progress.content else []
+        return [FetchContent(progress.content)] if progress.content else []
 
     def _on_template(self, key: ReplicaKey, content: bytes) -> None:
         found, progress = anchored(self.local.view, key.object_id), self._progress[key]

@@ -7,12 +7,12 @@ from collections import OrderedDict
 from collections.abc import Callable
 
 from veil.errors import SignatureInvalid, WireInvalid
-from veil.placement.effects import Effects, Fetch
+from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.messages import read_opening
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import Digest, PeerId
-from veil.wire.rounds import Offer
+from veil.wire.placement.rounds import Offer
 
 Take = Callable[[PeerId, Offer], Effects]
 
@@ -33,7 +33,7 @@ class WaitingOffers:
         self._waiting.setdefault((sender, offer), (demand, self.local.now() + self.local.settings.offer_s / 2))
         while len(self._waiting) > ROUNDS_HELD_MAX:
             self._waiting.popitem(last=False)
-        return [Fetch(demand)]
+        return [FetchContent(demand)]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         if content is None or not any(demand == wanted for demand, _ in self._waiting.values()):
@@ -44,7 +44,7 @@ class WaitingOffers:
     def tick(self) -> Effects:
         """Ask again for what has not come."""
         effects = self._passed_on(lambda _, until_s: self.local.now() > until_s)
-        return effects + [Fetch(demand) for demand, _ in self._waiting.values()]
+        return effects + [FetchContent(demand) for demand, _ in self._waiting.values()]
 
     def _passed_on(self, ready: Callable[[Digest, float], bool]) -> Effects:
         going = [key for key, (demand, until_s) in self._waiting.items() if ready(demand, until_s)]

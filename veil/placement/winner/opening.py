@@ -12,13 +12,13 @@ from veil.errors import CiphertextInvalid, LimitExceeded, Untrusted
 from veil.fhe.sharing import join_secret
 from veil.objects.padded import is_of
 from veil.objects.sealing import demand_of
-from veil.placement.eligibility import anchored
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
+from veil.placement.rules.eligibility import anchored
 from veil.types import Digest, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, sha256
 from veil.wire.objects import Demand, Resources, SealedPart
-from veil.wire.rounds import Open
+from veil.wire.placement.rounds import Open
 from veil.wire.sealed import open_part
 
 log = logging.getLogger(__name__)

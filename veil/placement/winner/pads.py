@@ -14,14 +14,14 @@ from veil.errors import SignatureInvalid
 from veil.fhe.encoding import SLOTS, Table
 from veil.fhe.pads.batch import Made
 from veil.objects.padded import ProvenPad
-from veil.placement.effects import AskPads, Drop, Effects, MakePads
+from veil.placement.effects import AskPads, DropContent, Effects, MakePads
 from veil.placement.local import Local
-from veil.placement.policies import NEVER
 from veil.placement.ports import EpochParts
+from veil.placement.rules.policies import NEVER
 from veil.types import Digest, Figures, PeerId
 from veil.wire.codec import encode, sha256
 from veil.wire.merkle import proof_of, root_of
-from veil.wire.pads import Difference, PadsQuestion, PadsVoucher
+from veil.wire.placement.pads import Difference, PadsQuestion, PadsVoucher
 from veil.wire.signed import verify_signature
 
 log = logging.getLogger(__name__)
@@ -42,7 +42,7 @@ def maker(cluster: bytes, peer: PeerId) -> bytes:
     return b"veil/pads-maker/1" + cluster + peer
 
 
-class Told(NamedTuple):
+class RoundTelemetry(NamedTuple):
     """What a node says in one round about what it has free."""
 
     digest: Digest
@@ -96,17 +96,17 @@ class OwnPads:
             return ""
         return "too few members of the committee hold this node's pads" if own else "this node's first pads are being made"
 
-    def tell(self, parts: EpochParts, free: Figures, score: float | None, *, optimistic: bool = False) -> Told | None:
+    def tell(self, parts: EpochParts, free: Figures, score: float | None, *, optimistic: bool = False) -> RoundTelemetry | None:
         """As :meth:`Encryptor.telemetry`; None while an epoch with pads has none for this node. Raises FheUnavailable."""
         if not parts.encryptor.uses_pads:
             vector = parts.encryptor.telemetry(free, score, optimistic=optimistic)
-            return Told(sha256(vector), vector)
+            return RoundTelemetry(sha256(vector), vector)
         pad = self.take(parts.key_epoch.epoch)
         if pad is None:
             return None
         difference = parts.encryptor.difference(pad.table, free, score, optimistic=optimistic)
         sent = encode(Difference(batch=pad.batch, place=pad.place.to_bytes(2, "big"), difference=difference))
-        return Told(sha256(parts.encryptor.add(pad.pad, difference)), sent)
+        return RoundTelemetry(sha256(parts.encryptor.add(pad.pad, difference)), sent)
 
     def cover(self, parts: EpochParts, free: Figures) -> bytes:
         """What looks like that on the wire and says nothing. It uses up no pad."""
@@ -215,4 +215,4 @@ class OwnPads:
         """Batches that are used up, and those of epochs that are over."""
         over = [batch for batch in self._batches if not batch.left or self.local.prepared(batch.epoch) is None]
         self._batches = [batch for batch in self._batches if batch not in over]
-        return [Drop(batch.digest) for batch in over]
+        return [DropContent(batch.digest) for batch in over]

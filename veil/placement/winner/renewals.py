@@ -10,14 +10,14 @@ from dataclasses import dataclass
 from functools import lru_cache
 
 from veil.placement import reasons
-from veil.placement.bindings import is_bound
 from veil.placement.effects import AskRenewal, Effects
-from veil.placement.leaves import PROOFS_REMEMBERED
 from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound
+from veil.placement.log.leaves import PROOFS_REMEMBERED
 from veil.placement.settings import SILENT_LEASES
 from veil.store.journal import Binding
 from veil.types import PeerId, ReplicaKey, Shard
-from veil.wire.rounds import AnyBound, InstanceStatus, Renew, read_bound
+from veil.wire.placement.rounds import AnyBound, InstanceStatus, Renew, read_bound
 from veil.wire.signed import Signed
 
 ANSWER_MAX_S = 2.0
@@ -39,7 +39,7 @@ class _End:
     until_s: float
 
 
-class Renewals:
+class RenewalSchedule:
     """When to renew what, to whom, and what the replies mean."""
 
     def __init__(self, local: Local) -> None:

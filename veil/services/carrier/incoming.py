@@ -15,7 +15,7 @@ from veil.services.relay import LIMIT_BYTES, Failed, Stream, relay
 from veil.services.tickets import check
 from veil.types import ClusterId, Generation, ObjectId, PeerId, ReplicaKey
 from veil.wire.network_policies import Protocol
-from veil.wire.services import OPEN_MAX_BYTES
+from veil.wire.peers.services import OPEN_MAX_BYTES
 
 log = logging.getLogger(__name__)
 

@@ -23,7 +23,7 @@ from veil.services.sockets import CONNECT_S
 from veil.types import ClusterId, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.network_policies import Protocol
-from veil.wire.services import ServiceOpen
+from veil.wire.peers.services import ServiceOpen
 from veil.wire.signed import Signed, sign
 
 log = logging.getLogger(__name__)

@@ -5,6 +5,6 @@ from veil.store.journal.journal import Journal, id_of
 from veil.store.journal.pending import PendingTransaction
 from veil.store.journal.restarts import RestartRow
 from veil.store.journal.rounds import SpentRound
-from veil.store.journal.shares import Shares
+from veil.store.journal.shares import StoredShares
 
-__all__ = ["Binding", "BindingState", "Journal", "PendingTransaction", "RestartRow", "Shares", "SpentRound", "id_of"]
+__all__ = ["Binding", "BindingState", "Journal", "PendingTransaction", "RestartRow", "SpentRound", "StoredShares", "id_of"]

@@ -18,7 +18,7 @@ REMEMBERED_S = 24 * HOUR_S
 """For how long a replica is known to have been asked for."""
 
 
-class Asked:
+class QuestionCounts:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 

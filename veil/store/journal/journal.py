@@ -11,14 +11,14 @@ from pathlib import Path
 
 from veil.errors import StorageUnavailable
 from veil.store.database import open_durable, transaction
-from veil.store.journal.asked import Asked
+from veil.store.journal.asked import QuestionCounts
 from veil.store.journal.bindings import Bindings
 from veil.store.journal.counters import Counters
-from veil.store.journal.pending import Pending
-from veil.store.journal.restarts import Restarts
+from veil.store.journal.pending import PendingTransactions
+from veil.store.journal.restarts import RestartCounts
 from veil.store.journal.rounds import Rounds
 from veil.store.journal.schema import MIGRATIONS
-from veil.store.journal.shares import Shares
+from veil.store.journal.shares import StoredShares
 from veil.store.journal.signed import SignedLeaves
 
 
@@ -32,12 +32,12 @@ class Journal:
         self._database: sqlite3.Connection = open_durable(path, MIGRATIONS)
         self.counters = Counters(self._database)
         self.rounds = Rounds(self._database)
-        self.asked = Asked(self._database)
+        self.asked = QuestionCounts(self._database)
         self.signed = SignedLeaves(self._database)
         self.bindings = Bindings(self._database)
-        self.restarts = Restarts(self._database)
-        self.shares = Shares(self._database)
-        self.pending = Pending(self._database)
+        self.restarts = RestartCounts(self._database)
+        self.shares = StoredShares(self._database)
+        self.pending = PendingTransactions(self._database)
         self.id = self._identify()
         """16 random bytes, made with the file: a journal that was lost and begun anew has another."""
 

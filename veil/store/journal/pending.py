@@ -15,7 +15,7 @@ class PendingTransaction:
     raw: bytes
 
 
-class Pending:
+class PendingTransactions:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 

@@ -15,7 +15,7 @@ class RestartRow:
     backoff_s: float = 0.0
 
 
-class Restarts:
+class RestartCounts:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 

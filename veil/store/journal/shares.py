@@ -6,7 +6,7 @@ from veil.store.database import transaction, wipe
 from veil.types import Epoch, Secret
 
 
-class Shares:
+class StoredShares:
     """The bytes as the caller has them: sealed to this node, or bare (the file is readable by its owner only)."""
 
     def __init__(self, database: sqlite3.Connection) -> None:

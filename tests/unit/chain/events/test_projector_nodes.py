@@ -29,7 +29,7 @@ from veil.chain.ports import (
 )
 from veil.chain.records import Right, role_id
 from veil.node.view import NodeView
-from veil.placement.ranking import Ranking
+from veil.placement.rules.ranking import Ranking
 from veil.store.projection import Projection
 from veil.store.rows import ImagesRow, NamespaceRow
 from veil.store.terms import TERM_BLOCKS

@@ -28,7 +28,7 @@ from veil.config import load_settings, write_settings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity
 from veil.mesh.blobs import BlobStore
-from veil.node.disk import FREE_MIN_BYTES
+from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.store.journal import Journal
 from veil.wire.codec import encode
 from veil.wire.nodes import KeyEpoch

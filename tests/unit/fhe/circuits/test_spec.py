@@ -5,8 +5,8 @@ from typing import get_args, get_type_hints
 import pytest
 
 from veil.errors import ConfigInvalid
-from veil.fhe import vectors
 from veil.fhe.circuits.spec import CIRCUITS_MAX, CircuitSpec, check_spec, circuits_of, epoch_circuits
+from veil.fhe.encryption import vectors
 from veil.wire.codec import MESSAGE_MAX_BYTES
 from veil.wire.nodes import KeyEpoch
 

@@ -6,7 +6,7 @@ import pytest
 
 from veil.fhe.circuits import choose_clear, pairs_clear, precise_clear, rank_clear
 from veil.fhe.circuits.spec import CLASSES_MIN, OPENED_PAIRS_MAX, PAIRS_MAX, CircuitSpec
-from veil.fhe.decision import order_of
+from veil.fhe.decryption.decision import order_of
 from veil.fhe.encoding import INFEASIBLE_LEVEL
 from veil.fhe.levels import FINER_LEVELS
 from veil.fhe.material import Profile

@@ -7,9 +7,9 @@ from fractions import Fraction
 import numpy as np
 import pytest
 
-from veil.fhe import flooding
-from veil.fhe.flooding import ADVANTAGE_MAX, FISHER, UNIFORMS, averaging, flooding_bits, max_decryptions, uniform_bound
-from veil.fhe.threshold import HALF_WINDOW
+from veil.fhe.decryption import flooding
+from veil.fhe.decryption.flooding import ADVANTAGE_MAX, FISHER, UNIFORMS, averaging, flooding_bits, max_decryptions, uniform_bound
+from veil.fhe.decryption.threshold import HALF_WINDOW
 
 
 def sum_of_uniforms(width: int, terms: int = UNIFORMS) -> np.ndarray:

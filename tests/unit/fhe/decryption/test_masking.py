@@ -6,8 +6,9 @@ import numpy as np
 import pytest
 
 from tests.unit.fhe.committee import BITS, DECRYPTORS, KEY, KEY_SHARES, SECRET, result, row
-from veil.fhe import flooding, masking, threshold, vectors
-from veil.fhe.quorum import subsets
+from veil.fhe.decryption import flooding, masking, threshold
+from veil.fhe.decryption.quorum import subsets
+from veil.fhe.encryption import vectors
 
 QUORUM = (1, 2, 3, 4, 5)
 DIGEST = bytes(range(32))

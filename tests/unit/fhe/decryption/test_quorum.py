@@ -8,10 +8,10 @@ import pytest
 
 from tests.unit.fhe.committee import BITS, COMBINER, partials, result
 from veil.errors import CiphertextInvalid, DecryptionDisputed
-from veil.fhe import partials as wire
+from veil.fhe.decryption import partials as wire
+from veil.fhe.decryption.quorum import Subset, check_quorum, subsets, verdict
+from veil.fhe.decryption.threshold import BIT, FIELD, VALUE_BYTES
 from veil.fhe.ports import Opened
-from veil.fhe.quorum import Subset, check_quorum, subsets, verdict
-from veil.fhe.threshold import BIT, FIELD, VALUE_BYTES
 
 HISTORIES = 3000
 TRUTH = (1, 0, 1)

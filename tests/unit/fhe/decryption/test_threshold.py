@@ -8,9 +8,10 @@ import pytest
 
 from tests.unit.fhe.committee import BITS, COMBINER, DECRYPTORS, KEY, KEY_SHARES, RNG, SECRET, partials, result, row
 from veil.errors import CiphertextInvalid, FheUnavailable, PartialInvalid
-from veil.fhe import keyshare, threshold, vectors
-from veil.fhe.decryptor import ThresholdDecryptor
-from veil.fhe.keyshare import KeyShare
+from veil.fhe.decryption import keyshare, threshold
+from veil.fhe.decryption.decryptor import ThresholdDecryptor
+from veil.fhe.decryption.keyshare import KeyShare
+from veil.fhe.encryption import vectors
 from veil.fhe.ports import Combiner, Decryptor, Opened
 from veil.types import Secret
 

@@ -6,8 +6,8 @@ import numpy as np
 import pytest
 
 from veil.errors import CiphertextInvalid
-from veil.fhe import publickey, ring, vectors
 from veil.fhe.encoding import SLOTS, default_encoding
+from veil.fhe.encryption import publickey, ring, vectors
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.types import Figures
 

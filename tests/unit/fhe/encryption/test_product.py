@@ -9,11 +9,11 @@ from msgspec import structs
 from tests.unit.fhe.committee import KEY, SECRET
 from tests.unit.fhe.pads.verifier import factor, product
 from veil.errors import CiphertextInvalid
-from veil.fhe import publickey, selection, vectors
 from veil.fhe.encoding import FINER_SHIFT, SELECTED_MAX, SLOTS, default_encoding, parse_encoding
+from veil.fhe.encryption import publickey, selection, vectors
+from veil.fhe.encryption.product import NOISE_LOG2, TableSelector, noise_deviation
+from veil.fhe.encryption.publickey import SQUARE_SHIFTS, PublicKey
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.product import NOISE_LOG2, TableSelector, noise_deviation
-from veil.fhe.publickey import SQUARE_SHIFTS, PublicKey
 from veil.types import Figures
 
 SEED = 9

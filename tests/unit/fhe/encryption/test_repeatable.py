@@ -8,10 +8,10 @@ import pytest
 from msgspec import structs
 
 from tests.unit.fhe.committee import KEY, SECRET
-from veil.fhe import repeatable, ring, selection, vectors
 from veil.fhe.encoding import default_encoding
+from veil.fhe.encryption import repeatable, ring, selection, vectors
+from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.encryptor import PublicKeyEncryptor
-from veil.fhe.publickey import PublicKey
 from veil.types import Figures
 
 FIXED = PublicKey(3, 2.0**-49.9, bytes(32), np.arange(vectors.DIMENSION, dtype=np.uint64) * np.uint64(0x9E3779B97F4A7C15))

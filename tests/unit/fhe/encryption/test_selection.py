@@ -4,8 +4,8 @@ import numpy as np
 import pytest
 
 from tests.unit.fhe.committee import KEY, SECRET
-from veil.fhe import selection, vectors
 from veil.fhe.encoding import FINER_SHIFT, SELECTED_MAX, SLOTS, default_encoding
+from veil.fhe.encryption import selection, vectors
 from veil.types import Figures
 
 SEED = 5

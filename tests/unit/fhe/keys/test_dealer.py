@@ -5,7 +5,7 @@ import io
 import pytest
 
 from veil import child
-from veil.fhe import dealer
+from veil.fhe.keys import dealer
 
 
 def test_no_debugger_and_no_core_file_sees_the_shares(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -10,14 +10,14 @@ from msgspec import structs
 from tests.unit.fhe.committee import KEY, SECRET
 from tests.unit.fhe.pads.verifier import Answer, accepts
 from veil.errors import CiphertextInvalid
-from veil.fhe import product, ring, vectors
 from veil.fhe.encoding import default_encoding
+from veil.fhe.encryption import product, ring, vectors
+from veil.fhe.encryption.openings import PadOpenings, drawn
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads import blinding, parameters, proof
 from veil.fhe.pads.batch import Made, check, make, remake
 from veil.fhe.pads.blinding import NARROW, WIDE
-from veil.fhe.pads.openings import Openings, drawn
-from veil.fhe.pads.proof import Proof
+from veil.fhe.pads.proof import PadProof
 
 OWN = b"cluster|node"
 DEGREE = vectors.DIMENSION
@@ -54,7 +54,7 @@ def test_whoever_has_a_pads_seed_makes_it_again(made: Made) -> None:
     assert len(set(made.seeds)) == 256
 
 
-def second_opinion(pads: np.ndarray, shown: Proof) -> bool:
+def second_opinion(pads: np.ndarray, shown: PadProof) -> bool:
     parts = zip(shown.answers.r, shown.answers.errors, shown.answers.tables, strict=True)
     answers = [Answer(r.tolist(), errors[0].tolist(), errors[1].tolist(), table.tolist()) for r, errors, table in parts]
     sent = [(pad[0].tolist(), pad[1].tolist()) for pad in pads]
@@ -67,7 +67,7 @@ def test_a_pad_with_a_bit_of_the_key_is_found_unless_the_challenge_leaves_it_out
     openings = drawn(KEY, tuple(bytes([number]) * 32 for number in range(8)))
     exact = openings.encrypt(KEY)
     pads = exact & ~np.uint64(0xFFFF)
-    openings = Openings(openings.r, openings.errors + (pads - exact).view(np.int64), openings.tables)
+    openings = PadOpenings(openings.r, openings.errors + (pads - exact).view(np.int64), openings.tables)
     pads[3, 0, :1] += np.uint64(1 << 59)
     taken: list[bool] = []
     while len(set(taken)) < 2:
@@ -85,11 +85,11 @@ def test_answers_do_not_lean_towards_what_they_hide(monkeypatch: pytest.MonkeyPa
     monkeypatch.setattr(blinding, "TAIL", 3.0)
     r = np.zeros((1, DEGREE), np.int64)
     r[0, ::2] = round(deviation / 2 / math.sqrt(DEGREE / 2) * 0.999)
-    hidden = Openings(r, np.zeros((1, 2, DEGREE), np.int64), r * 0)
+    hidden = PadOpenings(r, np.zeros((1, 2, DEGREE), np.int64), r * 0)
     leaning: dict[bool, list[float]] = {True: [], False: []}
     for _ in range(2500):
         blinds = NARROW.draw(1)
-        answers = Openings(blinds.r + r, blinds.errors, blinds.tables)
+        answers = PadOpenings(blinds.r + r, blinds.errors, blinds.tables)
         along = float((answers.r * r).sum()) / deviation / math.sqrt(float((r * r).sum()))
         leaning[NARROW.keeps(answers, hidden)].append(along)
     shown = leaning[True]
@@ -108,9 +108,9 @@ def test_answers_that_are_a_few_waves_or_too_long_are_refused(made: Made, monkey
             wave = np.rint(2 * bound * amplitude / DEGREE * np.cos(math.pi * 5 * np.arange(DEGREE) / DEGREE)).astype(np.int64)
             r, errors = np.zeros((2, DEGREE), np.int64), np.zeros((2, 2, DEGREE), np.int64)
             (r if part == 0 else errors[:, part - 1])[0] = wave
-            answers = Openings(r, errors, np.zeros((2, DEGREE), np.int64))
+            answers = PadOpenings(r, errors, np.zeros((2, DEGREE), np.int64))
             seed = proof._seed(proof._statement(KEY, OWN, nothing), answers.encrypt(KEY))
-            assert proof.is_sound(KEY, OWN, nothing, Proof(seed, answers), NARROW) is is_taken
+            assert proof.is_sound(KEY, OWN, nothing, PadProof(seed, answers), NARROW) is is_taken
 
 
 def test_transforms_are_values_at_the_roots() -> None:

@@ -10,14 +10,14 @@ import pytest
 from tests.unit.fhe.committee import KEY, SECRET
 from tests.unit.fhe.pads.verifier import Answer, accepts, accepts_batch
 from veil.errors import CiphertextInvalid
-from veil.fhe import publickey, ring, vectors
 from veil.fhe.encoding import default_encoding
+from veil.fhe.encryption import publickey, ring, vectors
+from veil.fhe.encryption.openings import PadOpenings
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads import blinding, parameters, proof
 from veil.fhe.pads.batch import BATCH_BYTES, Made, check, make
 from veil.fhe.pads.difference import DIFFERENCE_BYTES, add, difference
-from veil.fhe.pads.openings import Openings
-from veil.fhe.pads.proof import Proof
+from veil.fhe.pads.proof import PadProof
 from veil.types import Figures
 
 OWN = b"cluster|node"
@@ -88,8 +88,8 @@ def test_a_batch_of_another_length_is_refused(made: Made) -> None:
             check(KEY, OWN, content)
 
 
-def small_batch(count: int) -> tuple[np.ndarray, Openings]:
-    openings = Openings(
+def small_batch(count: int) -> tuple[np.ndarray, PadOpenings]:
+    openings = PadOpenings(
         ring.ternary((count, vectors.DIMENSION)),
         ring.gaussian((count, 2, vectors.DIMENSION), KEY.deviation).view(np.int64),
         ring.uniform((count, vectors.DIMENSION), 4) + 16,
@@ -99,7 +99,7 @@ def small_batch(count: int) -> tuple[np.ndarray, Openings]:
     return sent, replace(openings, errors=openings.errors + (sent - exact).view(np.int64))
 
 
-def second_opinion(pads: np.ndarray, shown: Proof) -> bool:
+def second_opinion(pads: np.ndarray, shown: PadProof) -> bool:
     answers = [
         Answer(r.tolist(), errors[0].tolist(), errors[1].tolist(), table.tolist())
         for r, errors, table in zip(shown.answers.r, shown.answers.errors, shown.answers.tables, strict=True)
@@ -144,7 +144,7 @@ def test_both_verifiers_refuse_the_same_malformed_proofs(monkeypatch: pytest.Mon
                 tables[place] = (tables[place] + 1) % 32
             case 3:
                 changed[place[0], trial // 4 % 2, place[1] :][:1] += np.uint64(1 << int(generator.integers(16, 64)))
-        other = Proof(shown.seed, Openings(r, errors, tables))
+        other = PadProof(shown.seed, PadOpenings(r, errors, tables))
         assert not proof.is_sound(KEY, OWN, changed, other)
         assert not second_opinion(changed, other)
 
@@ -167,13 +167,13 @@ def test_answers_too_close_to_the_bounds_are_refused_however_right(
     bound = (1 << log2) - kept
     for number, is_taken in ((bound - 1 if sign > 0 else -bound, True), (bound if sign > 0 else -bound - 1, False)):
         blinds = blinding.WIDE.draw(proof.ROWS)
-        blinds = Openings(blinds.r // 2, blinds.errors // 2, blinds.tables)
+        blinds = PadOpenings(blinds.r // 2, blinds.errors // 2, blinds.tables)
         target = {"r": blinds.r[0], "mask": blinds.errors[0, 0], "body": blinds.errors[0, 1]}[part]
         target[5] = number
-        nothing = Openings(openings.r * 0, openings.errors * 0, openings.tables * 0)
+        nothing = PadOpenings(openings.r * 0, openings.errors * 0, openings.tables * 0)
         zeros = pads * np.uint64(0)
         statement = proof._statement(KEY, OWN, zeros)
-        shown = Proof(proof._seed(statement, blinds.encrypt(KEY)), blinds)
+        shown = PadProof(proof._seed(statement, blinds.encrypt(KEY)), blinds)
         assert (nothing.encrypt(KEY) == zeros).all()
         assert proof.is_sound(KEY, OWN, zeros, shown) is is_taken
         assert second_opinion(zeros, shown) is is_taken

@@ -11,9 +11,9 @@ from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
 from tests.unit.node.world import OPERATOR, World
 from veil.chain.records import Right
 from veil.config import load_settings, write_settings
-from veil.node.console import ConsoleDoor
-from veil.node.endpoint import Endpoint
-from veil.node.guests import Guests
+from veil.node.access.console import ConsoleListener
+from veil.node.access.guests import Guests
+from veil.node.access.listeners import Endpoint
 from veil.types import Address, SystemClock, SystemRandom
 from veil.wire.objects import object_id
 
@@ -39,7 +39,7 @@ class Door:
         self.endpoint.socket = node.socket
         self.world, self.node, self.clock = world, node, Clock()
         guests = Guests(node.server, node.store, world.projection, world.view.access, directory / "guests", OPERATOR)
-        self.door = ConsoleDoor(
+        self.door = ConsoleListener(
             self.settings,
             self.endpoint,
             guests,

@@ -17,7 +17,7 @@ from veil.api.streams import logs as api_logs
 from veil.chain.records import Right
 from veil.client.kinds import INSTANCES, WORKLOADS
 from veil.errors import Forbidden
-from veil.node import guests
+from veil.node.access import guests
 from veil.types import Address
 from veil.wire.objects import KINDS, object_id
 

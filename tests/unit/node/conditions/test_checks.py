@@ -6,8 +6,8 @@ from unittest.mock import Mock
 
 import pytest
 
-from veil.node.health import Condition, Verdict
-from veil.node.own_conditions import NodeConditions
+from veil.node.conditions.checks import NodeConditions
+from veil.node.conditions.health import Condition, ConditionVerdict
 
 
 def condition(kind: str, **parts: Any) -> Condition:
@@ -32,13 +32,13 @@ async def test_a_node_that_signs_with_its_former_operator_s_key_is_told() -> Non
     row = Mock(operator="0xnew", status="Active", proven=True, down_incarnation=None)
     projection = Mock(node=Mock(return_value=row))
     found = await condition("Registered", projection=projection, operator="0xold").check()
-    assert isinstance(found, Verdict)
+    assert isinstance(found, ConditionVerdict)
     assert (found.well, found.reason) == (False, "OtherOperator")
     assert "0xnew" in found.message
     assert await condition("Registered", projection=projection, operator="0xnew").check() == ""
     row.info = None
     found = await condition("Registered", projection=projection, operator="0xnew").check()
-    assert isinstance(found, Verdict)
+    assert isinstance(found, ConditionVerdict)
     assert (found.well, found.reason) == (True, "NotPublished")
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.unit.node.world import OPERATOR
 from veil import metrics
-from veil.node.funds import FUNDED_S, GAS_NEEDED, PERIOD_S, Funds
+from veil.node.conditions.funds import FUNDED_S, GAS_NEEDED, PERIOD_S, Funds
 
 
 class Endpoint:

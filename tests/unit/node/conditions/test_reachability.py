@@ -3,7 +3,7 @@
 import pytest
 
 from veil.mesh.ports import Reach, Trial
-from veil.node.dialled import judge
+from veil.node.conditions.reachability import judge
 from veil.types import PeerId
 
 PUBLIC, PRIVATE = "/ip4/203.0.113.7/tcp/4001", "/ip4/10.0.0.5/tcp/4001"

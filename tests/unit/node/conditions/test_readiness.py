@@ -2,20 +2,20 @@
 
 import pytest
 
-from veil.node.health import Verdict
-from veil.node.readiness import NEEDED, Readiness
+from veil.node.conditions.health import ConditionVerdict
+from veil.node.conditions.readiness import NEEDED, Readiness
 
-WELL = dict.fromkeys(NEEDED, Verdict(True, "Fine"))
+WELL = dict.fromkeys(NEEDED, ConditionVerdict(True, "Fine"))
 
 
 def test_it_says_each_change_once(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level("INFO")
-    found: dict[str, Verdict] = {}
+    found: dict[str, ConditionVerdict] = {}
     readiness = Readiness(lambda: found)
     readiness.tell()
     assert (readiness.lacks(), caplog.messages) == (["Starting"], [])
-    found |= WELL | {"GpusReady": Verdict(False, "NvmlAway")}
-    found["Registered"] = Verdict(False, "NotActive", "the registry says Pending")
+    found |= WELL | {"GpusReady": ConditionVerdict(False, "NvmlAway")}
+    found["Registered"] = ConditionVerdict(False, "NotActive", "the registry says Pending")
     for _ in range(3):
         readiness.tell()
     assert readiness.lacks() == ["Registered: NotActive"]
@@ -24,6 +24,6 @@ def test_it_says_each_change_once(caplog: pytest.LogCaptureFixture) -> None:
     for _ in range(3):
         readiness.tell()
     assert (readiness.lacks(), caplog.messages[1:]) == ([], ["the node is ready"])
-    found["RuntimeReady"] = Verdict(False, "Away")
+    found["RuntimeReady"] = ConditionVerdict(False, "Away")
     readiness.tell()
     assert caplog.messages[2:] == ["the node waits: Away (RuntimeReady)"]

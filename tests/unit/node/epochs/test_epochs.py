@@ -11,18 +11,18 @@ from tests.doubles.mesh.faults import Hold
 from tests.unit.node.world import World
 from veil.ceremony.publication import material_digests, material_of, publication
 from veil.errors import CiphertextInvalid, ClassUnreachable, ConfigInvalid, FheUnavailable, Untrusted
-from veil.fhe import publickey, vectors
-from veil.fhe.ceremony import CeremonyResult
+from veil.fhe.decryption.keyshare import KeyShare
 from veil.fhe.encoding import default_encoding
-from veil.fhe.evaluator import ReadAgain
-from veil.fhe.keyshare import KeyShare
+from veil.fhe.encryption import publickey, vectors
+from veil.fhe.evaluation.evaluator import ReadAgain
+from veil.fhe.keys.ceremony import CeremonyResult
 from veil.fhe.material import CircuitMaterial, EpochMaterial
 from veil.identity import Identity, seal
 from veil.node.epochs import loading
-from veil.node.epochs.claims import Claim, ShareClaims
 from veil.node.epochs.evaluating import BUSY_RETRY_S, EVALUATOR_RETRY_S
 from veil.node.epochs.keeper import OVERLAP_S, EpochKeeper
 from veil.node.epochs.loading import EpochLoader
+from veil.node.epochs.share_ownership import ShareClaims, ShareOwner
 from veil.placement.ports import EpochParts
 from veil.store.journal import Journal
 from veil.store.rows import EpochRow
@@ -474,7 +474,7 @@ async def test_the_tests_notice_a_member_that_trusts_any_journal(
     keeping: Keeping, children: type[FakeChild], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """A broken twin: without the registry's word, the lost journal's share is used again."""
-    monkeypatch.setattr(ShareClaims, "of", lambda self, epoch: Claim.OURS)
+    monkeypatch.setattr(ShareClaims, "of", lambda self, epoch: ShareOwner.OURS)
     with pytest.raises(AssertionError):
         await test_a_member_that_lost_its_journal_does_not_decrypt_again_in_that_epoch(keeping, children)
 

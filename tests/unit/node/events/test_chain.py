@@ -13,7 +13,7 @@ from veil.chain.ports import (
     RegistryHead,
 )
 from veil.chain.records import DisputeStatus
-from veil.node.chain_events import ChainEvents
+from veil.node.events.chain import ChainEvents
 from veil.node.instances.events import TTL_S
 from veil.types import Address, Digest, Generation, ObjectId, PeerId
 

@@ -1,7 +1,7 @@
 """Events of members: what is worth a note, and where the notes are."""
 
 from tests.unit.node.instances.test_events import Noted
-from veil.node.node_events import NodeEvents, told
+from veil.node.events.nodes import NodeEvents, told
 from veil.types import Obj
 
 

@@ -9,13 +9,13 @@ from tests.unit.node.world import OPERATOR, World
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
-from veil.node.source_events import SOURCE_EVENTS
-from veil.node.sources import SOURCES, Sources
+from veil.node.gitops.events import SOURCE_EVENTS
+from veil.node.gitops.sources import SOURCES, Sources
 from veil.store.rows import NamespaceRow, NodeRow
 from veil.types import PeerId
 from veil.wire.codec import encode
 from veil.wire.objects import object_id
-from veil.wire.sources import SourcesAnswer, SourcesQuestion, SourceStatus
+from veil.wire.peers.sources import SourcesAnswer, SourcesQuestion, SourceStatus
 
 pytestmark = pytest.mark.looptime
 

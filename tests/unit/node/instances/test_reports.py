@@ -26,7 +26,7 @@ from veil.store.rows import NodeRow
 from veil.types import Address, Generation, Obj, ObjectId
 from veil.wire.codec import encode
 from veil.wire.objects import Body, object_id
-from veil.wire.rounds import Bound, Countersigned, InstanceStatus, Leaf
+from veil.wire.placement.rounds import Bound, Countersigned, InstanceStatus, Leaf
 
 pytestmark = pytest.mark.looptime
 

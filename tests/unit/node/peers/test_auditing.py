@@ -13,12 +13,12 @@ from veil.access.access import Access
 from veil.errors import ChainUnavailable, Forbidden, InvalidInput, MeshUnavailable, NotFound
 from veil.mesh.ports import PeerState
 from veil.node.peers.auditing import AUDIT, Auditing, parse_name
-from veil.placement.ranking import shard_of
+from veil.placement.rules.ranking import shard_of
 from veil.types import PeerId, RoundId
-from veil.wire.audits import AuditAnswer, AuditQuestion
 from veil.wire.codec import decode, encode
 from veil.wire.merkle import is_in, leaf_hash
-from veil.wire.rounds import Bound, LeafBatch, Transcript
+from veil.wire.peers.audits import AuditAnswer, AuditQuestion
+from veil.wire.placement.rounds import Bound, LeafBatch, Transcript
 
 pytestmark = pytest.mark.looptime
 

@@ -8,15 +8,15 @@ import pytest
 from tests.unit.node.world import OPERATOR, LoopClock, World
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
-from veil.node.peers.calling import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling
-from veil.node.peers.doors import DOOR_S, Doors
+from veil.node.peers.callbacks import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling
+from veil.node.peers.reachability import DOOR_S, Reachability
 from veil.services.meeting import TOKEN_S, read_token
 from veil.services.state import ServiceAddress, StateFile
 from veil.services.supervisor import Running
 from veil.store.rows import NodeRow
 from veil.types import PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
+from veil.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 
 pytestmark = pytest.mark.looptime
 
@@ -36,7 +36,7 @@ class Site:
         async def answers(host: str, port: int) -> bool:
             return host in open_ and port == PORT
 
-        self.doors = Doors(self.mesh, world.projection, LoopClock(), port=lambda: PORT, answers=answers)
+        self.doors = Reachability(self.mesh, world.projection, LoopClock(), port=lambda: PORT, answers=answers)
         self.calling = Calling(
             identity=identity,
             cluster=world.chain.cluster,

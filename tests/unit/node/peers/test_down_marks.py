@@ -27,8 +27,8 @@ from veil.placement.settings import DEV
 from veil.store.projection import Projection
 from veil.types import Address, PeerId, Secret
 from veil.wire.codec import decode, encode
-from veil.wire.marks import MarkDownAnswer, MarkDownQuestion
 from veil.wire.nodes import prove_possession
+from veil.wire.peers.down_marks import MarkDownAnswer, MarkDownQuestion
 
 pytestmark = pytest.mark.looptime
 ADMIN = Address("0x" + "99" * 20)

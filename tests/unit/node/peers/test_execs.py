@@ -14,7 +14,7 @@ from veil.node.peers.execs import INPUT, NEXT, OPEN, SESSION_IDLE_S, SESSIONS_MA
 from veil.runtime.ports import ExecSession
 from veil.types import Generation, Obj, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
+from veil.wire.peers.execs import EXEC_CHUNK_MAX_BYTES, ExecInput, ExecNext, ExecOpen, ExecOutput
 
 pytestmark = pytest.mark.looptime
 

@@ -15,9 +15,9 @@ from veil.node.peers.logs import NEXT, READER_IDLE_S, READERS_MAX, MeshLogs
 from veil.store.rows import NodeRow
 from veil.types import Address, Generation, LogOptions, Obj, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import KINDS, object_id
+from veil.wire.peers.logs import LOG_CHUNK_MAX_BYTES, LogChunk, LogNext, LogOpen
 
 pytestmark = pytest.mark.looptime
 

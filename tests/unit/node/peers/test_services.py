@@ -11,7 +11,7 @@ from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.instances.reports import InstanceReports
-from veil.node.peers.doors import Doors
+from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
 from veil.services.policies import policies_of
 from veil.services.state import CarrierState, ServedInstance, StateFile
@@ -20,8 +20,8 @@ from veil.store.objects import ObjectStore
 from veil.types import Address, Generation, Obj, PeerId
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import Envelope, object_id
-from veil.wire.rounds import Bound, InstanceStatus, Leaf
-from veil.wire.services import ServicesAnswer, ServicesQuestion
+from veil.wire.peers.services import ServicesAnswer, ServicesQuestion
+from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
 
 pytestmark = pytest.mark.looptime
 
@@ -35,7 +35,7 @@ class Scene:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.doors: dict[str, Doors] = {}
+        self.doors: dict[str, Reachability] = {}
         self.shut: set[tuple[str, int]] = set()
         self.world = world = World()
         self.reports = world.reports
@@ -53,7 +53,7 @@ class Scene:
         async def answers(host: str, port: int) -> bool:
             return (host, port) not in self.shut
 
-        self.doors[name] = Doors(mesh, self.world.projection, LoopClock(), port=lambda: running.port, answers=answers)
+        self.doors[name] = Reachability(mesh, self.world.projection, LoopClock(), port=lambda: running.port, answers=answers)
         return ServiceDirectory(
             identity=identity,
             cluster=self.world.chain.cluster,

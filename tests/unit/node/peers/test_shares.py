@@ -5,7 +5,7 @@ import random
 import pytest
 
 from veil.errors import AlreadyExists, LimitExceeded
-from veil.node.peers.shares import Shares
+from veil.node.peers.shares import MemberSlots
 from veil.types import PeerId
 
 pytestmark = pytest.mark.unit
@@ -15,7 +15,7 @@ GREEDY, MODEST = PeerId(b"g" * 32), PeerId(b"m" * 32)
 
 def test_a_member_that_has_all_places_gives_its_oldest_up_to_another_one() -> None:
     ended: list[bytes] = []
-    shares = Shares(4, ended.append)
+    shares = MemberSlots(4, ended.append)
     for number in range(4):
         shares.take(bytes([number]), GREEDY)
     with pytest.raises(LimitExceeded):
@@ -35,7 +35,7 @@ def test_whatever_others_do_each_member_gets_its_share() -> None:
     draw = random.Random(60)
     members = [PeerId(bytes([number]) * 32) for number in range(8)]
     held: dict[bytes, PeerId] = {}
-    shares = Shares(32, lambda name: held.pop(name) and None)
+    shares = MemberSlots(32, lambda name: held.pop(name) and None)
 
     def take(peer: PeerId) -> bool:
         name = draw.randbytes(16)

@@ -11,7 +11,7 @@ from veil.identity import Identity, peer_id_text
 from veil.node.peers.use import EARLIER_USE, USE, MeshUse
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey, SystemClock
 from veil.wire.codec import decode, encode
-from veil.wire.use import InstancesUse, UseAnswer, UseQuestion
+from veil.wire.peers.use import InstancesUse, UseAnswer, UseQuestion
 
 pytestmark = pytest.mark.looptime
 

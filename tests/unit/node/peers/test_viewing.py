@@ -19,8 +19,8 @@ from veil.types import Address, Generation, Obj, ObjectId, PeerId
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import KINDS, object_id
-from veil.wire.rounds import InstanceStatus
-from veil.wire.views import ViewAnswer, ViewedWorkload, ViewQuestion
+from veil.wire.peers.views import ViewAnswer, ViewedWorkload, ViewQuestion
+from veil.wire.placement.rounds import InstanceStatus
 
 pytestmark = pytest.mark.looptime
 

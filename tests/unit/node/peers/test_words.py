@@ -12,8 +12,8 @@ from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
 from veil.types import Generation, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
-from veil.wire.rounds import Bound, InstanceStatus, Leaf
-from veil.wire.words import WordsAnswer, WordsQuestion
+from veil.wire.peers.words import WordsAnswer, WordsQuestion
+from veil.wire.placement.rounds import Bound, InstanceStatus, Leaf
 
 pytestmark = pytest.mark.looptime
 

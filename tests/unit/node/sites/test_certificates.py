@@ -10,7 +10,7 @@ from msgspec import structs
 from tests.unit.node.sites.test_sites import OBJECTS, a_certificate, an_ingress
 from tests.unit.node.world import LoopClock, World
 from veil.errors import Refused
-from veil.node.sites.certificates import AGAIN_S, SETTLED_S, Certificates
+from veil.node.sites.certificates import AGAIN_S, SETTLED_S, SiteCertificates
 from veil.node.sites.directory import SiteDirectory
 from veil.node.sites.issuing import Issued, Order
 from veil.objects.canonical import Admitted
@@ -43,9 +43,9 @@ class Home:
     def _put(self, obj: Obj) -> None:
         self.store.put({"apiVersion": "veil.dev/v1alpha1", **obj})
 
-    def by(self, address: str) -> Certificates:
+    def by(self, address: str) -> SiteCertificates:
         """``address``: the issuer's."""
-        return Certificates(
+        return SiteCertificates(
             store=self.store,
             apply=self._apply,
             acts=lambda namespace: self.is_mine,

@@ -12,7 +12,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 
 from veil.node.sites.certificates import is_due
 from veil.node.sites.certified import pem_in
-from veil.node.sites.planning import Plan, planned
+from veil.node.sites.planning import SitePlan, planned
 from veil.services.state import SiteRoute
 from veil.types import Obj
 
@@ -54,7 +54,9 @@ OBJECTS: dict[tuple[str, str, str], Obj] = {
 }
 
 
-def plan(*ingresses: Obj, held: dict[str, str] | None = None, day: int = 0, files: Sequence[Path] = (), **secrets: Obj) -> Plan:
+def plan(
+    *ingresses: Obj, held: dict[str, str] | None = None, day: int = 0, files: Sequence[Path] = (), **secrets: Obj
+) -> SitePlan:
     known = OBJECTS | {("Secret", "shop", name): secret for name, secret in secrets.items()}
     return planned(
         ingresses,
@@ -66,7 +68,7 @@ def plan(*ingresses: Obj, held: dict[str, str] | None = None, day: int = 0, file
     )
 
 
-def reasons(made: Plan, name: str, namespace: str = "shop") -> list[str]:
+def reasons(made: SitePlan, name: str, namespace: str = "shop") -> list[str]:
     return [problem.reason for problem in made.problems[namespace, name]]
 
 

@@ -8,14 +8,14 @@ from tests.doubles.fhe import FakeDecryptor
 from tests.unit.placement.simulator.doubles import CLUSTER
 from tests.unit.placement.simulator.table import NODE, Asked, Table, body_of
 from veil.placement.committee.content_keys import KeyKeeper
-from veil.placement.coordinator.outcome import Proof, key_request
-from veil.placement.decision import candidates_in_order
-from veil.placement.draws import read_result
-from veil.placement.leaves import make_bound
+from veil.placement.coordinator.outcome import DecisionProof, key_request
+from veil.placement.log.leaves import make_bound
 from veil.placement.messages import read_opening
+from veil.placement.rules.decision import candidates_in_order
+from veil.placement.rules.draws import read_result
 from veil.types import RoundId
 from veil.wire.merkle import leaf_hash, root_of
-from veil.wire.rounds import Leaf, Telemetry
+from veil.wire.placement.rounds import Leaf, Telemetry
 
 
 def decided(table, *, members=(1, 2, 3), **request):
@@ -31,7 +31,7 @@ def decided(table, *, members=(1, 2, 3), **request):
     places, ciphertexts = read_result(opening, result)
     opened = table.local(0).epoch.combiner.open(ciphertexts, members, parts)
     chosen = candidates_in_order(table.key_epoch, opening, places, opened.bits)
-    return Proof(built.open, built.inputs, members, tuple(one.partial for one in releases.values()), result, 0), chosen
+    return DecisionProof(built.open, built.inputs, members, tuple(one.partial for one in releases.values()), result, 0), chosen
 
 
 def key_share(table, request, *, number=2, sender=None):
@@ -129,7 +129,7 @@ def test_one_member_that_lies_and_coordinates_gets_no_key(table):
     wanted = [*(int(peer == own) for peer in table.opened().candidates), 0]
     lie = LateLiar(liar + 1, other + 1, wanted).partial(release.result, honest.members)
     signed = table.signed(liar, msgspec.structs.replace(honest, member=liar + 1, partial=lie))
-    proof = Proof(built.open, built.inputs, (other + 1, liar + 1), (release.partial, signed), release.result, 0)
+    proof = DecisionProof(built.open, built.inputs, (other + 1, liar + 1), (release.partial, signed), release.result, 0)
     request = key_request(proof, own, "resources")
     assert [key_share(table, request, number=number, sender=own) for number in (other, third)] == [[], []]
     table.dead.add(table.peers[third])

@@ -3,8 +3,8 @@
 import pytest
 
 from tests.unit.placement.simulator.table import Table
-from veil.placement.committee.evaluations import Due, Evaluations
-from veil.placement.coordinator.pace import Pace
+from veil.placement.committee.evaluations import Due, EvaluationQueue
+from veil.placement.coordinator.pace import RoundPace
 from veil.placement.effects import Evaluate
 from veil.placement.settings import ROUNDS_AT_ONCE, WAIT_SHARE
 from veil.placement.turns import Turns
@@ -21,7 +21,7 @@ class Bench:
 
     def __init__(self, table: Table):
         self.clock, self.local = table.clock, table.local(0)
-        self.evaluations = Evaluations(self.local)
+        self.evaluations = EvaluationQueue(self.local)
         self.patience_s = self.local.settings.release_s
         self.count = 0
 
@@ -97,7 +97,7 @@ def test_what_nobody_waits_for_is_not_begun(bench):
 
 
 def test_a_coordinator_rests_when_it_was_turned_away_and_begins_with_one(bench):
-    pace = Pace(bench.local)
+    pace = RoundPace(bench.local)
     assert pace.allows(ROUNDS_AT_ONCE - 1)
     assert not pace.allows(ROUNDS_AT_ONCE)
     pace.turned_away()

@@ -11,7 +11,7 @@ from veil.placement.committee.checks import MEMBER_CHECKS, exclusions_are_founde
 from veil.placement.messages import open_passed
 from veil.placement.settings import DEV, ROUNDS_HELD_MAX, TELEMETRY_PASSED_MAX
 from veil.types import RoundId
-from veil.wire.rounds import Commit, Exclusion, Missing, Passed, Release, Withheld
+from veil.wire.placement.rounds import Commit, Exclusion, MissingContents, Passed, Release, Withheld
 
 LEFT_OUT = 3
 """Holds no share, so that the committee is whole without it."""
@@ -277,7 +277,7 @@ def test_only_a_coordinator_of_the_shard_has_members_look_and_once(table):
     asked.look_for(request, 3)
     assert asked.passed == []
     request = table.request(committed=(0, 1, 2))
-    missing = Missing(open=request.open, what="commitments", peers=(table.peers[3],))
+    missing = MissingContents(open=request.open, what="commitments", peers=(table.peers[3],))
     assert asked.member.on_missing(table.peers[3], missing) == [], "it is another's opening"
     asked.look_for(request, 3)
     assert len(asked.passed) == 1
@@ -323,7 +323,7 @@ def test_only_members_get_telemetry_from_members(table):
     having = Asked(table, 1)
     request = table.request()
     having.give_telemetry()
-    missing = Missing(open=request.open, what="telemetry", peers=tuple(table.peers))
+    missing = MissingContents(open=request.open, what="telemetry", peers=tuple(table.peers))
     assert having.member.on_missing(table.peers[3], missing) == []
     assert len(having.member.on_missing(table.peers[2], missing)) == 4
     assert Asked(table, 3).member.on_missing(table.peers[2], missing) == [], "it is no member"

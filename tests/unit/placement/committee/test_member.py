@@ -14,12 +14,12 @@ from veil.errors import CiphertextInvalid, StorageUnavailable
 from veil.placement import reasons
 from veil.placement.committee import checks
 from veil.placement.effects import Evaluate
-from veil.placement.eligibility import anchored, beacon_order
+from veil.placement.rules.eligibility import anchored, beacon_order
 from veil.store.journal import Journal
 from veil.types import Epoch, RoundId
 from veil.wire.codec import sha256
 from veil.wire.nodes import HOSTNAME_LABEL, NodeInfo, labels_digest
-from veil.wire.rounds import Commit, Inputs, Open, Over, Release, Telemetry, Withheld, transcript_root
+from veil.wire.placement.rounds import Commit, Inputs, Open, Over, Release, Telemetry, Withheld, transcript_root
 from veil.wire.signed import open_signed
 
 

@@ -25,10 +25,10 @@ from veil.fhe.sharing import split_secret
 from veil.identity import Identity
 from veil.objects.padded import DemandPads
 from veil.objects.sealing import EpochKeys, encrypt_demand
-from veil.placement.asked import AskedDemands
 from veil.placement.committee.pads import HeldPads
 from veil.placement.committee.request import demand_vector
-from veil.placement.effects import Fetch
+from veil.placement.demands import AskedDemands
+from veil.placement.effects import FetchContent
 from veil.placement.local import Local
 from veil.placement.settings import DEV
 from veil.placement.winner.offered import WaitingOffers
@@ -39,8 +39,8 @@ from veil.types import Digest, Figures
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import root_of
 from veil.wire.objects import ContainerResources, Demand, Resources
-from veil.wire.pads import PaddedDemand, PadsQuestion, PadsVouched, PadsVoucher
-from veil.wire.rounds import Offer, Open
+from veil.wire.placement.pads import PaddedDemand, PadsQuestion, PadsVouched, PadsVoucher
+from veil.wire.placement.rounds import Offer, Open
 from veil.wire.sealed import new_content_key
 from veil.wire.signed import Signed, open_signed, sign
 
@@ -86,7 +86,7 @@ class Home(DemandPads):
         for number, member in enumerate(COMMITTEE):
             held = HeldPads(local_of(member), PadFiles(directory / f"{identity.peer_id.hex()}-{number}"))
             question = PadsQuestion(epoch=1, batch=self.batch)
-            assert held.on_question(identity.peer_id, question) == (PadsVouched(held=False), [Fetch(self.batch)])
+            assert held.on_question(identity.peer_id, question) == (PadsVouched(held=False), [FetchContent(self.batch)])
             (check,) = held.on_content(self.batch, made.content)
             held.on_checked(check.maker, check.batch, made.pads)
             answer, _ = held.on_question(identity.peer_id, question)
@@ -222,7 +222,7 @@ def test_an_offer_waits_for_the_demand_of_its_round(homes):
     local = local_of(OTHER)
     offers = WaitingOffers(local, lambda sender, offer: taken.append((sender, offer)) or [])
     offer = Offer(open=sign(HOME, CLUSTER, opened(demand)), transcript=bytes(32), place=0, replicas=(0,), checked=True)
-    assert offers.on_offer(HOME.peer_id, offer) == offers.on_offer(HOME.peer_id, offer) == offers.tick() == [Fetch(wanted)]
+    assert offers.on_offer(HOME.peer_id, offer) == offers.on_offer(HOME.peer_id, offer) == offers.tick() == [FetchContent(wanted)]
     assert offers.on_content(wanted, None) == offers.on_content(Digest(bytes(32)), b"another") == []
     assert taken == []
     offers.on_content(wanted, content)

@@ -7,19 +7,14 @@ import pytest
 
 from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal, MemoryPads, Reports
 from veil.placement import reasons
-from veil.placement.coordinator.outcome import Failed
+from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.core import Core
 from veil.placement.effects import Send
-from veil.placement.ports import Asker, Wanted
+from veil.placement.ports import Asker, WantedReplica
 from veil.placement.settings import DISPUTES_MAX
 from veil.wire.codec import encode
 from veil.wire.objects import object_id
-from veil.wire.rounds import (
-    Exclusion,
-    Exclusions,
-    Inputs,
-    Withheld,
-)
+from veil.wire.placement.rounds import Exclusion, Exclusions, Inputs, Withheld
 from veil.wire.signed import open_signed
 
 
@@ -32,7 +27,7 @@ def core_of(table, number):
 
 
 def wanted(table):
-    return [Wanted(table.workload.id, 1, index, "team", "web") for index in range(table.workload.replicas)]
+    return [WantedReplica(table.workload.id, 1, index, "team", "web") for index in range(table.workload.replicas)]
 
 
 def test_one_round_places_all_replicas_of_a_workload(table):
@@ -144,7 +139,9 @@ def test_a_home_node_hears_why_a_replica_waits(table):
 
 def test_another_generation_or_too_high_a_replica_is_not_placed(table):
     core, _ = core_of(table, table.coordinator)
-    core.coordinator.set_wanted([Wanted(table.workload.id, 2, 0, "team", "web"), Wanted(table.workload.id, 1, 99, "team", "web")])
+    core.coordinator.set_wanted(
+        [WantedReplica(table.workload.id, 2, 0, "team", "web"), WantedReplica(table.workload.id, 1, 99, "team", "web")]
+    )
     core.look_again()
     assert core.coordinator._rounds == {}
 
@@ -152,7 +149,7 @@ def test_another_generation_or_too_high_a_replica_is_not_placed(table):
 def left_after(table, core, reason, **failed):
     """The only open round fails for ``reason``, and what the coordinator does then."""
     (round,) = core.coordinator._rounds.values()
-    round._fail(Failed(reason, **failed))
+    round._fail(RoundFailure(reason, **failed))
     return core._shown(core.coordinator._after(round))
 
 
@@ -191,7 +188,7 @@ def test_a_workload_that_was_turned_away_says_so_and_keeps_its_place(table):
 def test_a_workload_that_waits_for_others_says_so(table):
     core, reports = core_of(table, table.coordinator)
     core.coordinator.pace.allows = lambda undecided: undecided < 1
-    later = Wanted(object_id("team", "later"), 1, 0, "team", "later")
+    later = WantedReplica(object_id("team", "later"), 1, 0, "team", "later")
     core.coordinator.set_wanted([*wanted(table), later])
     core.look_again()
     status, _ = reports.shown[later.key]

@@ -13,27 +13,27 @@ from tests.unit.placement.test_audit import Scene, lies
 from tests.unit.placement.winner.test_roles import KEEP, Winner
 from veil.errors import StorageUnavailable
 from veil.placement import reasons
-from veil.placement.bindings import SIGNED_TERMS, is_bound, rank_of
-from veil.placement.coordinator.appends import Waiting
+from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.outcome import Accepted, key_request
-from veil.placement.coordinator.signatures import Signatures
+from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.effects import AskRenewal
-from veil.placement.leaves import make_bound
-from veil.placement.ranking import shard_of
+from veil.placement.log.bindings import SIGNED_TERMS, is_bound, rank_of
+from veil.placement.log.leaves import make_bound
+from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.renewals import bound_of
 from veil.store.terms import TERM_BLOCKS
 from veil.types import PeerId
 from veil.wire.codec import sha256
-from veil.wire.holdings import ShardEnd
 from veil.wire.merkle import leaf_hash, root_of
-from veil.wire.rounds import (
+from veil.wire.placement.holdings import ShardEnd
+from veil.wire.placement.rounds import (
+    ContentKeyShare,
     Countersignature,
     Countersigned,
     Decline,
     InstanceStatus,
-    KeyShare,
     Leaf,
     Renew,
     transcript_root,
@@ -55,7 +55,7 @@ class Coordinator:
         self.local = table.local(self.number)
         self.leases = LeaseTable(self.local)
         self.countersigner = Countersigner(self.local, self.journal.signed, self.leases)
-        self.signatures = Signatures(self.local, self.countersigner)
+        self.signatures = Countersignatures(self.local, self.countersigner)
 
     def answer(self, request, sender):
         """What it signs when it is asked, if anything."""
@@ -88,7 +88,7 @@ def leaf_of(table, proof, peer, replica=0, salt=b"s"):
 
 
 def waiting(table, proof, leaf):
-    return Waiting(Accepted(leaf, int(table.clock.now_s()) + 6, proof), 0)
+    return WaitingLeaf(Accepted(leaf, int(table.clock.now_s()) + 6, proof), 0)
 
 
 def asked(table, first, **request):
@@ -361,7 +361,7 @@ def test_the_key_of_a_template_is_given_out_for_two_signatures():
     assert key_share(table, request) == [], "not where the cluster has no channel"
     table.view.channel = True
     ((peer, share),) = key_share(table, request)
-    assert isinstance(share, KeyShare)
+    assert isinstance(share, ContentKeyShare)
     assert (peer, share.part) == (chosen[0], table.workload.template)
 
 

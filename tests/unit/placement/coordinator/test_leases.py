@@ -8,20 +8,16 @@ import pytest
 from tests.unit.placement.simulator.doubles import DiceRandom
 from veil.errors import ConfigInvalid
 from veil.placement import reasons
-from veil.placement.coordinator.appends import ShardAppends, Waiting
+from veil.placement.coordinator.appends import ShardAppends, WaitingLeaf
 from veil.placement.coordinator.backlog import Backlog
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.outcome import Accepted
 from veil.placement.effects import Append
-from veil.placement.leaves import leaf_is_appended, proves
-from veil.placement.ports import Wanted
+from veil.placement.log.leaves import leaf_is_appended, proves
+from veil.placement.ports import WantedReplica
 from veil.placement.settings import DEV, LAN, PRESETS, PlacementSettings
 from veil.types import ReplicaKey
-from veil.wire.rounds import (
-    InstanceStatus,
-    Leaf,
-    Renew,
-)
+from veil.wire.placement.rounds import InstanceStatus, Leaf, Renew
 
 
 def leaf_of(table, number=3, *, replica=0, salt=b"s"):
@@ -62,7 +58,7 @@ def accepted(table, local, leaf, seconds=6):
 def test_waiting_leaves_are_appended_in_one_batch(table):
     local, appends = appends_of(table)
     for replica in range(3):
-        appends.add(Waiting(accepted(table, local, leaf_of(table, replica=replica)), 0))
+        appends.add(WaitingLeaf(accepted(table, local, leaf_of(table, replica=replica)), 0))
     (effect,) = appends.next(0)
     assert (effect.sequence, effect.count) == (1, 3)
     assert appends.next(0) == []
@@ -72,7 +68,7 @@ def test_waiting_leaves_are_appended_in_one_batch(table):
 
 def test_a_leaf_decided_before_another_s_append_is_dropped(table):
     local, appends = appends_of(table)
-    appends.add(Waiting(accepted(table, local, leaf_of(table)), 0))
+    appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
     appends.news = 1
     assert appends.next(1) == []
     assert ReplicaKey(table.workload.id, 1, 0) not in appends
@@ -80,13 +76,13 @@ def test_a_leaf_decided_before_another_s_append_is_dropped(table):
 
 def test_a_leaf_whose_reservation_ends_is_dropped(table):
     local, appends = appends_of(table)
-    appends.add(Waiting(accepted(table, local, leaf_of(table), seconds=1), 0))
+    appends.add(WaitingLeaf(accepted(table, local, leaf_of(table), seconds=1), 0))
     assert appends.next(0) == []
 
 
 def test_a_conflict_is_decided_by_what_the_log_shows(table):
     local, appends = appends_of(table)
-    appends.add(Waiting(accepted(table, local, leaf_of(table)), 0))
+    appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
     (effect,) = appends.next(0)
     assert appends.on_answer(1, "conflict") is None
     assert appends.next(0) == []
@@ -96,7 +92,7 @@ def test_a_conflict_is_decided_by_what_the_log_shows(table):
 
 def test_a_conflict_with_another_s_append_drops_the_batch(table):
     local, appends = appends_of(table)
-    appends.add(Waiting(accepted(table, local, leaf_of(table)), 0))
+    appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
     appends.next(0)
     table.view.append(table.shard, 1, bytes(32))
     assert appends.on_answer(1, "conflict") is None
@@ -105,7 +101,7 @@ def test_a_conflict_with_another_s_append_drops_the_batch(table):
 
 def test_an_append_without_an_answer_is_repeated_as_it_is_and_given_up_in_the_end(table):
     local, appends = appends_of(table)
-    appends.add(Waiting(accepted(table, local, leaf_of(table)), 0))
+    appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
     (first,) = appends.next(0)
     appends.on_answer(1, "unknown")
     table.clock.time += 1
@@ -126,7 +122,7 @@ def renew_of(table, bound, **status):
 
 def landed(table, local, leaf, sequence=1):
     appends = ShardAppends(local, table.shard, last_own=sequence - 1)
-    appends.add(Waiting(accepted(table, local, leaf), 0))
+    appends.add(WaitingLeaf(accepted(table, local, leaf), 0))
     appends.next(sequence - 1)
     bound = appends.on_answer(sequence, "appended").bounds[0]
     table.view.append(table.shard, sequence, bound.root, sender=f"operator-{table.coordinator}")
@@ -208,7 +204,7 @@ def test_what_is_not_wanted_is_told_to_stop_by_the_coordinator_only(table, chang
 def test_attempts_are_spaced_out_exponentially_up_to_a_limit(table):
     local = table.local(0)
     backlog = Backlog(replace_random(local))
-    backlog.set_wanted([Wanted(table.workload.id, 1, 0, "team", "web")])
+    backlog.set_wanted([WantedReplica(table.workload.id, 1, 0, "team", "web")])
     ((entry,),) = backlog.due()
     pauses = []
     for _ in range(12):

@@ -5,11 +5,11 @@ import random
 import pytest
 
 from veil.placement.coordinator.offers import Offers
-from veil.placement.coordinator.quorum import Given, Quorum
-from veil.placement.decision import shown_max
-from veil.placement.policies import APART, FILL, SPREAD
+from veil.placement.coordinator.quorum import MemberAnswer, Quorum
+from veil.placement.rules.decision import shown_max
+from veil.placement.rules.policies import APART, FILL, SPREAD
 from veil.placement.settings import OFFERS_MAX
-from veil.wire.rounds import Partial
+from veil.wire.placement.rounds import Partial
 
 NODES = ["a", "b", "c", "d", "e", "f"]
 
@@ -18,7 +18,7 @@ def given(member, quorum, evaluation=b"e" * 32):
     partial = Partial(
         round=bytes(16), member=member, members=quorum, evaluation=evaluation, transcript=bytes(32), partial=b"part"
     )
-    return Given(partial, None, b"result")
+    return MemberAnswer(partial, None, b"result")
 
 
 # offers

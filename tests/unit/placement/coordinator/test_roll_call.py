@@ -5,7 +5,7 @@ import pytest
 from tests.unit.placement.simulator.table import Table
 from veil.placement.coordinator.shards import Shards
 from veil.placement.effects import AskHoldings
-from veil.wire.holdings import ShardEnd
+from veil.wire.placement.holdings import ShardEnd
 
 
 @pytest.fixture

@@ -9,22 +9,13 @@ from tests.unit.placement.simulator.doubles import key_epoch_of
 from tests.unit.placement.simulator.table import SMALL, Asked, body_of
 from veil import metrics
 from veil.placement import reasons
-from veil.placement.coordinator.outcome import Failed
+from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.coordinator.round import Round
-from veil.placement.decision import candidates_in_order
-from veil.placement.draws import places_of
 from veil.placement.effects import Keep, Send
-from veil.placement.policies import FILL, SPREAD
-from veil.wire.rounds import (
-    Accept,
-    Decline,
-    Exclusion,
-    KeyRequest,
-    Missing,
-    Offer,
-    Over,
-    Withheld,
-)
+from veil.placement.rules.decision import candidates_in_order
+from veil.placement.rules.draws import places_of
+from veil.placement.rules.policies import FILL, SPREAD
+from veil.wire.placement.rounds import Accept, Decline, Exclusion, KeyRequest, MissingContents, Offer, Over, Withheld
 
 
 class Opened:
@@ -145,7 +136,7 @@ def test_a_refusal_moves_to_the_next_and_after_three_the_round_is_over(table):
         Exclusion(peer=peer, reason=reasons.REFUSED, round=table.round, word=table.signed(number, decline_of(table, 0)))
         for peer, number in sorted((peer, table.peers.index(peer)) for peer in refused)
     )
-    assert opened.round.failed == Failed(reasons.CAPACITY_SHORT, "the chosen nodes did not take it", without=without)
+    assert opened.round.failed == RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not take it", without=without)
 
 
 def test_what_a_node_does_not_take_goes_to_the_next(table):
@@ -362,7 +353,7 @@ def test_a_round_without_commitments_is_over(table):
     table.clock.time += opened.local.settings.commit_s / 2
     looked = opened.take(opened.round.tick())
     assert [(peer, type(body), body.peers) for peer, body in looked] == [
-        (table.peers[number], Missing, opened.opened.candidates) for number in range(3)
+        (table.peers[number], MissingContents, opened.opened.candidates) for number in range(3)
     ]
     assert opened.round.tick() == [], "they are asked once"
     table.clock.time += 60

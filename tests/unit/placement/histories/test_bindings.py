@@ -20,10 +20,10 @@ from tests.unit.placement.histories.test_simulated import QUICK, TWIN_HISTORIES,
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
-from veil.placement import bindings
+from veil.placement.log import bindings
 from veil.placement.settings import LAN
 from veil.placement.winner.renewals import bound_of
-from veil.wire.rounds import Accept, Bound, Countersign, Countersignature, Countersigned
+from veil.wire.placement.rounds import Accept, Bound, Countersign, Countersignature, Countersigned
 
 pytestmark = pytest.mark.turn("histories: bindings", of=3)
 

@@ -12,14 +12,14 @@ from tests.unit.placement.simulator.doubles import GIB, identity_of, renamed, us
 from tests.unit.placement.simulator.nodes import HISTORIES as ALL
 from tests.unit.placement.simulator.nodes import Faults, seeds
 from tests.unit.placement.simulator.world import World
-from veil.fhe.quorum import subsets
+from veil.fhe.decryption.quorum import subsets
 from veil.placement import reasons
 from veil.placement.committee.checks import MEMBER_CHECKS, exclusions_are_founded, silence_is_heard
 from veil.placement.coordinator import coordinator
-from veil.placement.coordinator.outcome import Failed
+from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.coordinator.round import Phase, Round
 from veil.types import Figures
-from veil.wire.rounds import Exclusion, Withheld
+from veil.wire.placement.rounds import Exclusion, Withheld
 
 pytestmark = pytest.mark.turn("histories: liars", of=3)
 
@@ -157,7 +157,7 @@ def excludes(monkeypatch, reason):
         if reason != reasons.GONE and opened.object_id not in first:
             first[opened.object_id] = opened.round
             wasted = Round(local, parts, opened, **rest)
-            wasted._open_result = lambda: wasted._fail(Failed(reasons.QUORUM_MISSING))
+            wasted._open_result = lambda: wasted._fail(RoundFailure(reasons.QUORUM_MISSING))
             return wasted
         round = first.get(opened.object_id, b"")
         word = Withheld(round=round or bytes(16), reason=reason, peers=(victim,))

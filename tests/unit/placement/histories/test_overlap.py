@@ -4,7 +4,7 @@ from tests.unit.placement.simulator.doubles import key_epoch_of, parts_of
 from tests.unit.placement.simulator.table import Asked
 from veil.placement import reasons
 from veil.placement.winner.opening import is_member
-from veil.wire.rounds import Release, Withheld
+from veil.wire.placement.rounds import Release, Withheld
 
 
 def rotate(table, local, number=0, *, overlap=True):

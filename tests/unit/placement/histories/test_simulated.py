@@ -26,7 +26,7 @@ from veil.placement.coordinator.round import Round
 from veil.placement.effects import ROUND, Append, AskRenewal, Send
 from veil.placement.messages import open_any
 from veil.wire.codec import Message, encode
-from veil.wire.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest
+from veil.wire.placement.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest
 
 pytestmark = pytest.mark.turn("histories: simulated", of=3)
 

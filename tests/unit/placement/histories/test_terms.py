@@ -8,7 +8,7 @@ from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import NoFaults
 from tests.unit.placement.simulator.world import World
 from veil.placement import reasons
-from veil.placement.ranking import shard_of
+from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import LAN, SILENT_LEASES
 from veil.store import terms
 from veil.store.terms import TERM_BLOCKS

@@ -7,13 +7,13 @@ import pytest
 from tests.unit.placement.simulator.doubles import node_row
 from tests.unit.placement.simulator.table import Asked, Table
 from veil.placement import reasons
-from veil.placement.company import has_company, strangers_of
-from veil.placement.eligibility import anchored, beacon_order
 from veil.placement.ports import Asker
+from veil.placement.rules.company import has_company, strangers_of
+from veil.placement.rules.eligibility import anchored, beacon_order
 from veil.store.journal import Journal
 from veil.types import Generation, ReplicaKey, RoundId
 from veil.wire.nodes import LEAVE_LABEL, NodeInfo, labels_digest
-from veil.wire.rounds import Release
+from veil.wire.placement.rounds import Release
 
 OWNER = "0xowner"
 

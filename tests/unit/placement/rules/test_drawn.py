@@ -10,13 +10,13 @@ from tests.unit.placement.simulator.table import Asked, Table, body_of
 from veil.errors import WireInvalid
 from veil.placement import reasons
 from veil.placement.coordinator.outcome import key_request
-from veil.placement.draws import DRAWS_AHEAD_MAX, LOT_BYTES, are_due, drawn, places_of, read_result
-from veil.placement.eligibility import anchored, circuit_of
 from veil.placement.messages import read_opening
 from veil.placement.ports import Asker
+from veil.placement.rules.draws import DRAWS_AHEAD_MAX, LOT_BYTES, are_due, drawn, places_of, read_result
+from veil.placement.rules.eligibility import anchored, circuit_of
 from veil.types import PeerId
 from veil.wire.codec import sha256
-from veil.wire.rounds import Accept, Decline, Open, Over, Passed, Release, Telemetry, Withheld
+from veil.wire.placement.rounds import Accept, Decline, Open, Over, Passed, Release, Telemetry, Withheld
 
 STRANGERS = Asker(frozenset({"0xowner"}))
 

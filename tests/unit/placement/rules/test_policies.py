@@ -5,10 +5,22 @@ from dataclasses import replace
 
 import pytest
 
-from veil.placement.policies import APART, COST_MAX, FILL, NEVER, POLICIES, PRIORITIES, SPREAD, Standing, Traits, manner_of, score
+from veil.placement.rules.policies import (
+    APART,
+    COST_MAX,
+    FILL,
+    NEVER,
+    POLICIES,
+    PRIORITIES,
+    SPREAD,
+    CandidateState,
+    Traits,
+    manner_of,
+    score,
+)
 from veil.wire.objects import Envelope
 
-STANDING = Standing(left_over=0.4, since_last_s=math.inf, holds_same=False, held_of_owner=0)
+STANDING = CandidateState(left_over=0.4, since_last_s=math.inf, holds_same=False, held_of_owner=0)
 
 
 def envelope(policy, **more):

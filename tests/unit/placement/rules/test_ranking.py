@@ -4,8 +4,8 @@ import random
 
 from tests.unit.placement.simulator.doubles import StaticView, node_row
 from veil.placement.coordinator.shards import Shards
-from veil.placement.ranking import Ranking, order, shard_of
-from veil.placement.tails import LogTail
+from veil.placement.log.tails import LogTail
+from veil.placement.rules.ranking import Ranking, order, shard_of
 from veil.types import SHARDS
 
 

@@ -16,8 +16,8 @@ from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.epochs.facts import sealing_keys
 from veil.objects.sealing import encrypt_demand
-from veil.placement.policies import Traits
-from veil.placement.ports import Asker, Wanted
+from veil.placement.ports import Asker, WantedReplica
+from veil.placement.rules.policies import Traits
 from veil.placement.service import PlacementService
 from veil.placement.settings import DEV
 from veil.store.journal import Journal
@@ -147,7 +147,7 @@ class Member:
         while True:
             self.service.set_wanted(
                 [
-                    Wanted(w.id, w.generation, index, "team", w.name)
+                    WantedReplica(w.id, w.generation, index, "team", w.name)
                     for w in self.cluster.workloads
                     if self.service.coordinates(w.id)
                     for index in range(w.wanted)

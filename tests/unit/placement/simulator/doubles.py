@@ -36,7 +36,7 @@ from veil.wire.objects import (
     encode_envelope,
     object_id,
 )
-from veil.wire.rounds import DrawnOpen, round_name
+from veil.wire.placement.rounds import DrawnOpen, round_name
 from veil.wire.sealed import make_part, new_content_key
 
 GIB = 1 << 30

@@ -3,10 +3,10 @@
 import msgspec
 
 from tests.unit.placement.simulator.table import Table
-from veil.placement.draws import drawn
-from veil.placement.eligibility import anchored, circuit_of, eligible
+from veil.placement.rules.draws import drawn
+from veil.placement.rules.eligibility import anchored, circuit_of, eligible
+from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 from veil.wire.policy import STRICT_SINCE
-from veil.wire.rounds import DrawnOpen, Exclusion, Open, round_name
 
 
 class DrawnTable(Table):

@@ -11,8 +11,8 @@ from typing import NamedTuple
 from tests.unit.placement.simulator.doubles import Workload
 from tests.unit.placement.simulator.nodes import NODE, SMALL, Broken, Faults
 from tests.unit.placement.simulator.world import World
-from veil.placement.bindings import rank_of
-from veil.placement.ranking import shard_of
+from veil.placement.log.bindings import rank_of
+from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.renewals import bound_of
 from veil.types import ReplicaKey
 

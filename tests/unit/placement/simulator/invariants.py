@@ -9,17 +9,17 @@ from itertools import pairwise
 from tests.unit.placement.simulator.doubles import CIRCUITS, CLUSTER
 from tests.unit.placement.simulator.nodes import TALLY, Broken
 from veil.errors import Untrusted
-from veil.fhe.decision import order_of
+from veil.fhe.decryption.decision import order_of
 from veil.placement import reasons
-from veil.placement.draws import read_result
 from veil.placement.effects import ROUND
-from veil.placement.eligibility import anchored, eligible
 from veil.placement.messages import open_any, open_passed, read_opening
+from veil.placement.rules.draws import read_result
+from veil.placement.rules.eligibility import anchored, eligible
 from veil.types import RoundId
 from veil.wire.codec import encode, sha256
-from veil.wire.rounds import Commit, Missing, Offer, Passed, Telemetry, Withheld, transcript_root
+from veil.wire.placement.rounds import Commit, MissingContents, Offer, Passed, Telemetry, Withheld, transcript_root
 
-WATCHED = [kind.__struct_config__.tag.encode() for kind in (Telemetry, Commit, Missing)]
+WATCHED = [kind.__struct_config__.tag.encode() for kind in (Telemetry, Commit, MissingContents)]
 
 
 class Watch:
@@ -161,7 +161,7 @@ class Watch:
                 self.delivered.setdefault((*of, message.round), self.world.now)
             elif isinstance(message, Commit) and signed.signer == sender:
                 self.committed.setdefault((*of, message.round), self.world.now)
-            elif isinstance(message, Missing) and message.what == "commitments":
+            elif isinstance(message, MissingContents) and message.what == "commitments":
                 searched = set(message.peers)
                 self.searched.setdefault(
                     (receiver.number, receiver.life, opened_of(message.open).round), (self.world.now, searched)

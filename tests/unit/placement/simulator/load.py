@@ -4,10 +4,10 @@ from dataclasses import replace
 
 from tests.unit.placement.simulator.doubles import GIB, Workload, identity_of
 from tests.unit.placement.simulator.world import World
-from veil.placement import ranking
 from veil.placement.coordinator import coordinator
 from veil.placement.coordinator.round import Phase, Round
 from veil.placement.effects import Evaluate
+from veil.placement.rules import ranking
 from veil.placement.settings import DEV
 from veil.types import Figures
 

@@ -8,7 +8,7 @@ from veil.objects.padded import ProvenPad
 from veil.objects.sealing import EpochKeys, encrypt_demand
 from veil.types import Digest
 from veil.wire.merkle import proof_of, root_of
-from veil.wire.pads import PadsVoucher
+from veil.wire.placement.pads import PadsVoucher
 from veil.wire.signed import sign
 
 HOME = 0

@@ -20,17 +20,17 @@ from tests.unit.placement.simulator.doubles import (
     parts_of,
 )
 from veil.identity import Identity
-from veil.placement.committee.member import Member
+from veil.placement.committee.member import CommitteeMember
 from veil.placement.committee.pads import HeldPads
-from veil.placement.effects import Evaluate, Fetch, Send
-from veil.placement.eligibility import beacon_order
+from veil.placement.effects import Evaluate, FetchContent, Send
 from veil.placement.local import Local
 from veil.placement.messages import open_any
-from veil.placement.ranking import order, shard_of
+from veil.placement.rules.eligibility import beacon_order
+from veil.placement.rules.ranking import order, shard_of
 from veil.placement.settings import DEV
 from veil.types import Figures, RoundId
 from veil.wire.codec import encode, sha256
-from veil.wire.rounds import Commit, Exclusions, Inputs, Missing, Open, Partial, ReleaseRequest, Telemetry
+from veil.wire.placement.rounds import Commit, Exclusions, Inputs, MissingContents, Open, Partial, ReleaseRequest, Telemetry
 from veil.wire.signed import open_signed, sign
 
 NODE = Figures(cpu_milli=2000, memory_bytes=8 * GIB, disk_bytes=64 * GIB, gpu_count=0)
@@ -132,7 +132,7 @@ class Asked:
         self.table, self.number = table, number
         self.local = table.local(number)
         self.journal = journal or MemoryJournal()
-        self.member = Member(
+        self.member = CommitteeMember(
             self.local,
             self.journal.rounds,
             self.journal.asked,
@@ -153,7 +153,9 @@ class Asked:
 
     def look_for(self, request, *numbers):
         """The coordinator has it look for the commitments of those nodes, and waits as long as it does."""
-        missing = Missing(open=request.open, what="commitments", peers=tuple(self.table.peers[number] for number in numbers))
+        missing = MissingContents(
+            open=request.open, what="commitments", peers=tuple(self.table.peers[number] for number in numbers)
+        )
         self.passed = self.member.on_missing(request.open.signer, missing)
         self.table.clock.time += self.local.settings.commit_s / 2
 
@@ -166,7 +168,7 @@ class Asked:
         answer = None
         for effect in effects:
             match effect:
-                case Fetch():
+                case FetchContent():
                     more = self.member.on_content(effect.digest, self.table.workload.blobs.get(effect.digest))
                 case Evaluate():
                     self.evaluations += 1

@@ -28,13 +28,13 @@ from veil.placement.effects import (
     AskRenewal,
     CheckPads,
     Evaluate,
-    Fetch,
+    FetchContent,
     MakePads,
     Send,
     TakeTurn,
 )
-from veil.placement.ports import Wanted
-from veil.placement.ranking import shard_of
+from veil.placement.ports import WantedReplica
+from veil.placement.rules.ranking import shard_of
 from veil.placement.winner.pads import maker
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
@@ -239,7 +239,7 @@ class World:
     def wanted(self, node):
         shards = node.core.coordinator.shards
         return [
-            Wanted(w.id, 1, index, "team", w.name)
+            WantedReplica(w.id, 1, index, "team", w.name)
             for w in self.workloads
             if shards.is_acting(shard_of(w.id))
             for index in range(w.replicas)
@@ -316,7 +316,7 @@ class World:
                     self.ask_holdings(node, effect)
                 case Evaluate():
                     self.after(self.dice.uniform(*self.evaluation_s), self.evaluate, node, node.life, effect)
-                case Fetch():
+                case FetchContent():
                     self.fetch(node, effect.digest)
                 case MakePads():
                     self.after(self.dice.uniform(0.5, 2.0), self.make_pads, node, node.life, effect)

@@ -9,10 +9,10 @@ from tests.unit.placement.simulator.doubles import SimpleCapacity, Workload
 from tests.unit.placement.simulator.table import NODE
 from tests.unit.placement.winner.test_roles import Winner
 from veil.placement import reasons
-from veil.placement.policies import NEVER
+from veil.placement.rules.policies import NEVER
 from veil.types import Figures, RoundId
 from veil.wire.objects import MEMORY_DEFAULT_BYTES, ContainerResources, Resources
-from veil.wire.rounds import Accept, Decline
+from veil.wire.placement.rounds import Accept, Decline
 
 NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 

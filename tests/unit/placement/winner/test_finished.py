@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.unit.placement.simulator.cluster import Cluster
-from veil.wire.rounds import InstanceStatus
+from veil.wire.placement.rounds import InstanceStatus
 
 pytestmark = pytest.mark.looptime
 

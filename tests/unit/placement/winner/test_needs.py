@@ -6,10 +6,10 @@ from tests.unit.placement.simulator.doubles import Workload
 from tests.unit.placement.simulator.table import SMALL
 from tests.unit.placement.winner.test_roles import Winner, bound_winner
 from veil.placement import reasons
-from veil.placement.policies import Traits
-from veil.placement.ranking import order, shard_of
+from veil.placement.rules.policies import Traits
+from veil.placement.rules.ranking import order, shard_of
 from veil.types import RoundId
-from veil.wire.rounds import Accept, Decline, InstanceStatus
+from veil.wire.placement.rounds import Accept, Decline, InstanceStatus
 
 
 @pytest.fixture

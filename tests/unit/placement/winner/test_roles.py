@@ -15,25 +15,25 @@ from veil.fhe.encoding import default_encoding
 from veil.manifest.split import ObjectParts
 from veil.objects.sealing import EpochKeys, seal_parts
 from veil.placement import reasons
-from veil.placement.effects import AskRenewal, Fetch, Send
-from veil.placement.eligibility import anchored
-from veil.placement.leaves import make_bound
-from veil.placement.policies import Traits
+from veil.placement.effects import AskRenewal, FetchContent, Send
+from veil.placement.log.leaves import make_bound
+from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.policies import Traits
 from veil.placement.winner.candidate import Candidate
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.pads import OwnPads
-from veil.placement.winner.renewals import Renewals
+from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import Figures, RoundId
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.holdings import ShardEnd
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import MEMORY_DEFAULT_BYTES, ContainerResources, Resources, SealedPart
-from veil.wire.rounds import (
+from veil.wire.placement.holdings import ShardEnd
+from veil.wire.placement.rounds import (
     Accept,
     Commit,
+    ContentKeyShare,
     Decline,
     Inputs,
-    KeyShare,
     Leaf,
     LeafBatch,
     Offer,
@@ -56,7 +56,7 @@ class Winner:
         self.local.traits = traits or Traits()
         self.journal = journal or MemoryJournal()
         self.capacity = capacity or table.capacity()
-        self.renewals = Renewals(self.local)
+        self.renewals = RenewalSchedule(self.local)
         self.holdings = Holdings(self.local, self.journal.bindings, self.capacity, self.renewals)
         self.candidate = Candidate(self.local, self.capacity, self.holdings, self.journal.counters, OwnPads(self.local))
         self.coordinator = table.peers[table.coordinator]
@@ -81,12 +81,12 @@ class Winner:
         digest = self.table.workload.resources
         part = decode(self.table.workload.blobs[digest], SealedPart)
         share = self.table.identities[member - 1].open(part.shares[member - 1])
-        return KeyShare(round=opened.round, piece="resources", part=digest, member=member, share=share)
+        return ContentKeyShare(round=opened.round, piece="resources", part=digest, member=member, share=share)
 
     def answers(self, effects):
         found = []
         for effect in effects:
-            if isinstance(effect, Fetch):
+            if isinstance(effect, FetchContent):
                 content = self.table.workload.blobs.get(effect.digest)
                 found += self.answers(self.candidate.on_content(effect.digest, content))
                 found += self.answers(self.holdings.on_content(effect.digest, content))

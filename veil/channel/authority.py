@@ -1,0 +1,69 @@
+"""Who may write in a namespace and who signs for it, as of a block: the same answer for every reader, whenever it asks.
+
+An operator signs with one node for each namespace, the first of its home nodes: two nodes that know nothing of each other could
+sign for different updates, and that takes the stake of both. So operators are counted, not nodes.
+"""
+
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from veil.chain.records import Right, role_address
+from veil.store.past import Past
+from veil.store.projection import Projection
+from veil.store.rows import MEMBER_STATUSES
+from veil.store.tables import NAMESPACES, NODES, OBJECTS, RIGHTS, ROLES
+from veil.store.writer import namespace_from, node_from, object_from
+from veil.types import Address, ObjectId, PeerId
+from veil.wire.objects import KINDS
+
+
+@dataclass(frozen=True, slots=True)
+class Seat:
+    """A home node that signs, and for whom."""
+
+    peer: PeerId
+    operator: Address
+
+
+def majority(seats: Collection[Seat]) -> int:
+    """How many of them have to sign."""
+    return len(seats) // 2 + 1
+
+
+class Authority:
+    """As of one block."""
+
+    def __init__(self, projection: Projection, block: int) -> None:
+        self._past: Past = projection.past(block)
+        self.is_exact = self._past.is_exact
+
+    def seats(self, namespace: bytes) -> tuple[Seat, ...]:
+        """The home nodes that sign, in the registry's order; none where it names none."""
+        row = self._past.read(NAMESPACES, namespace)
+        seats: dict[Address, Seat] = {}
+        for peer in namespace_from(row).homes if row else ():
+            found = self._past.read(NODES, peer)
+            node = node_from(found) if found else None
+            operator = node.confirmed_operator if node is not None and node.status in MEMBER_STATUSES else None
+            if operator is not None:
+                seats.setdefault(operator, Seat(peer, operator))
+        return tuple(seats.values())
+
+    def may_write(self, namespace: bytes, account: Address, kinds: Collection[int]) -> bool:
+        """As the registry would decide."""
+        found = self._past.read(OBJECTS, KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+        if found is None:
+            return False
+        owner = object_from(found).owner
+        if owner == account or self._holds_role(owner, account):
+            return True
+        needed = Right.EDIT if set(kinds) <= {KINDS["GitSource"]} else Right.WRITE
+        given = self._past.read(RIGHTS, namespace, owner, account)
+        return given is not None and Right(given[3]) & needed == needed
+
+    def _holds_role(self, owner: Address, account: Address) -> bool:
+        """Whether ``owner`` stands for a role that ``account`` held."""
+        known = {row[0] for row in self._past.now(ROLES)}
+        role = next((role for role in known if role_address(role) == owner), None)
+        found = self._past.read(ROLES, role, account) if role is not None else None
+        return found is not None and bool(found[2])

@@ -1,0 +1,46 @@
+"""What ciphertexts were made of: whoever knows it, all of it small, knows what they hold."""
+
+from dataclasses import dataclass
+
+import numpy as np
+
+from veil.fhe.encoding import MESSAGE_BITS
+from veil.fhe.encryption import repeatable, ring, vectors
+from veil.fhe.encryption.publickey import PublicKey
+
+PHASES = 1 << (MESSAGE_BITS + 1)
+"""Values that a slot can have, the padding bit with them."""
+
+_R_DIGIT_BITS = 14
+"""Factors of an answer are multiplied in two digits: products are exact for factors of at most 2^17."""
+
+
+@dataclass(frozen=True, slots=True)
+class PadOpenings:
+    """One a row."""
+
+    r: ring.Small
+    """(n, N)."""
+    errors: ring.Small
+    """(n, mask and body, N)."""
+    tables: ring.Small
+    """(n, N), 0..PHASES-1 a slot."""
+
+    def encrypt(self, key: PublicKey) -> ring.Polynomial:
+        """The ciphertexts (n, mask and body, N)."""
+        low = ((self.r + (1 << (_R_DIGIT_BITS - 1))) & ((1 << _R_DIGIT_BITS) - 1)) - (1 << (_R_DIGIT_BITS - 1))
+        high = (self.r - low) >> _R_DIGIT_BITS
+        made = self.errors.view(np.uint64).copy()
+        made[:, 1] += vectors.encode(self.tables.astype(np.uint8))
+        for row, ciphertext in enumerate(made):  # one at a time: transforms of all at once take 150 MB, and longer
+            ciphertext += key.multiples(low[row])
+            if high[row].any():
+                ciphertext += key.multiples(high[row]) << np.uint64(_R_DIGIT_BITS)
+        return made
+
+
+def drawn(key: PublicKey, seeds: tuple[bytes, ...]) -> PadOpenings:
+    """Fresh ones of random tables, each from a seed alone: whoever is given it can make the ciphertext again."""
+    parts = [repeatable.opening(seed, key.deviation) for seed in seeds]
+    r, errors, tables = (np.stack(part) for part in zip(*parts, strict=True))
+    return PadOpenings(r, errors, tables)

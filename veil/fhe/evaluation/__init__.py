@@ -1,0 +1,1 @@
+"""Evaluates circuits with Concrete, in a supervised child process."""

@@ -1,0 +1,1 @@
+"""Makes an epoch's keys in a ceremony, and deals the shares."""

@@ -1,0 +1,56 @@
+"""A key ceremony as its caller sees it: from a plan to an epoch's public material, and a sealed share for each member.
+
+The secret key and its shares are in child processes alone, which allow neither debuggers nor core files
+(:mod:`veil.fhe.keys.dealer`). This process gets shares in boxes that their members open.
+"""
+
+import logging
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+import msgspec
+
+from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.encoding import Encoding, default_encoding
+from veil.fhe.evaluation import installed
+from veil.fhe.keys import dealer
+from veil.fhe.keys.ceremony_plan import make_plan
+from veil.fhe.material import EpochMaterial
+from veil.fhe.one_answer import answer_of
+from veil.types import Epoch, PeerId
+
+log = logging.getLogger(__name__)
+
+DEFAULT_CIRCUITS = (CircuitSpec("default", "choose", 4),)
+
+
+@dataclass(frozen=True, slots=True)
+class CeremonyResult:
+    """``sealed[i]`` is the share of member i+1, sealed to it alone."""
+
+    material: EpochMaterial
+    sealed: tuple[bytes, ...]
+
+
+async def hold_ceremony(
+    epoch: Epoch,
+    committee: Sequence[PeerId],
+    *,
+    threshold: int,
+    circuits: tuple[CircuitSpec, ...] = DEFAULT_CIRCUITS,
+    parameters: str = "plain",
+    encoding: Encoding | None = None,
+) -> CeremonyResult:
+    """A new epoch: ``threshold`` of ``committee`` decrypt; ``circuits`` share one key set. About 10 s.
+
+    Raises ConfigInvalid unless 1 <= threshold <= members < 2 * threshold; EvaluatorMissing without Concrete; FheUnavailable when
+    the epoch would not work.
+    """
+    installed.check()
+    plan = make_plan(epoch, len(committee), threshold, circuits, parameters)
+    request = [msgspec.json.encode(plan), (encoding or default_encoding()).to_json(), *committee]
+    answer = await answer_of("veil.fhe.keys.dealer", request, deadline_s=dealer.DEADLINE_S)
+    material = EpochMaterial.from_bytes(answer[0])
+    known = material.classes[0].hex()[:12]
+    log.info("epoch %d: %d of %d, %d circuits, class %s", epoch, threshold, len(committee), len(material.circuits), known)
+    return CeremonyResult(material, tuple(answer[1:]))

@@ -1,0 +1,31 @@
+"""Noise of the operating system's randomness in the evaluation keys, beside that of Concrete.
+
+Concrete seeds the noise of evaluation keys by the processor's RDSEED alone. Whoever knows that seed knows the noise, and finds
+the secret keys by linear algebra. So each body gets a little more noise, drawn here. It is too little to matter for look-ups,
+and enough that a processor with predictable random numbers does not give the keys away.
+"""
+
+import json
+
+import numpy as np
+
+from veil.fhe import values
+from veil.fhe.encryption import ring
+
+PART = 1 / 8
+"""Of Concrete's standard deviation: 1.6 % more variance. Alone it makes an LWE instance of over 100 bits, with Concrete's 128."""
+
+
+def with_noise(evaluation_keys: bytes, client: bytes) -> bytes:
+    """The same keys, serialised, each body with fresh noise. ``client``: the specification that they were made for."""
+    keyset = json.loads(client)["keyset"]
+    variances = [key["params"]["variance"] for kind in values.KEY_KINDS for key in keyset[kind]]
+    keys = zip(values.payloads(evaluation_keys), variances, strict=True)
+    return values.evaluation_keys(client, lambda name, size_bytes: _noisy(*next(keys)))
+
+
+def _noisy(payload: bytes, variance: float) -> bytes:
+    words = np.frombuffer(payload, dtype="<u8").copy()
+    bodies = words[values.SEED_WORDS :]
+    bodies += ring.gaussian(len(bodies), PART * variance**0.5)
+    return words.tobytes()

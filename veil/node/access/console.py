@@ -1,0 +1,83 @@
+"""The node's own door for people with a browser and no command line: the pages of `veil ui`, over TLS. Off unless it is set."""
+
+import logging
+import ssl
+from collections.abc import Callable
+
+from veil.access.log import AccessLog
+from veil.api.access.tls import server_context
+from veil.config import NodeSettings
+from veil.console.server import Console
+from veil.console.signing_texts import SigningTexts
+from veil.errors import ConfigInvalid
+from veil.node.access.guests import Guests
+from veil.node.access.listeners import Endpoint
+from veil.node.access.login import NodeLogin
+from veil.types import Clock, Obj, Random
+
+log = logging.getLogger(__name__)
+
+
+class ConsoleListener:
+    """``words``: what reasons mean and what to do about them."""
+
+    def __init__(
+        self,
+        settings: NodeSettings,
+        endpoint: Endpoint,
+        guests: Guests,
+        *,
+        chain_id: Callable[[], int],
+        words: Callable[[], Obj],
+        access_log: AccessLog | None = None,
+        clock: Clock,
+        random: Random,
+    ) -> None:
+        self._settings = settings
+        self._endpoint = endpoint
+        self._guests = guests
+        self._chain_id = chain_id
+        self._words = words
+        self._access_log = access_log
+        self._clock = clock
+        self._random = random
+        self._console: Console | None = None
+
+    async def open(self) -> str:
+        """Gives back where it is; empty where the operator wants none. Raises ConfigInvalid."""
+        if self._settings.console_listen is None:
+            return ""
+        host, port = self._settings.console_listen
+        context, names = self._context(), self._endpoint.names(host)
+        texts = SigningTexts(self._chain_id(), self._guests.operator, self._clock, self._random)
+        entrance = NodeLogin(
+            name=self._settings.name,
+            token=self._endpoint.token(),
+            socket=self._endpoint.socket,
+            guests=self._guests,
+            texts=texts,
+        )
+        self._console = Console(self._words(), entrance, access_log=self._access_log, clock=self._clock, random=self._random)
+        self._guests.visiting = self._console.accounts
+        port = await self._console.listen_tls(host, port, context, [*names, "localhost", "127.0.0.1", "::1"])
+        address = f"https://{f'[{names[0]}]' if ':' in names[0] else names[0]}:{port}/"
+        log.info("the console is at %s", address)
+        return address
+
+    async def close(self) -> None:
+        if self._console is not None:
+            await self._console.close()
+
+    def _context(self) -> ssl.SSLContext:
+        path = self._settings.console_certificate
+        if path is None:
+            return server_context(self._endpoint.certificates())
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.minimum_version = ssl.TLSVersion.TLSv1_2
+        try:
+            context.load_cert_chain(path)
+        except (OSError, ssl.SSLError) as error:
+            raise ConfigInvalid(
+                f"VEIL_CONSOLE_CERTIFICATE: {path}: {error}", hint="a PEM file with the certificate, those above it, and the key"
+            ) from error
+        return context

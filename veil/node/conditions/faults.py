@@ -1,0 +1,52 @@
+"""Errors that nobody foresaw, wherever they were logged: a condition for ten minutes."""
+
+import logging
+import time
+import traceback
+from collections.abc import Callable
+from pathlib import Path
+
+from veil.errors import VeilError
+
+SHOWN_S = 600.0
+"""For how long after its last time an error is shown."""
+
+PACKAGE = Path(__file__).parents[2]
+
+
+class Faults(logging.Handler):
+    """A handler for the root logger that writes nothing.
+
+    It hears of loops that are kept up (:mod:`veil.loops`), and of tasks whose result nobody took: asyncio logs those itself.
+    """
+
+    def __init__(self, clock: Callable[[], float] = time.monotonic) -> None:
+        super().__init__()
+        self._clock = clock
+        self._last = ("", 0, float("-inf"))
+        """Which, how many times in a row, and when last."""
+
+    def emit(self, record: logging.LogRecord) -> None:
+        error = record.exc_info[1] if record.exc_info else None
+        if error is None or isinstance(error, VeilError):
+            return
+        which, count, _ = self._last
+        text = f"{type(error).__name__} in {_place(error)}"
+        self._last = (text, count + 1 if text == which else 1, self._clock())
+
+    @property
+    def problem(self) -> str:
+        """The last one while it is news, else empty. Without the error's own words, which may quote anything."""
+        which, count, last_s = self._last
+        if self._clock() - last_s > SHOWN_S:
+            return ""
+        return f"{which}{f', {count} times' if count > 1 else ''}: what it belongs to is tried again with pauses"
+
+
+def _place(error: BaseException) -> str:
+    """The last line of ours that it came through."""
+    frames = traceback.extract_tb(error.__traceback__)
+    ours = [frame for frame in frames if Path(frame.filename).is_relative_to(PACKAGE)] or frames
+    if not ours:
+        return "an unknown place"
+    return f"{ours[-1].name} ({Path(ours[-1].filename).name}:{ours[-1].lineno})"

@@ -1,0 +1,31 @@
+"""Whether other members reach this node where they are told to, by the word of those that tried."""
+
+from collections.abc import Callable, Sequence
+
+from veil.mesh.ports import Reach
+from veil.node.conditions.health import ConditionVerdict
+from veil.types import PeerId
+
+
+def judge(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
+    """``name``: what people call a member."""
+    if not reach.told:
+        return ConditionVerdict(
+            False, "NotPublished", "peers are told of no address of this node, as it listens for its own machine alone"
+        )
+    there = _listed(reach.told)
+    if not reach.trials:
+        return ConditionVerdict(True, "NotTried", f"no member has tried yet whether it reaches this node at {there}")
+    well = [trial for trial in reach.trials if trial.reached]
+    failed = _listed(sorted(name(trial.peer) for trial in reach.trials if not trial.reached))
+    if not well:
+        return ConditionVerdict(False, "ByNobody", f"{failed} tried to reach this node at {there}, and nothing answered")
+    at = _listed([address for address in reach.told if any(address in trial.reached for trial in well)])
+    tried = _listed(sorted(name(trial.peer) for trial in well))
+    if failed:
+        return ConditionVerdict(True, "BySome", f"{tried} reached this node at {at}, but {failed} did not reach it at {there}")
+    return ConditionVerdict(True, "ByPeers", f"peers reach this node at {at}: {tried} tried")
+
+
+def _listed(words: Sequence[str]) -> str:
+    return " and ".join([", ".join(words[:-1]), words[-1]] if len(words) > 1 else words)

@@ -1,0 +1,42 @@
+"""Whether the node can do its work, in one word for supervisors, and in the log what it waits for."""
+
+import logging
+from collections.abc import Callable, Mapping
+
+from veil.node.conditions.health import ConditionVerdict
+
+log = logging.getLogger(__name__)
+
+NEEDED = ("Registered", "Funded", "ChainSynced", "BlocksFinal", "MeshJoined", "KeysReady", "JournalWritable", "RuntimeReady")
+"""The conditions without which nothing is placed on the node, or nothing that is placed runs."""
+
+UNREAD = "ChainSynced"
+
+
+class Readiness:
+    """``found``: what the node's checks found last, by condition; empty until all were made once."""
+
+    def __init__(self, found: Callable[[], Mapping[str, ConditionVerdict]]) -> None:
+        self._found = found
+        self._said: dict[str, str] | None = None
+
+    def lacks(self) -> list[str]:
+        """A line for each thing that is missing: condition and reason, which anybody may read."""
+        found = self._found()
+        if not found:
+            return ["Starting"]
+        return [f"{kind}: {found[kind].reason}" for kind in NEEDED if kind in found and not found[kind].well]
+
+    def tell(self) -> None:
+        """Say in the log what has changed since the last call."""
+        if not (found := self._found()):
+            return
+        waits = {kind: found[kind].message for kind in NEEDED if kind in found and not found[kind].well}
+        if UNREAD in waits:  # what the registry says is not known yet
+            waits = {UNREAD: waits[UNREAD]}
+        for kind, message in waits.items():
+            if (self._said or {}).get(kind) != message:
+                log.warning("the node waits: %s (%s)", message or found[kind].reason, kind)
+        if not waits and self._said != waits:
+            log.info("the node is ready")
+        self._said = waits

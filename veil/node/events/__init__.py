@@ -1,0 +1,1 @@
+"""Reports what happens on the chain and to members as Kubernetes' Events."""

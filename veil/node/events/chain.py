@@ -1,0 +1,94 @@
+"""What happened on the chain, as Kubernetes' Events: disputes, key epochs, the policy, and this operator's own transactions.
+
+They are notes for people, as those of Instances are (:mod:`veil.node.instances.events`). A node that was away for a while notes
+what happened meanwhile, as far back as such notes are kept.
+"""
+
+from collections.abc import Callable, Iterator
+from typing import NamedTuple
+
+from veil.chain.ports import (
+    BlockEvents,
+    ChainEvent,
+    DisputeClosed,
+    DisputeOpened,
+    EpochActivated,
+    EpochPublished,
+    EpochRetired,
+    ImageRootChanged,
+    PolicyChanged,
+)
+from veil.chain.records import DisputeStatus
+from veil.node.events.nodes import NAMESPACE
+from veil.node.instances.events import TTL_S, InstanceEvents
+from veil.objects.agreed import POLICY_NAME
+from veil.objects.assemble import API_VERSION
+from veil.types import Address, Clock, Obj, PeerId
+
+MINED = "mined"
+"""What :class:`veil.chain.client.RegistryChain` says of a transaction that went well; else it is an error's name."""
+
+
+class ChainEventText(NamedTuple):
+    """``name`` is that of the object of this ``kind`` that it is about."""
+
+    kind: str
+    name: str
+    reason: str
+    message: str
+    usual: bool = True
+
+
+class ChainEvents:
+    """``name``: what people call a member. ``host`` is this node's name."""
+
+    def __init__(
+        self, events: InstanceEvents, clock: Clock, *, operator: Address, host: str, name: Callable[[PeerId], str]
+    ) -> None:
+        self._events = events
+        self._clock = clock
+        self._operator = operator
+        self._host = host
+        self._name = name
+
+    def hear(self, block: BlockEvents) -> None:
+        """One that was applied."""
+        if self._clock.now_s() - block.block.timestamp_s < TTL_S:
+            for event in block.events:
+                for one in told(event, self._name):
+                    self._note(one)
+
+    def sent(self, function: str, result: str) -> None:
+        """What became of a transaction of this node's."""
+        well = result == MINED
+        reason = "TransactionMined" if well else "TransactionFailed"
+        self._note(ChainEventText("Operator", self._operator.lower(), reason, f"{function}: {result}", well))
+
+    def _note(self, one: ChainEventText) -> None:
+        of: Obj = {"apiVersion": API_VERSION, "kind": one.kind, "metadata": {"name": one.name, "namespace": NAMESPACE}}
+        self._events.note(of, one.reason, one.message, self._host, usual=one.usual)
+
+
+def told(event: ChainEvent, name: Callable[[PeerId], str]) -> Iterator[ChainEventText]:
+    """What is worth a note. Pure."""
+    match event:
+        case DisputeOpened():
+            message = f"{event.by} accuses it: dispute {event.dispute.hex()}"
+            yield ChainEventText("Node", name(event.accused), "DisputeOpened", message, usual=False)
+        case DisputeClosed():
+            was_right = event.status is not DisputeStatus.UPHELD
+            yield ChainEventText(
+                "Node", name(event.accused), f"Dispute{event.status.value}", f"dispute {event.dispute.hex()}", usual=was_right
+            )
+        case EpochPublished():
+            yield ChainEventText(
+                "KeyEpoch", f"epoch-{event.epoch}", "EpochPublished", "its keys are there, for members to get ready"
+            )
+        case EpochActivated():
+            yield ChainEventText("KeyEpoch", f"epoch-{event.epoch}", "EpochActivated", "rounds use it from now on")
+        case EpochRetired():
+            yield ChainEventText("KeyEpoch", f"epoch-{event.epoch}", "EpochRetired", "it is not used any more")
+        case PolicyChanged():
+            yield ChainEventText("ClusterPolicy", POLICY_NAME, "PolicyChanged", "the cluster's settings are others now")
+        case ImageRootChanged():
+            yield ChainEventText("ClusterPolicy", POLICY_NAME, "ImagesChanged", "other images may run now")

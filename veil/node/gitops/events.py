@@ -1,0 +1,83 @@
+"""What happened to GitSources, as Kubernetes' Events: noted by the home node that acts, and fetched from it by the others.
+
+They are notes for people, as those of Instances are (:mod:`veil.node.instances.events`, which forgets the old ones of both).
+"""
+
+import logging
+
+import msgspec
+
+from veil.access.access import Access
+from veil.errors import VeilError
+from veil.identity import peer_id_text
+from veil.mesh.ports import Mesh
+from veil.store.objects import ObjectStore
+from veil.types import PeerId
+from veil.wire.codec import decode, encode
+from veil.wire.objects import object_id
+from veil.wire.peers.sources import EVENT_MAX_BYTES, EVENTS_MAX, SourceEvents, SourcesQuestion
+
+log = logging.getLogger(__name__)
+
+SOURCE_EVENTS = "source-events/1"
+ASK_DEADLINE_S = 5.0
+
+
+class _Metadata(msgspec.Struct):
+    name: str
+    namespace: str
+
+
+class _Source(msgspec.Struct):
+    kind: str
+    name: str
+    namespace: str
+    uid: str
+    apiVersion: str  # noqa: N815 - as Kubernetes has it
+
+
+class _Event(msgspec.Struct, kw_only=True):
+    """What is taken from another node: exactly the fields that are read here."""
+
+    metadata: _Metadata
+    involvedObject: _Source  # noqa: N815
+    type: str
+    reason: str
+    message: str
+    count: int
+    firstTimestamp: str  # noqa: N815
+    lastTimestamp: str  # noqa: N815
+    source: dict[str, str]
+
+
+class EventsOfSources:
+    """Of the namespaces of which this node is a home."""
+
+    def __init__(self, *, mesh: Mesh, access: Access, store: ObjectStore) -> None:
+        self._mesh = mesh
+        self._access = access
+        self._store = store
+        mesh.serve(SOURCE_EVENTS, self._serve)
+
+    async def fetch(self, namespace: str, peer: PeerId) -> None:
+        """Keep what ``peer`` has noted. Nothing depends on it: what fails is fetched with the next change."""
+        question = encode(SourcesQuestion(namespace=object_id(namespace, "")[:16]))
+        try:
+            answer = decode(await self._mesh.request(peer, SOURCE_EVENTS, question, deadline_s=ASK_DEADLINE_S), SourceEvents)
+            events = [msgspec.json.decode(event, type=_Event) for event in answer.events]
+        except (VeilError, msgspec.DecodeError, UnicodeDecodeError) as error:
+            log.info("%s does not say what happened to the sources of %s: %s", peer_id_text(peer)[-8:], namespace, error)
+            return
+        with self._store.batch():
+            for event in events:
+                if (event.involvedObject.kind, event.metadata.namespace) == ("GitSource", namespace):
+                    self._store.put({"apiVersion": "v1", "kind": "Event", **msgspec.to_builtins(event)})
+
+    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+        wanted = decode(payload, SourcesQuestion).namespace
+        self._access.check(SOURCE_EVENTS, sender, wanted)
+        found = [event for event in self._store.list("Event") if event["involvedObject"]["kind"] == "GitSource"]
+        found = [event for event in found if object_id(event["metadata"]["namespace"], "")[:16] == wanted]
+        newest = sorted(found, key=lambda event: str(event["lastTimestamp"]))[-EVENTS_MAX:]
+        texts = [msgspec.json.encode(event) for event in newest]
+        return encode(SourceEvents(events=tuple(text for text in texts if len(text) <= EVENT_MAX_BYTES)))

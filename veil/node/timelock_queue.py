@@ -1,0 +1,43 @@
+"""What waits in the registry's timelock, asked of the chain when somebody wants to know."""
+
+import asyncio
+
+from veil.chain.client import RegistryChain
+from veil.chain.governance.deploy import ADMIN
+from veil.chain.governance.timelock_events import read_timelock
+from veil.chain.governance.timelock_queue import shown
+from veil.chain.governance.upgrades import timelock_among
+from veil.chain.records import role_id
+from veil.store.projection import Projection
+from veil.types import Clock, Obj
+
+KEPT_S = 30.0
+"""How old an answer may be. Each one reads the timelock's whole history, at every endpoint; its delays are days."""
+
+
+class TimelockQueue:
+    """Implements :class:`veil.api.timelock_queue.ScheduleSource`."""
+
+    def __init__(self, chain: RegistryChain, projection: Projection, clock: Clock) -> None:
+        self._chain = chain
+        self._projection = projection
+        self._clock = clock
+        self._known: list[Obj] = []
+        self._known_s = float("-inf")
+        self._one_by_one = asyncio.Lock()
+
+    async def scheduled(self) -> list[Obj]:
+        async with self._one_by_one:
+            if self._clock.monotonic_s() - self._known_s >= KEPT_S:
+                self._known = await self._read()
+                self._known_s = self._clock.monotonic_s()
+            return self._known
+
+    async def _read(self) -> list[Obj]:
+        """Nothing where there is no timelock: what administrators do works at once."""
+        chain = self._chain
+        timelock, _ = await timelock_among(chain, self._projection.roles().get(role_id(ADMIN), []))
+        if timelock is None:
+            return []
+        told = await read_timelock(chain.endpoints, timelock.address, chain.deploy_block)
+        return [shown(one, chain.registry) for one in told.waiting]

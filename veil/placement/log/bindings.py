@@ -1,0 +1,77 @@
+"""What binds a replica to a node: its leaf in the shard's log, or the signatures of two of the shard's coordinators under it.
+
+The second is for clusters with a state channel, on a chain whose blocks are slow. There a container starts as soon as a second
+coordinator has signed, and its leaf is appended later, together with others. The log stays the judge: an append that the signers
+did not know of outranks what they signed.
+"""
+
+from functools import lru_cache
+
+from veil.errors import SignatureInvalid
+from veil.placement.local import Local
+from veil.placement.log.leaves import PROOFS_REMEMBERED, hash_of, leaf_is_appended
+from veil.placement.rules.ranking import shard_of
+from veil.types import ClusterId, ObjectId, PeerId, Shard, Term
+from veil.wire.merkle import is_in
+from veil.wire.placement.rounds import AnyBound, Bound, Countersignature, Countersigned
+from veil.wire.signed import verify_signature
+
+SIGNED_TERMS = 28
+"""Terms after which signatures alone bind nobody any more: a good day of hours. Half of it is for everything to be appended
+together, the other half for a chain that takes nothing."""
+
+
+def is_bound(local: Local, bound: AnyBound, *, final: bool = False) -> bool:
+    """Whether the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys."""
+    if isinstance(bound, Bound):
+        return leaf_is_appended(local, bound, final=final)
+    return (local.view.has_channel() or not final) and _terms_left(local, bound) >= 0 and is_signed(local, bound)
+
+
+def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
+    """Of two leaves for one replica the greater one counts: that of the later append.
+
+    What is only signed comes right after the last append that its signers knew; of two such leaves that of the later term. Two of
+    one term are a lie, or the first one's holder was given up: coordinators remember that until the second is appended.
+    """
+    if isinstance(bound, Bound):
+        return bound.sequence, 0, hash_of(bound.leaf)
+    return bound.after, 1 + bound.term, hash_of(bound.leaf)
+
+
+def is_overdue(local: Local, signed: Countersigned) -> bool:
+    """Whether half of the time is over in which the signatures stand in for an append."""
+    return 2 * _terms_left(local, signed) <= _terms(local, signed)
+
+
+def _terms_left(local: Local, signed: Countersigned) -> int:
+    return _terms(local, signed) - local.view.terms_since(Term(signed.term))
+
+
+def _terms(local: Local, signed: Countersigned) -> int:
+    """In a term without members of its own any node could sign: that is to be in the log before the next one ends."""
+    return SIGNED_TERMS if local.view.term_members(signed.term) else 1
+
+
+def is_signed(local: Local, signed: Countersigned) -> bool:
+    """Whether two of the shard's coordinators in that term have signed it, however long ago."""
+    shard, term = Shard(signed.shard), Term(signed.term)
+    return (
+        shard == shard_of(ObjectId(signed.leaf.object_id))
+        and all(local.ranking.has_coordinated(PeerId(signer), shard, term) for signer in signed.signers)
+        and _is_sound(signed, local.cluster)
+    )
+
+
+@lru_cache(maxsize=PROOFS_REMEMBERED)
+def _is_sound(signed: Countersigned, cluster: ClusterId) -> bool:
+    """Two different signers, both signatures, and a proof that leads from the leaf to what they are of."""
+    said = Countersignature(shard=signed.shard, term=signed.term, after=signed.after, root=signed.root)
+    if signed.signers[0] == signed.signers[1] or not is_in(hash_of(signed.leaf), signed.proof, signed.root):
+        return False
+    try:
+        for signer, signature in zip(signed.signers, signed.signatures, strict=True):
+            verify_signature(signature, cluster, said, by=PeerId(signer))
+    except SignatureInvalid:
+        return False
+    return True

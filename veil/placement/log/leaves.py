@@ -1,0 +1,44 @@
+"""Leaves of the placement log: the replica that one is about, its proof, and whether this node's view of the log has it."""
+
+from functools import lru_cache
+
+from veil.placement.local import Local
+from veil.types import Digest, Generation, ObjectId, ReplicaKey, Shard
+from veil.wire.merkle import is_in, leaf_hash, proof_of, root_of
+from veil.wire.placement.rounds import Bound, Leaf, PendingReason
+
+PROOFS_REMEMBERED = 8192
+"""Leaves and proofs whose hashes are not computed again."""
+
+
+def key_of(said: Leaf | PendingReason) -> ReplicaKey:
+    """The replica that a message is about."""
+    return ReplicaKey(ObjectId(said.object_id), Generation(said.generation), said.replica)
+
+
+def make_bound(shard: Shard, sequence: int, leaves: list[Leaf], index: int) -> Bound:
+    """The proof of the leaf at ``index``."""
+    hashes = [leaf_hash(leaf) for leaf in leaves]
+    return Bound(leaf=leaves[index], shard=shard, sequence=sequence, root=root_of(hashes), proof=proof_of(hashes, index))
+
+
+@lru_cache(maxsize=PROOFS_REMEMBERED)
+def hash_of(leaf: Leaf) -> Digest:
+    """:func:`veil.wire.merkle.leaf_hash`, remembered: a binding's leaf comes with each of its renewals."""
+    return leaf_hash(leaf)
+
+
+@lru_cache(maxsize=PROOFS_REMEMBERED)
+def proves(bound: Bound) -> bool:
+    """Whether the proof leads from the leaf to the root. Says nothing about the log."""
+    return is_in(hash_of(bound.leaf), bound.proof, bound.root)
+
+
+def leaf_is_appended(local: Local, bound: Bound, *, final: bool = False) -> bool:
+    """Whether this node's own view of the log has the leaf in an append that counts (``final``: deep enough to act on)."""
+    row = local.view.log_at(bound.shard, bound.sequence)
+    if row is None or row.root != bound.root or not proves(bound):
+        return False
+    if final and row.block > local.view.finality(local.view.finality_agreed() or local.settings.finality):
+        return False
+    return local.ranking.counts(row)

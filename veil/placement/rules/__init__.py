@@ -1,0 +1,1 @@
+"""The rules that every node computes alike: who coordinates, who is asked, how nodes score, what a decision means."""

@@ -1,0 +1,60 @@
+"""Who is asked together: a round about few nodes of other organisations is a question to one of them.
+
+Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are.
+So a workload that selects a few nodes of strangers needs leave: the operators of such nodes give it by a label, or the registry
+by a role. Nobody needs leave for nodes of the own organisation. They are no company either: who asks knows their answer.
+"""
+
+from collections.abc import Collection, Iterable
+
+from msgspec import structs
+
+from veil.placement.ports import Asker, ClusterView
+from veil.placement.rules.eligibility import Anchored, eligible
+from veil.store.rows import NodeRow
+from veil.types import GIVEN, ObjectId, PeerId
+from veil.wire.nodes import LEAVE_LABEL
+from veil.wire.objects import Envelope
+
+
+def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> bool:
+    """Whether the workload selects no strangers, or the cluster's number of them; all that there are, in a smaller cluster.
+
+    How many there are is a matter of taints as well: no workload can put them on others' nodes.
+    """
+    if not envelope.node_selector and not envelope.vouched_labels:
+        return True
+    strangers = strangers_of(view, object_id)
+    chosen = strangers & eligible(view, envelope)
+    unselective = structs.replace(envelope, node_selector={}, vouched_labels=False)
+    return not chosen or len(chosen) >= min(view.min_candidates(), len(strangers & eligible(view, unselective)))
+
+
+def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], certain: Collection[PeerId], *, most: int) -> bool:
+    """Whether the round still asks strangers together, whoever is left out of it: none, or the cluster's number of them.
+
+    Or all that can be asked, up to ``most``: those that the workload selects but for the ``certain`` ones, which are left out by
+    their own doing. Who asks knows already what these would say.
+    """
+    strangers = strangers_of(view, found.object_id)
+    chosen = strangers.intersection(asked)
+    askable = (strangers & eligible(view, found.envelope)) - set(certain)
+    return not chosen or len(chosen) >= min(view.min_candidates(), most, len(askable))
+
+
+def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
+    """Nodes of other organisations than the workload's, which have given it no leave."""
+    asker = view.asker(object_id)
+    return set() if asker.free else {row.peer for row in view.nodes() if not _is_open_to(row, asker)}
+
+
+def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> bool:
+    """Whether ``peer`` is the own organisation's, or has given leave."""
+    return peer not in strangers_of(view, object_id)
+
+
+def _is_open_to(row: NodeRow, asker: Asker) -> bool:
+    """Whether it belongs to the asker, or says that it may be asked."""
+    said = row.info.labels if row.info is not None else {}
+    leave = (LEAVE_LABEL, *(f"{LEAVE_LABEL}.{account}" for account in asker.accounts))
+    return row.confirmed_operator in asker.accounts or any(said.get(label) == GIVEN for label in leave)

@@ -1,0 +1,99 @@
+"""What a round's decision says: in which order its candidates are asked, how many of them, and how others can be shown that."""
+
+from collections.abc import Callable, Collection, Sequence
+from typing import Protocol
+
+from veil.errors import Untrusted
+from veil.fhe.decryption.decision import order_of
+from veil.placement.ports import EpochParts
+from veil.placement.rules.draws import Places, read_result
+from veil.placement.rules.eligibility import circuit_of
+from veil.placement.settings import OFFERS_MAX
+from veil.types import ClusterId, PeerId
+from veil.wire.codec import sha256
+from veil.wire.nodes import KeyEpoch
+from veil.wire.placement.rounds import Open, Partial, transcript_root
+from veil.wire.signed import Signed, open_signed
+
+
+class Choice(Protocol):
+    """A message that shows whom a round chose, to somebody who need not have taken part."""
+
+    @property
+    def open(self) -> Signed: ...
+
+    @property
+    def inputs(self) -> Signed: ...
+
+    @property
+    def winner(self) -> bytes: ...
+
+    @property
+    def place(self) -> int: ...
+
+    @property
+    def partials(self) -> tuple[Signed, ...]: ...
+
+    @property
+    def result(self) -> bytes: ...
+
+
+def candidates_in_order(epoch: KeyEpoch, opened: Open, places: Places, bits: Sequence[int]) -> list[PeerId]:
+    """The candidates in the order in which the decision has the replicas offered; empty when none fits."""
+    circuit = circuit_of(epoch, opened.circuit)
+    chosen = order_of(circuit.shape, bits, len(places.order)) if circuit is not None else []
+    return [places.order[place] for place in chosen if place < len(places.order)]
+
+
+def shown_max(replicas: int) -> int:
+    """How many nodes of a round's order may see the exact resources: one for each replica, and those that refuse first."""
+    return replicas - 1 + OFFERS_MAX
+
+
+def possible_checkers(
+    epoch: KeyEpoch, members: Collection[int], cannot: Callable[[PeerId, int], bool] = lambda peer, epoch: False
+) -> list[PeerId]:
+    """The committee members that could check what ``members`` (1-based) decrypt: all others but those that ``cannot``.
+
+    As many members as decrypt open to whatever one of them likes. Only one member more shows a wrong partial.
+    """
+    others = [PeerId(peer) for index, peer in enumerate(epoch.committee, start=1) if index not in members]
+    return [peer for peer in others if not cannot(peer, epoch.epoch)]
+
+
+def check_choice(
+    cluster: ClusterId,
+    parts: EpochParts,
+    opened: Open,
+    said: Choice,
+    cannot: Callable[[PeerId, int], bool] = lambda peer, epoch: False,
+) -> None:
+    """The partials are those of enough committee members, for exactly this opening and these inputs, and open to a decision that
+    names ``said.winner`` at ``said.place``. Raises Untrusted, or FheUnavailable.
+
+    The coordinator chooses whose partials it shows. So an unchecked decision counts only if no other member can check it as the
+    node that is asked sees it, too.
+    """
+    evaluation = sha256(said.result)
+    transcript = transcript_root(said.open, said.inputs, evaluation)
+    committee = parts.key_epoch.committee
+    shares: dict[int, bytes] = {}
+    members: tuple[int, ...] = ()
+    for signed in said.partials:
+        partial = open_signed(signed, cluster, Partial)
+        members = members or partial.members
+        named = (partial.round, partial.evaluation, partial.transcript, partial.members)
+        if named != (opened.round, evaluation, transcript, members):
+            raise Untrusted("a partial of another round, transcript or set")
+        if partial.member > len(committee) or committee[partial.member - 1] != signed.signer:
+            raise Untrusted("a partial that its member did not sign")
+        shares[partial.member] = partial.partial
+    if not set(shares) <= set(members) or len(shares) < parts.key_epoch.threshold:
+        raise Untrusted("not the partials of threshold members of one quorum")
+    places, ciphertexts = read_result(opened, said.result)
+    decided = parts.combiner.open(ciphertexts, members, shares)
+    if not decided.checked and possible_checkers(parts.key_epoch, shares, cannot):
+        raise Untrusted("nobody has checked the decision, and a committee member that is alive could")
+    order = candidates_in_order(parts.key_epoch, opened, places, decided.bits)[: shown_max(len(opened.replicas))]
+    if said.place >= len(order) or order[said.place] != said.winner:
+        raise Untrusted("the decision does not name that node at that place")

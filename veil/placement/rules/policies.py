@@ -1,0 +1,130 @@
+"""Placement policies: what a node says about itself in a round, and how replicas are handed out down the decided order.
+
+A policy needs no circuit of its own. Every node computes one score from what it alone knows, in clear and at full precision,
+and sends it encrypted; the circuit compares scores of nodes that have room. So a new policy is a few lines here. A score stays
+secret; who wins by it does not (docs/concepts/privacy.md has what each policy tells). One that says "never" looks like any other
+on the wire: it is how a node keeps its quota, takes the workloads of some owners alone, and keeps replicas of one workload apart.
+"""
+
+import math
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass, field
+
+from veil.types import ObjectId
+from veil.wire.objects import Envelope
+
+NEVER = 1.0
+"""A score of this or more: not this node, whatever is asked."""
+
+_LAST = math.nextafter(NEVER, 0.0)
+
+PRIORITIES = 3
+"""0 is asked before 1, 1 before 2."""
+
+TURN_HALF_LIFE_S = 600.0
+"""After this long a node that was given a replica is half as far back in its priority's queue, for that replica's owner."""
+
+COST_MAX = 1000
+"""The cost at which nodes are not told apart any more; in whatever unit the cluster's members have agreed on."""
+
+LATENCY_MAX_MS = 500.0
+"""The latency at which nodes are not told apart any more."""
+
+
+@dataclass(frozen=True, slots=True)
+class Manner:
+    """How a policy hands out replicas."""
+
+    spread: bool
+    """One to each node, else all to the first that takes them."""
+    again: bool = True
+    """Whether a node may get a second one of the same workload."""
+
+
+FILL = Manner(spread=False)
+SPREAD = Manner(spread=True)
+APART = Manner(spread=True, again=False)
+
+_MANNERS = {
+    "BinPack": FILL,
+    "Spread": SPREAD,
+    "PriorityRoundRobin": SPREAD,
+    "LowestCost": FILL,
+    "LowestLatency": FILL,
+}
+POLICIES = tuple(_MANNERS)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Traits:
+    """What a node's operator says of it. It never leaves the node in clear."""
+
+    priority: int = 1
+    """0 to PRIORITIES - 1."""
+    cost: int = COST_MAX
+    """0 to COST_MAX."""
+    latencies_ms: Mapping[str, float] = field(default_factory=dict)
+    """By region; a region that is not here is the farthest."""
+    quota: int = 0
+    """Replicas of one owner that this node takes; 0 for any number."""
+    owners: frozenset[str] = frozenset()
+    """Whose workloads it takes: accounts as the chain has them. Empty for everybody's."""
+    gives: Callable[[ObjectId, str], bool] = lambda workload, need: True
+    """Whether a workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
+    overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0
+    """What each container of a workload with that node selector takes of memory here, beside what it asks for."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CandidateState:
+    """What a node knows of itself at the moment of a round."""
+
+    left_over: float
+    """0 (nearly full) to below 1 (nearly empty), as :meth:`veil.fhe.ports.Encryptor.left_over` gives it."""
+    since_last_s: float
+    """Seconds since it was last given a replica of the workload's owner; infinite for never."""
+    holds_same: bool
+    """Whether it holds a replica of this generation of the workload already."""
+    held_of_owner: int
+    """Replicas of the workload's owner that it holds."""
+    owner: str = ""
+    """The workload's."""
+    closed: bool = False
+    """Whether the node takes nothing new for now, or nothing of that workload."""
+
+
+def manner_of(envelope: Envelope) -> Manner:
+    """How the coordinator hands out this workload's replicas."""
+    return APART if envelope.anti_affinity else _MANNERS.get(envelope.policy, FILL)
+
+
+def forbids(envelope: Envelope, traits: Traits, standing: CandidateState) -> bool:
+    """Whether this node may not take one more replica of that workload, whatever room it has. Asked again at each offer."""
+    if standing.closed or (envelope.anti_affinity and standing.holds_same):
+        return True
+    if traits.owners and standing.owner not in traits.owners:
+        return True
+    return traits.quota > 0 and standing.held_of_owner >= traits.quota
+
+
+def score(envelope: Envelope, traits: Traits, standing: CandidateState) -> float | None:
+    """0 (wanted most) to below NEVER, or NEVER; None for best-fit, which depends on what is asked, and nobody here knows that.
+
+    An unknown policy is NEVER: this node cannot say what it would mean.
+    """
+    if forbids(envelope, traits, standing):
+        return NEVER
+    match envelope.policy:
+        case "BinPack":
+            return None
+        case "Spread":
+            value = 1.0 - standing.left_over
+        case "PriorityRoundRobin":
+            value = (traits.priority + 2.0 ** (-standing.since_last_s / TURN_HALF_LIFE_S)) / PRIORITIES
+        case "LowestCost":
+            value = math.sqrt(traits.cost / COST_MAX)
+        case "LowestLatency":
+            value = math.sqrt(traits.latencies_ms.get(envelope.region, LATENCY_MAX_MS) / LATENCY_MAX_MS)
+        case _:
+            return NEVER
+    return min(max(value, 0.0), _LAST)

@@ -1,0 +1,1 @@
+"""The messages of placement: rounds, pads, renewals, holdings."""
