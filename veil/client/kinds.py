@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from urllib.parse import quote
 
 from veil.errors import ConfigInvalid
-from veil.types import Obj
+from veil.types import Obj as Obj
 
 GROUP = "veil.dev"
 VERSION = "v1alpha1"

@@ -7,7 +7,7 @@ and the second one is told AlreadyExists instead of making a twin. Scaling leave
 import re
 from typing import NamedTuple
 
-from veil.types import LABEL_WORKLOAD
+from veil.types import LABEL_WORKLOAD as LABEL_WORKLOAD
 
 LABEL_GENERATION = "veil.dev/generation"
 LABEL_REPLICA = "veil.dev/replica"

@@ -7,6 +7,7 @@ had to wait, or was missed while no home node was alive, begins late, and of sev
 from collections.abc import Collection
 from typing import NamedTuple
 
+from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB as LABEL_CRONJOB
 from veil.manifest.values.cron import CronSchedule
 from veil.types import Obj, rfc3339
 

@@ -8,7 +8,7 @@ import hashlib
 from collections.abc import Iterable, Mapping
 from ipaddress import IPv4Address
 
-from veil.manifest.network.service_addresses import POOL
+from veil.manifest.network.service_addresses import POOL as POOL
 
 NAMES_PORT = 7953
 """At the node's end of each link: whoever asks its port 53 for names is led here. That port may be another program's."""

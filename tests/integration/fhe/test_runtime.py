@@ -13,12 +13,12 @@ BOTH_WAYS = """
 import sys, tempfile
 from veil.fhe import frames, values
 from veil.fhe.evaluation import fourier_plan
-from veil.fhe.evaluation.epoch_circuits import Evaluations, LoadedCircuit
+from veil.fhe.evaluation.epoch_circuits import EpochCircuits, LoadedCircuit
 from veil.fhe.material import EpochMaterial
 
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
 demand, *telemetry = frames.unpack(material.known_input)
-evaluations, given, lean = Evaluations(material), [], []
+evaluations, given, lean = EpochCircuits(material), [], []
 with fourier_plan.pinned():
     for one in material.circuits:
         circuit = LoadedCircuit(one)

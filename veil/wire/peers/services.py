@@ -11,7 +11,8 @@ from msgspec import Meta, structs
 
 from veil.wire.codec import Message, encode
 from veil.wire.names import LABEL, Label
-from veil.wire.network_policies import NamespacePolicies, Port, Protocol
+from veil.wire.network_policies import NamespacePolicies, Protocol
+from veil.wire.network_policies import Port as Port
 from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Bytes16, Bytes32, Name, OptionalDigest, UInt
 from veil.wire.placement.rounds import Index
 from veil.wire.signed import Signed
