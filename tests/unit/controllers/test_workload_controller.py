@@ -31,7 +31,7 @@ def load() -> ModuleType:
 
 
 controller = load()
-KEY = controller.Key("shop", "web")
+KEY = controller.WorkloadName("shop", "web")
 
 
 class MemoryApi:
@@ -301,7 +301,7 @@ async def test_random_changes_come_to_rest(api: MemoryApi, reconciler: Any, seed
         else:
             api.workload(chance.randrange(5), generations[name], name)
         api.failures = chance.choice([0, 0, 0, 2, 9])
-        await reconciler.reconcile(controller.Key("shop", name))
+        await reconciler.reconcile(controller.WorkloadName("shop", name))
         if chance.random() < 0.5:
             api.ready()
     api.failures = 0
