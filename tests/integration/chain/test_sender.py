@@ -8,6 +8,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc
@@ -19,21 +20,6 @@ from veil.types import Address
 
 pytestmark = pytest.mark.chain
 NOBODY = Address("0x" + "22" * 20)
-
-
-class HandClock:
-    """Moves when it is set, and by ``step_s`` whenever it is read."""
-
-    def __init__(self, step_s: float = 0.0) -> None:
-        self.s = 0.0
-        self.step_s = step_s
-
-    def now_s(self) -> float:
-        return self.monotonic_s()
-
-    def monotonic_s(self) -> float:
-        self.s += self.step_s
-        return self.s
 
 
 @dataclass
@@ -124,11 +110,11 @@ async def test_one_that_became_too_cheap_while_it_was_forgotten_is_replaced(pool
 
 async def test_an_older_version_may_be_the_one_that_is_mined(pool: Pool) -> None:
     """By a miner who never heard of the replacement."""
-    clock = HandClock()
+    clock = HandClock(0.0)
     sending = asyncio.create_task(pool.sender(replace_after_s=1.0, check_every_s=60, clock=clock).send(NOBODY, b""))
     (first,) = await pool.until_waiting(1)
     raw = await pool.rpc.call(str, "eth_getRawTransactionByHash", first["hash"])
-    clock.s = 2.0  # once only: a second replacement would take the place of the first version again
+    clock.time_s = 2.0  # once only: a second replacement would take the place of the first version again
     async with asyncio.timeout(10):
         while (second := (await pool.until_waiting(1))[0])["hash"] == first["hash"]:
             await asyncio.sleep(0.02)
@@ -140,7 +126,7 @@ async def test_an_older_version_may_be_the_one_that_is_mined(pool: Pool) -> None
 
 async def test_fees_grow_within_bounds(pool: Pool) -> None:
     """Also when nothing is ever mined."""
-    clock = HandClock()
+    clock = HandClock(0.0)
     sending = asyncio.create_task(pool.sender(replace_after_s=0.05, deadline_s=1.5, clock=clock).send(NOBODY, b""))
     (first,) = await pool.until_waiting(1)
     clock.step_s = 0.06  # not before: the first version would be replaced before it is seen

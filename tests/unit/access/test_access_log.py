@@ -6,18 +6,9 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.access import log as access_log
 from veil.access.log import REPEATED_S, AccessLog
-
-
-class Clock:
-    time_s = 1_700_000_000.0
-
-    def now_s(self) -> float:
-        return self.time_s
-
-    def monotonic_s(self) -> float:
-        return self.time_s
 
 
 def lines(path: Path) -> list[dict[str, Any]]:
@@ -25,7 +16,7 @@ def lines(path: Path) -> list[dict[str, Any]]:
 
 
 def test_a_line_is_an_event_of_kubernetes_audit_log(tmp_path: Path) -> None:
-    log = AccessLog(tmp_path / "access.log", Clock())
+    log = AccessLog(tmp_path / "access.log", HandClock())
     on = {"resource": "workloads", "namespace": "shop", "name": "web"}
     log.note("patch", user="users", code=200, path="/apis/x", source="192.0.2.1", agent="kubectl", on=on)
     (event,) = lines(tmp_path / "access.log")
@@ -41,7 +32,7 @@ def test_a_line_is_an_event_of_kubernetes_audit_log(tmp_path: Path) -> None:
 
 
 def test_what_is_asked_again_and_again_is_noted_once_a_minute(tmp_path: Path) -> None:
-    clock = Clock()
+    clock = HandClock()
     log = AccessLog(tmp_path / "access.log", clock)
     for _ in range(int(2 * REPEATED_S)):
         log.note("create", user="local", code=200, path="/drain", again=False)
@@ -50,7 +41,7 @@ def test_what_is_asked_again_and_again_is_noted_once_a_minute(tmp_path: Path) ->
 
 
 def test_refusals_are_noted_more_and_more_rarely(tmp_path: Path) -> None:
-    log = AccessLog(tmp_path / "access.log", Clock())
+    log = AccessLog(tmp_path / "access.log", HandClock())
     for source in ("192.0.2.1", "192.0.2.2"):
         for _ in range(100):
             log.refused("get", path="/", source=source)
@@ -62,11 +53,11 @@ def test_refusals_are_noted_more_and_more_rarely(tmp_path: Path) -> None:
 def test_files_are_put_aside_and_the_oldest_goes(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(access_log, "FILE_MAX_BYTES", 1)
     monkeypatch.setattr(access_log, "FILES_KEPT", 3)
-    log = AccessLog(tmp_path / "access.log", Clock())
+    log = AccessLog(tmp_path / "access.log", HandClock())
     for number in range(5):
         if number == 3:  # the node was started again
             log.close()
-            log = AccessLog(tmp_path / "access.log", Clock())
+            log = AccessLog(tmp_path / "access.log", HandClock())
         log.note("create", user=str(number), code=201)
     names = ["access.log", "access.log.1", "access.log.2"]
     assert sorted(path.name for path in tmp_path.iterdir()) == names
@@ -74,7 +65,7 @@ def test_files_are_put_aside_and_the_oldest_goes(tmp_path: Path, monkeypatch: py
 
 
 def test_a_disk_that_takes_nothing_keeps_nobody_waiting(tmp_path: Path) -> None:
-    log = AccessLog(tmp_path / "missing" / "access.log", Clock())
+    log = AccessLog(tmp_path / "missing" / "access.log", HandClock())
     log.note("create", user="users", code=201)
     (tmp_path / "missing").mkdir()
     log.note("create", user="users", code=201)

@@ -10,6 +10,7 @@ from typing import Any, cast
 
 import pytest
 
+from tests.doubles.clocks import LoopClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.agent import Agent
 from veil.agent.grace import Grace
@@ -28,21 +29,6 @@ from veil.store.journal import RestartRow
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import ContainerResources, Resources
 from veil.wire.placement.rounds import InstanceStatus
-
-EPOCH_S = 1_700_000_000.0
-
-
-class LoopClock:
-    """The event loop's time, which looptime moves."""
-
-    jump_s = 0.0
-    """By how much the wall clock was set forward; back, when it is negative."""
-
-    def now_s(self) -> float:
-        return EPOCH_S + self.jump_s + asyncio.get_running_loop().time()
-
-    def monotonic_s(self) -> float:
-        return asyncio.get_running_loop().time()
 
 
 class SeededRandom:
@@ -193,7 +179,8 @@ class Host:
     """One machine: what survives an agent, and the agent of now."""
 
     def __init__(self, log_dir: Path) -> None:
-        self.machine = FakeMachine(LoopClock())
+        self.clock = LoopClock()
+        self.machine = FakeMachine(self.clock)
         self.journal = MemoryJournal()
         self.log_dir = log_dir
         self.heard: list[tuple[ReplicaKey, InstanceStatus]] = []
@@ -213,7 +200,7 @@ class Host:
         return Agent(
             self.runtime,
             self.journal,
-            LoopClock(),
+            self.clock,
             self.log_dir,
             lambda key, status: self.heard.append((key, status)),
             node=node,

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.containers import Containers
 from veil.agent.plan.keys import DesiredInstance, container_id, container_labels
@@ -15,14 +16,6 @@ pytestmark = pytest.mark.looptime
 
 KEY = ReplicaKey(ObjectId(bytes(32)), Generation(1), 0)
 ID = container_id(KEY, "main")
-
-
-class Clock:
-    def now_s(self) -> float:
-        return 1_700_000_000.0
-
-    def monotonic_s(self) -> float:
-        return 0.0
 
 
 class Ending(FakeRuntime):
@@ -47,7 +40,7 @@ class Ending(FakeRuntime):
 
 @pytest.fixture
 async def runtime(tmp_path: Any) -> Ending:
-    runtime = Ending(FakeMachine(Clock()))
+    runtime = Ending(FakeMachine(HandClock()))
     runtime.containers = Containers(runtime, "n1")
     await runtime.pull("i")
     labels = container_labels(KEY, "main", node="n1", grace_s=0, spec_digest="d")

@@ -12,6 +12,7 @@ import pytest
 from cryptography import x509
 
 from tests.doubles.api import FakeNode, a_node, an_instance
+from tests.doubles.clocks import HandClock
 from veil.api.access.authentication import ensure_token, review, rules
 from veil.api.access.rights import allowed, check_cordon, check_create, check_update
 from veil.api.access.tls import SERVER_DAYS, ensure_certificates, server_context
@@ -29,15 +30,8 @@ from veil.errors import ConfigInvalid, Forbidden, InvalidInput, NodeUnavailable,
 from veil.types import Address, LogOptions, SystemClock
 
 
-class FrozenClock:
-    def __init__(self, days: float) -> None:
-        self.days = days
-
-    def now_s(self) -> float:
-        return 1_800_000_000 + self.days * 86400
-
-    def monotonic_s(self) -> float:
-        return 0.0
+def on_day(days: float) -> HandClock:
+    return HandClock(1_800_000_000 + days * 86400)
 
 
 # certificates
@@ -48,33 +42,33 @@ def ends(path: Path) -> datetime:
 
 
 def test_certificates_are_kept_and_renewed_in_time_under_the_same_authority(tmp_path: Path) -> None:
-    files = ensure_certificates(tmp_path, ["node.example"], FrozenClock(0))
+    files = ensure_certificates(tmp_path, ["node.example"], on_day(0))
     before, authority = files.certificate.read_bytes(), files.ca_pem
-    assert ensure_certificates(tmp_path, ["node.example"], FrozenClock(300)).certificate.read_bytes() == before
-    renewed = ensure_certificates(tmp_path, ["node.example"], FrozenClock(SERVER_DAYS - 10))
+    assert ensure_certificates(tmp_path, ["node.example"], on_day(300)).certificate.read_bytes() == before
+    renewed = ensure_certificates(tmp_path, ["node.example"], on_day(SERVER_DAYS - 10))
     assert renewed.certificate.read_bytes() != before
     assert (renewed.ca_pem, ends(renewed.certificate) > ends(renewed.ca)) == (authority, False)
 
 
 def test_another_host_gets_another_certificate(tmp_path: Path) -> None:
-    before = ensure_certificates(tmp_path, ["a.example"], FrozenClock(0)).certificate.read_bytes()
-    after = ensure_certificates(tmp_path, ["a.example", "10.0.0.7"], FrozenClock(0)).certificate
+    before = ensure_certificates(tmp_path, ["a.example"], on_day(0)).certificate.read_bytes()
+    after = ensure_certificates(tmp_path, ["a.example", "10.0.0.7"], on_day(0)).certificate
     assert after.read_bytes() != before
     assert b"CERTIFICATE" in after.read_bytes()
 
 
 def test_keys_can_be_read_by_their_owner_only(tmp_path: Path) -> None:
-    ensure_certificates(tmp_path / "tls", [], FrozenClock(0))
+    ensure_certificates(tmp_path / "tls", [], on_day(0))
     ensure_token(tmp_path / "token")
     for path in (tmp_path / "tls" / "ca.key", tmp_path / "tls" / "server.key", tmp_path / "token"):
         assert path.stat().st_mode & 0o777 == 0o600
 
 
 def test_damaged_certificates_are_said_so(tmp_path: Path) -> None:
-    files = ensure_certificates(tmp_path, [], FrozenClock(0))
+    files = ensure_certificates(tmp_path, [], on_day(0))
     files.certificate.write_text("nonsense")
     with pytest.raises(ConfigInvalid, match="certificates"):
-        ensure_certificates(tmp_path, [], FrozenClock(0))
+        ensure_certificates(tmp_path, [], on_day(0))
 
 
 def test_a_token_stays_and_a_short_one_is_refused(tmp_path: Path) -> None:

@@ -10,6 +10,7 @@ from eth_utils.address import to_checksum_address
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
+from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.events.projector import follow
 from veil.chain.records import Right
@@ -61,16 +62,6 @@ class FakeContract:
         self.accused.append((peer, first, second))
 
 
-class LoopClock:
-    """The time of the running loop, which a test can have pass at once."""
-
-    def now_s(self) -> float:
-        return 1_800_000_000 + self.monotonic_s()
-
-    def monotonic_s(self) -> float:
-        return asyncio.get_running_loop().time()
-
-
 @dataclass
 class Node:
     identity: Identity
@@ -108,7 +99,7 @@ class Node:
             signer=self.signer,
             mesh=self.mesh,
             projection=self.projection,
-            clock=LoopClock(),
+            clock=LoopClock(1_800_000_000.0),
         )
 
     async def end(self) -> None:

@@ -2,28 +2,18 @@
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.console.sessions import IDLE_S, LASTS_S, TICKET_S, Halves, LoginSessions
 from veil.types import SystemRandom
 
 
-class Clock:
-    def __init__(self) -> None:
-        self.time_s = 1000.0
-
-    def now_s(self) -> float:
-        return self.time_s
-
-    def monotonic_s(self) -> float:
-        return self.time_s
+@pytest.fixture
+def clock() -> HandClock:
+    return HandClock(1000.0)
 
 
 @pytest.fixture
-def clock() -> Clock:
-    return Clock()
-
-
-@pytest.fixture
-def sessions(clock: Clock) -> LoginSessions[str]:
+def sessions(clock: HandClock) -> LoginSessions[str]:
     return LoginSessions(clock, SystemRandom())
 
 
@@ -41,7 +31,7 @@ def test_both_halves_are_needed_and_of_one_session(sessions: LoginSessions[str])
         assert not sessions.find(wrong)
 
 
-def test_a_session_ends_however_much_it_is_used(sessions: LoginSessions[str], clock: Clock) -> None:
+def test_a_session_ends_however_much_it_is_used(sessions: LoginSessions[str], clock: HandClock) -> None:
     used, until_s = opened(sessions, sessions.ticket("node-1")), clock.time_s + LASTS_S
     while clock.time_s <= until_s:
         assert sessions.find(used)
@@ -59,7 +49,7 @@ def test_who_uses_a_ticket_again_gets_nothing_and_ends_the_first_session(session
     assert sessions.find(other)
 
 
-def test_tickets_and_sessions_end(sessions: LoginSessions[str], clock: Clock) -> None:
+def test_tickets_and_sessions_end(sessions: LoginSessions[str], clock: HandClock) -> None:
     late, used = sessions.ticket("node-1"), opened(sessions, sessions.ticket("node-1"))
     clock.time_s += TICKET_S + 1
     assert sessions.open(late) is None

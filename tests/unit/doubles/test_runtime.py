@@ -4,25 +4,15 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
 from veil.errors import ContainerFailed, ImageUnavailable, RuntimeUnavailable
 from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, Runtime, RuntimeEvent
 
 
-class Clock:
-    def __init__(self) -> None:
-        self.time_s = 100.0
-
-    def now_s(self) -> float:
-        return self.time_s
-
-    def monotonic_s(self) -> float:
-        return self.time_s
-
-
 @pytest.fixture
 def machine() -> FakeMachine:
-    return FakeMachine(Clock())
+    return FakeMachine(HandClock(100.0))
 
 
 def spec(tmp_path: Path, id: str = "a", *command: str) -> ContainerSpec:

@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.config import MeshLimits
 from veil.mesh.budget import Bucket, Buckets
 from veil.mesh.meshd.handshake_limit import PEER_BURST, TOTAL_BURST, HandshakeLimit
@@ -10,22 +11,14 @@ LIMITS = MeshLimits()
 ADDRESS_BURST, ADDRESS_PER_S = LIMITS.handshake_burst, LIMITS.handshakes_per_s
 
 
-class Clock:
-    def __init__(self) -> None:
-        self.now_s = 100.0
-
-    def __call__(self) -> float:
-        return self.now_s
-
-
 @pytest.fixture
 def clock():
-    return Clock()
+    return HandClock(100.0)
 
 
 @pytest.fixture
 def door(clock):
-    return HandshakeLimit(clock, LIMITS)
+    return HandshakeLimit(clock.monotonic_s, LIMITS)
 
 
 def test_a_bucket_empties_fills_again_and_never_overflows():
@@ -46,10 +39,10 @@ def test_who_spends_more_than_there_is_owes_time():
 
 
 def test_full_buckets_are_forgotten_first_and_the_number_is_bounded(clock):
-    buckets = Buckets(1, 1.0, 3, clock)
+    buckets = Buckets(1, 1.0, 3, clock.monotonic_s)
     for key in "abc":
         buckets.take(key)
-    clock.now_s += 5
+    clock.time_s += 5
     buckets.take("b")
     buckets.take("d")
     assert len(buckets) == 2
@@ -63,7 +56,7 @@ def test_an_address_that_only_fails_is_refused_and_others_are_not(door, clock):
     assert sum(door.admit("192.0.2.1") for _ in range(10_000)) == ADDRESS_BURST
     assert door.refused == 10_000 - ADDRESS_BURST
     assert door.admit("192.0.2.2")
-    clock.now_s += 10
+    clock.time_s += 10
     assert sum(door.admit("192.0.2.1") for _ in range(100)) == 10 * ADDRESS_PER_S
 
 

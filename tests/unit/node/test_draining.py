@@ -4,21 +4,12 @@ from dataclasses import dataclass, field
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.errors import Conflict, Forbidden, NotFound
 from veil.node.draining import ASKED_S, TURN_S, Draining
 from veil.store.journal import Binding
 from veil.types import Generation, Obj, ObjectId, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
-
-
-class VirtualClock:
-    time = 1000.0
-
-    def now_s(self) -> float:
-        return self.time
-
-    def monotonic_s(self) -> float:
-        return self.time
 
 
 @dataclass
@@ -63,7 +54,7 @@ class Drained:
     """A node with three replicas."""
 
     def __init__(self) -> None:
-        self.clock = VirtualClock()
+        self.clock = HandClock(1000.0)
         self.placed = FakePlaced([binding(0), binding(1), binding(2)])
         self.status = "Cordoned"
         self.belongs = False
@@ -130,7 +121,7 @@ async def test_one_that_cannot_go_does_not_hold_up_the_others(drained: Drained) 
     drained.ask()
     drained.placed.hindrances[binding(0).key] = "NoNodeFits"
     for _ in range(2):
-        drained.clock.time += TURN_S / 2
+        drained.clock.time_s += TURN_S / 2
         drained.ask()
     assert drained.moving == [0, 1]
     assert drained.left()[0] == ("web-1-0", "Moving", "NoNodeFits")
@@ -138,7 +129,7 @@ async def test_one_that_cannot_go_does_not_hold_up_the_others(drained: Drained) 
 
 async def test_it_ends_when_nobody_asks_any_more_or_the_node_is_uncordoned(drained: Drained) -> None:
     drained.ask()
-    drained.clock.time += ASKED_S + 1
+    drained.clock.time_s += ASKED_S + 1
     drained.draining.sync(off_duty=False)
     assert drained.moving == []
     drained.ask()
@@ -202,7 +193,7 @@ def test_outside_its_hours_a_node_is_drained_without_being_asked(drained: Draine
     drained.status = "Active"
     drained.draining.sync(off_duty=True)
     assert drained.moving == [0]
-    drained.clock.time += TURN_S
+    drained.clock.time_s += TURN_S
     drained.draining.sync(off_duty=True)
     assert drained.moving == [0, 1]
     drained.draining.sync(off_duty=False)

@@ -7,6 +7,7 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.agent.warnings import InstanceWarnings
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.image_grants import LOOK_S, ImagesGiven
@@ -14,16 +15,6 @@ from veil.runtime.images.reference import parse_reference
 from veil.runtime.images.registries import Registries
 
 PUBLIC, PRIVATE = parse_reference("93.184.215.14/a:1"), parse_reference("10.1.2.3/b:1")
-
-
-class VirtualClock:
-    time = 1000.0
-
-    def now_s(self) -> float:
-        return self.time
-
-    def monotonic_s(self) -> float:
-        return self.time
 
 
 @pytest.fixture
@@ -35,12 +26,12 @@ def logins(tmp_path: Path) -> Path:
 
 
 async def test_registries_and_logins_that_others_no_longer_have_are_named(logins: Path) -> None:
-    clock, standing = VirtualClock(), Mock(spec=InstanceWarnings)
+    clock, standing = HandClock(1000.0), Mock(spec=InstanceWarnings)
     standing.others_images.return_value = {PUBLIC: ["shop/web-1-0"], PRIVATE: ["shop/db-1-0", "bank/db-1-0"]}
     given = ImagesGiven(standing, Registries(logins=logins), clock)
     assert await given.check() == "10.1.2.3 (shop/db-1-0, bank/db-1-0)"
     standing.others_images.return_value = {PUBLIC: ["shop/web-1-0"]}
-    clock.time += LOOK_S
+    clock.time_s += LOOK_S
     assert await given.check() == ConditionVerdict(True, "LoginNotShared", "93.184.215.14 (shop/web-1-0)")
     shared = ImagesGiven(standing, Registries(logins=logins, shared=True), clock)
     assert await shared.check() == ""

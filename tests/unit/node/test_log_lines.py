@@ -8,22 +8,16 @@ from collections.abc import Iterator
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.errors import MeshUnavailable
 from veil.node.conditions import faults
 from veil.node.conditions.faults import Faults
 from veil.node.log_lines import BURST, QUIET_S, Json, Sparing
 
 
-class VirtualClock:
-    time_s = 100.0
-
-    def __call__(self) -> float:
-        return self.time_s
-
-
 @pytest.fixture
-def clock() -> VirtualClock:
-    return VirtualClock()
+def clock() -> HandClock:
+    return HandClock(100.0)
 
 
 class Kept(logging.Handler):
@@ -36,10 +30,10 @@ class Kept(logging.Handler):
 
 
 @pytest.fixture
-def log(clock: VirtualClock) -> Iterator[tuple[logging.Logger, list[str], Faults]]:
+def log(clock: HandClock) -> Iterator[tuple[logging.Logger, list[str], Faults]]:
     """A logger, what is written of it, and what is remembered."""
-    logger, kept, found = logging.getLogger("veil.test"), Kept(), Faults(clock)
-    kept.addFilter(Sparing(clock))
+    logger, kept, found = logging.getLogger("veil.test"), Kept(), Faults(clock.monotonic_s)
+    kept.addFilter(Sparing(clock.monotonic_s))
     logger.setLevel(logging.INFO)
     for handler in (kept, found):
         logger.addHandler(handler)
@@ -51,7 +45,7 @@ def log(clock: VirtualClock) -> Iterator[tuple[logging.Logger, list[str], Faults
 Log = tuple[logging.Logger, list[str], Faults]
 
 
-def test_the_same_text_comes_once_a_second(log: Log, clock: VirtualClock) -> None:
+def test_the_same_text_comes_once_a_second(log: Log, clock: HandClock) -> None:
     logger, lines, _ = log
     for _ in range(351):
         logger.info("meshd: the same")
@@ -59,7 +53,7 @@ def test_the_same_text_comes_once_a_second(log: Log, clock: VirtualClock) -> Non
     assert lines == ["meshd: the same", "meshd: the same (and 349 lines like this one)"]
 
 
-def test_a_text_that_keeps_coming_comes_ever_more_rarely(log: Log, clock: VirtualClock) -> None:
+def test_a_text_that_keeps_coming_comes_ever_more_rarely(log: Log, clock: HandClock) -> None:
     logger, lines, _ = log
     for _ in range(600):
         logger.info("containerd does not answer")
@@ -70,7 +64,7 @@ def test_a_text_that_keeps_coming_comes_ever_more_rarely(log: Log, clock: Virtua
     assert len(lines) <= 23
 
 
-def test_warnings_that_differ_come_in_bursts_and_then_once_a_second(log: Log, clock: VirtualClock) -> None:
+def test_warnings_that_differ_come_in_bursts_and_then_once_a_second(log: Log, clock: HandClock) -> None:
     logger, lines, _ = log
     for number in range(1000):
         logger.warning("round %d failed", number)
@@ -102,7 +96,7 @@ def test_json_is_one_object_a_line_with_the_traceback() -> None:
     assert told["time"][19] == "."
 
 
-def test_what_nobody_foresaw_is_a_problem_for_a_while(log: Log, clock: VirtualClock) -> None:
+def test_what_nobody_foresaw_is_a_problem_for_a_while(log: Log, clock: HandClock) -> None:
     logger, _, found = log
     logger.error("away", exc_info=MeshUnavailable("away"))
     assert found.problem == ""
@@ -118,11 +112,11 @@ def test_what_nobody_foresaw_is_a_problem_for_a_while(log: Log, clock: VirtualCl
     assert found.problem == ""
 
 
-async def test_a_task_whose_result_nobody_takes_is_one_too(clock: VirtualClock) -> None:
+async def test_a_task_whose_result_nobody_takes_is_one_too(clock: HandClock) -> None:
     async def fails() -> None:
         raise KeyError("config")
 
-    found = Faults(clock)
+    found = Faults(clock.monotonic_s)
     logging.getLogger().addHandler(found)
     try:
         asyncio.get_running_loop().create_task(fails())

@@ -6,7 +6,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node.world import OPERATOR, LoopClock, World
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.world import OPERATOR, World
 from veil import __version__, metrics
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
@@ -185,12 +186,12 @@ async def test_it_catches_up_says_so_and_notices_silence(world: World) -> None:
     ("ahead_s", "said"), [(0, ""), (-100, ""), (100, ""), (121, "clock is behind"), (-121, "clock is ahead")]
 )
 async def test_a_clock_that_differs_from_the_chains_is_noticed(world: World, ahead_s: int, said: str) -> None:
-    class Clock(LoopClock):
+    class BesideTheChain(LoopClock):
         def now_s(self) -> float:
             tip = world.projection.tip()
             return (tip.timestamp_s if tip else 0) - ahead_s
 
-    follower = ChainFollower(world.chain, world.projection, Clock())
+    follower = ChainFollower(world.chain, world.projection, BesideTheChain())
     assert follower.clock_problem == "", "nothing was heard yet"
     task = asyncio.create_task(follower.run())
     await world.chain.register_node(world.identity.peer_id, OPERATOR)

@@ -1,6 +1,5 @@
 """One node's stores, a fake chain and a fake mesh, without the loops between them: tests move each part by hand."""
 
-import asyncio
 import itertools
 import random
 from dataclasses import dataclass, field, replace
@@ -8,6 +7,7 @@ from typing import Any
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
+from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import leads_away, parse_place
@@ -29,16 +29,6 @@ OPERATOR = Address("0x" + "11" * 20)
 HELLO = object_id("default", "hello")
 FIGURES = Resources(containers={"main": ContainerResources(cpu_milli=250, memory_bytes=64 << 20)})
 TEMPLATE = {"containers": [{"name": "main", "image": "busybox"}]}
-
-
-class LoopClock:
-    """The event loop's time, which looptime moves."""
-
-    def now_s(self) -> float:
-        return 1_700_000_000.0 + asyncio.get_running_loop().time()
-
-    def monotonic_s(self) -> float:
-        return asyncio.get_running_loop().time()
 
 
 class SeededRandom:

@@ -6,6 +6,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import a_workload, an_instance
+from tests.doubles.clocks import HandClock
 from tests.unit.objects.world import HELLO, cluster, envelope_of, valid
 from veil.manifest.ending import ended
 from veil.node.instances.endings import Endings
@@ -17,17 +18,6 @@ from veil.types import Obj
 from veil.wire.objects import KINDS, LABELS_MAX
 
 AT_S = 1_700_000_000
-
-
-class Clock:
-    def __init__(self) -> None:
-        self.at_s = float(AT_S)
-
-    def now_s(self) -> float:
-        return self.at_s
-
-    def monotonic_s(self) -> float:
-        return self.at_s
 
 
 @pytest.fixture
@@ -63,7 +53,7 @@ async def test_pausing_and_running_fewer_at_a_time_are_no_new_template(world: An
 
 
 async def test_work_that_has_ended_is_recorded_and_deleted_in_time(world: Any) -> None:
-    node, clock, mine = world.first, Clock(), [True]
+    node, clock, mine = world.first, HandClock(float(AT_S)), [True]
     endings = Endings(node.store, clock, acts=lambda of: mine[0], apply=node.writer.apply, delete=node.writer.delete)
     made = await written(world, a_job(ttlSecondsAfterFinished=60))
     before = envelope_of(node)
@@ -85,10 +75,10 @@ async def test_work_that_has_ended_is_recorded_and_deleted_in_time(world: Any) -
     assert (ended(seen), desired_of(seen).is_over) == ((1, 1, "AllSucceeded", AT_S), True)
     node.store.put({**made, "metadata": {**made["metadata"], "generation": 2}, "status": seen["status"]})
     blocks = len(world.ledger.blocks)
-    clock.at_s += 59
+    clock.time_s += 59
     await endings.sync()
     assert len(world.ledger.blocks) == blocks, "it is written once"
-    clock.at_s += 1
+    clock.time_s += 1
     await endings.sync()
     assert node.projection.object(KINDS["Workload"], HELLO) is None
 
@@ -101,7 +91,7 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
         deleted.append(run["metadata"]["name"])
         return True
 
-    endings = Endings(node.store, Clock(), acts=lambda of: True, apply=node.writer.apply, delete=delete)
+    endings = Endings(node.store, HandClock(float(AT_S)), acts=lambda of: True, apply=node.writer.apply, delete=delete)
     for called, cronjob in ((name, "backup"), ("hello", "backup"), ("kept-29500000", "kept")):
         run = a_job()
         run["metadata"] = {"name": called, "namespace": "default", "generation": 1, "labels": {LABEL_CRONJOB: cronjob}}
@@ -117,7 +107,9 @@ async def test_runs_go_with_their_cronjob_whoever_acted_for_it(world: Any) -> No
 
 async def test_a_workload_whose_labels_leave_no_room_stays_as_it_is(world: Any) -> None:
     node = world.first
-    endings = Endings(node.store, Clock(), acts=lambda of: True, apply=node.writer.apply, delete=node.writer.delete)
+    endings = Endings(
+        node.store, HandClock(float(AT_S)), acts=lambda of: True, apply=node.writer.apply, delete=node.writer.delete
+    )
     full = a_job()
     del full["spec"]["parallelism"]
     full["metadata"]["labels"] = {f"a{number}": "" for number in range(LABELS_MAX)}

@@ -2,7 +2,8 @@
 
 import pytest
 
-from tests.unit.placement.simulator.doubles import StaticView, VirtualClock, identity_of, key_epoch_of
+from tests.doubles.clocks import HandClock
+from tests.unit.placement.simulator.doubles import StaticView, identity_of, key_epoch_of
 from veil.mesh.ports import Member, PeerState
 from veil.placement.cut_off import CutOff
 
@@ -22,14 +23,14 @@ class Mesh:
 def seen():
     """Four nodes, three of them the committee, of which two decide; this one is in it."""
     peers = [identity_of(number).peer_id for number in range(4)]
-    mesh, clock = Mesh(peers), VirtualClock()
+    mesh, clock = Mesh(peers), HandClock(1_000_000.0)
     view = StaticView(peers, key_epoch=key_epoch_of(peers[:3], 2))
     return mesh, clock, view, CutOff(mesh, view, clock, patience_s=PATIENCE_S)
 
 
 def later(clock, seconds, cut_off):
     cut_off()
-    clock.time += seconds
+    clock.time_s += seconds
     return cut_off()
 
 

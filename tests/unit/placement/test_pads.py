@@ -5,6 +5,7 @@ from random import Random
 import msgspec
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.fhe import PADS
 from tests.unit.placement.simulator.doubles import (
     CLUSTER,
@@ -12,7 +13,6 @@ from tests.unit.placement.simulator.doubles import (
     DiceRandom,
     Liveness,
     StaticView,
-    VirtualClock,
     identity_of,
     key_epoch_of,
     parts_of,
@@ -58,7 +58,7 @@ class Pair:
     """One candidate and one member that holds its pads."""
 
     def __init__(self, tmp_path):
-        self.clock = VirtualClock()
+        self.clock = HandClock(1_000_000.0)
         self.own = OwnPads(local_of(CANDIDATE, self.clock))
         self.member = local_of(identity_of(0), self.clock)
         self.files = PadFiles(tmp_path / "pads")
@@ -167,19 +167,19 @@ def test_pads_wait_until_enough_members_hold_them(pair) -> None:
     assert pair.own.take(1) is None
     pair.own.local.liveness.dead.add(COMMITTEE[2])
     assert pair.own.take(1) is not None
-    pair.clock.time += ASKED_AGAIN_S
+    pair.clock.time_s += ASKED_AGAIN_S
     assert pair.own.tick() == [], "who is gone is not asked"
     pair.own.local.liveness.dead.clear()
     assert asked(pair.own.tick()) == {COMMITTEE[2]}
     assert pair.own.tick() == []
-    pair.clock.time += ASKED_AGAIN_S
+    pair.clock.time_s += ASKED_AGAIN_S
     assert asked(pair.own.tick()) == {COMMITTEE[2]}, "those that do not hold it are asked again"
 
 
 def test_nobody_waits_for_ever_for_a_member_that_was_never_heard(pair) -> None:
     """After a power cut it is not held dead: nobody saw it alive."""
     _, batch, _ = pair.make()
-    pair.clock.time += PATIENCE_S
+    pair.clock.time_s += PATIENCE_S
     assert pair.own.problem == ""
     pair.own.on_held(COMMITTEE[0], batch)
     assert pair.own.take(1) is None, "one member cannot decrypt"
@@ -213,7 +213,7 @@ def test_a_batch_that_did_not_come_about_is_made_later(pair) -> None:
     assert pair.own.tick() == [MakePads(1)]
     assert pair.own.on_made(1, Digest(bytes(32)), None) == []
     assert pair.own.tick() == []
-    pair.clock.time += FAILED_S
+    pair.clock.time_s += FAILED_S
     assert pair.own.tick() == [MakePads(1)]
 
 
@@ -271,7 +271,7 @@ def test_a_member_asks_again_for_what_does_not_come_and_then_gives_up(pair) -> N
     pair.ask(CANDIDATE.peer_id, batch)
     assert pair.held.on_content(batch, None) == []
     assert pair.held.tick() == [FetchContent(batch)]
-    pair.clock.time += WANTED_S + 1
+    pair.clock.time_s += WANTED_S + 1
     assert pair.held.tick() == []
 
 
@@ -289,5 +289,5 @@ def test_a_flood_of_batches_is_bounded(pair) -> None:
     assert checked == CHECKED_MAX
     other = COMMITTEE[1]
     assert pair.ask(other, bytes(32))[1] == [FetchContent(Digest(bytes(32)))], "others are served"
-    pair.clock.time += CHECKED_WITHIN_S + 1
+    pair.clock.time_s += CHECKED_WITHIN_S + 1
     assert pair.ask(CANDIDATE.peer_id, b"\1" * 32)[1] == [FetchContent(Digest(b"\1" * 32))]

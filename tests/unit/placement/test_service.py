@@ -8,8 +8,9 @@ import pytest
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
+from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.faults import Drop
-from tests.unit.placement.simulator.cluster import Cluster, LoopClock
+from tests.unit.placement.simulator.cluster import Cluster
 from tests.unit.placement.simulator.doubles import GIB, identity_of
 from veil.chain.administration import TURN_S
 from veil.errors import StorageUnavailable, VeilError

@@ -6,22 +6,12 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.errors import DigestMismatch, LimitExceeded, StorageUnavailable
 from veil.store.transcripts import BLOCK_BYTES, TRANSCRIPT_RETENTION_S, TRANSCRIPTS_MAX_BYTES, Transcripts
 from veil.types import Digest, RoundId
 from veil.wire.placement.rounds import Transcript
 from veil.wire.signed import Signed
-
-
-class Clock:
-    def __init__(self) -> None:
-        self.s = 1_700_000_000.0
-
-    def now_s(self) -> float:
-        return self.s
-
-    def monotonic_s(self) -> float:
-        return self.s
 
 
 def a_round(number: int) -> RoundId:
@@ -42,16 +32,16 @@ def a_transcript(seed: int, size_bytes: int = 100) -> Transcript:
 
 
 @pytest.fixture
-def clock() -> Clock:
-    return Clock()
+def clock() -> HandClock:
+    return HandClock()
 
 
 @pytest.fixture
-def kept(tmp_path: Path, clock: Clock) -> Transcripts:
+def kept(tmp_path: Path, clock: HandClock) -> Transcripts:
     return Transcripts(tmp_path / "transcripts", clock)
 
 
-def test_a_transcript_comes_back_also_after_a_restart(kept: Transcripts, tmp_path: Path, clock: Clock) -> None:
+def test_a_transcript_comes_back_also_after_a_restart(kept: Transcripts, tmp_path: Path, clock: HandClock) -> None:
     mine, theirs = a_transcript(1), a_transcript(2)
     kept.keep(a_round(1), "member", mine)
     kept.keep(a_round(1), "coordinator", theirs)
@@ -72,14 +62,14 @@ def test_files_are_the_owners_alone(kept: Transcripts, tmp_path: Path) -> None:
 
 
 def test_what_is_older_than_the_retention_goes_also_what_was_kept_before_a_restart(
-    kept: Transcripts, tmp_path: Path, clock: Clock
+    kept: Transcripts, tmp_path: Path, clock: HandClock
 ) -> None:
     kept.keep(a_round(1), "member", a_transcript(1))
-    clock.s += TRANSCRIPT_RETENTION_S - 1
+    clock.time_s += TRANSCRIPT_RETENTION_S - 1
     kept.keep(a_round(2), "member", a_transcript(2))
     kept.prune()
     assert kept.find(a_round(1), "member") is not None
-    clock.s += 2
+    clock.time_s += 2
     again = Transcripts(tmp_path / "transcripts", clock)
     again.prune()
     assert again.find(a_round(1), "member") is None
@@ -87,11 +77,11 @@ def test_what_is_older_than_the_retention_goes_also_what_was_kept_before_a_resta
     assert len(list((tmp_path / "transcripts").iterdir())) == 1
 
 
-def test_the_retention_is_that_of_the_policy_of_the_moment(tmp_path: Path, clock: Clock) -> None:
+def test_the_retention_is_that_of_the_policy_of_the_moment(tmp_path: Path, clock: HandClock) -> None:
     retention_s = 100.0
     kept = Transcripts(tmp_path, clock, retention_s=lambda: retention_s)
     kept.keep(a_round(1), "member", a_transcript(1))
-    clock.s += 50
+    clock.time_s += 50
     kept.prune()
     assert kept.find(a_round(1), "member") is not None
     retention_s = 10.0
@@ -99,10 +89,10 @@ def test_the_retention_is_that_of_the_policy_of_the_moment(tmp_path: Path, clock
     assert kept.find(a_round(1), "member") is None
 
 
-def test_the_oldest_go_when_there_is_no_room(tmp_path: Path, clock: Clock) -> None:
+def test_the_oldest_go_when_there_is_no_room(tmp_path: Path, clock: HandClock) -> None:
     kept = Transcripts(tmp_path, clock, max_bytes=3 * BLOCK_BYTES)
     for number in range(5):
-        clock.s += 1
+        clock.time_s += 1
         kept.keep(a_round(number), "member", a_transcript(number))
         assert kept.total_bytes <= 3 * BLOCK_BYTES
     assert [number for number in range(5) if kept.find(a_round(number), "member")] == [2, 3, 4]
@@ -122,7 +112,7 @@ def test_a_transcript_of_the_same_round_replaces_the_one_before(kept: Transcript
 
 
 @pytest.mark.parametrize("seed", range(20))
-def test_a_damaged_file_is_named_and_not_used(kept: Transcripts, tmp_path: Path, clock: Clock, seed: int) -> None:
+def test_a_damaged_file_is_named_and_not_used(kept: Transcripts, tmp_path: Path, clock: HandClock, seed: int) -> None:
     kept.keep(a_round(1), "member", a_transcript(1))
     (file,) = (tmp_path / "transcripts").iterdir()
     content = bytearray(file.read_bytes())
@@ -138,7 +128,7 @@ def test_a_damaged_file_is_named_and_not_used(kept: Transcripts, tmp_path: Path,
         assert caught.value.hint
 
 
-def test_what_a_crash_left_half_written_is_gone_after_a_restart(kept: Transcripts, tmp_path: Path, clock: Clock) -> None:
+def test_what_a_crash_left_half_written_is_gone_after_a_restart(kept: Transcripts, tmp_path: Path, clock: HandClock) -> None:
     (tmp_path / "transcripts" / "abc.member.new").write_bytes(b"half")
     (tmp_path / "transcripts" / "notes.txt").write_text("somebody's")
     again = Transcripts(tmp_path / "transcripts", clock)
@@ -154,4 +144,4 @@ def test_a_disk_that_takes_nothing_is_an_error_with_a_name(kept: Transcripts, tm
         kept.keep(a_round(1), "member", a_transcript(1))
     (tmp_path / "file").write_text("no directory")
     with pytest.raises(StorageUnavailable):
-        Transcripts(tmp_path / "file", Clock())
+        Transcripts(tmp_path / "file", HandClock())

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.agent.logs import container_logs as rotating
 from veil.agent.logs import reader as module
 from veil.agent.logs.container_logs import LOG_MAX_BYTES, Logs, rotate
@@ -19,22 +20,9 @@ from veil.types import LogOptions
 NOW = 1_700_000_000.0
 
 
-class HandClock:
-    """Moved by hand."""
-
-    def __init__(self) -> None:
-        self.s = NOW
-
-    def now_s(self) -> float:
-        return self.s
-
-    def monotonic_s(self) -> float:
-        return self.s
-
-
 @pytest.fixture
 def clock() -> HandClock:
-    return HandClock()
+    return HandClock(NOW)
 
 
 @pytest.fixture
@@ -84,9 +72,9 @@ async def test_the_last_lines_of_a_large_file(logs: Logs, monkeypatch: pytest.Mo
 
 def write_at(logs: Logs, clock: HandClock, after_s: float, data: bytes, stream: str = "stdout") -> None:
     """As if it was written then, and the agent looked at once."""
-    clock.s = NOW + after_s
+    clock.time_s = NOW + after_s
     write(logs, data, stream)
-    logs.observe(clock.s)
+    logs.observe(clock.time_s)
 
 
 async def test_since_goes_by_line(logs: Logs, clock: HandClock) -> None:
@@ -97,7 +85,7 @@ async def test_since_goes_by_line(logs: Logs, clock: HandClock) -> None:
     assert await read(logs, since_s=25, tail_lines=1) == b"90\ne90\n"
     assert await read(logs, since_s=0) == b"90\ne90\n"
     assert (await read(logs, since_s=1000)).count(b"\n") == 20
-    clock.s += 60
+    clock.time_s += 60
     assert await read(logs, since_s=25) == b""
     write(logs, b"not noted yet\n")
     assert await read(logs, since_s=25) == b"not noted yet\n"
@@ -138,12 +126,12 @@ async def test_a_line_longer_than_a_piece_has_one_time(logs: Logs, clock: HandCl
 async def test_what_was_written_without_an_agent_has_the_time_of_the_next_ones_look(logs: Logs, clock: HandClock) -> None:
     write_at(logs, clock, 0, b"one\n")
     write(logs, b"two\n")
-    clock.s = NOW + 100
+    clock.time_s = NOW + 100
     later = Logs(logs.paths.root, clock)
     later.adopt()
-    later.observe(clock.s)
-    clock.s = NOW + 200
-    later.observe(clock.s)
+    later.observe(clock.time_s)
+    clock.time_s = NOW + 200
+    later.observe(clock.time_s)
     expected = b"2023-11-14T22:13:20.000000Z one\n2023-11-14T22:15:00.000000Z two\n"
     assert await read(later, timestamps=True) == expected
 
@@ -166,7 +154,7 @@ async def test_times_go_on_after_a_rotation(logs: Logs, clock: HandClock, monkey
     before, after = b"2023-11-14T22:13:20.000000Z before\n", b"2023-11-14T22:13:30.000000Z ab\n"
     assert await read(logs, timestamps=True) == before + after
     assert await read(logs, timestamps=True, since_s=5) == after
-    clock.s += 1
+    clock.time_s += 1
     assert tend(logs) == 0
     monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 2)
     assert tend(logs) == 1
@@ -252,7 +240,7 @@ async def test_since_and_timestamps_reach_into_rotated_files(
     assert await read(logs, since_s=5) == b"f\n"
     assert await read(logs, since_s=25, tail_lines=2) == b"e\nf\n"
     assert await read(logs, since_s=5, tail_lines=4) == b"f\n"
-    clock.s += 60
+    clock.time_s += 60
     assert await read(logs, since_s=5) == b""
 
 

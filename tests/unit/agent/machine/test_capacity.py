@@ -9,20 +9,10 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
+from tests.doubles.clocks import HandClock
 from veil.agent.machine import capacity as module
 from veil.agent.machine.capacity import EXPIRED_MAX, MeasuredCapacity, measure_machine
 from veil.types import Figures
-
-
-class HandClock:
-    def __init__(self) -> None:
-        self.time_s = 0.0
-
-    def now_s(self) -> float:
-        return self.time_s
-
-    def monotonic_s(self) -> float:
-        return self.time_s
 
 
 def figures(cpu: int = 0, memory: int = 0, disk: int = 0, gpu: int = 0) -> Figures:
@@ -32,7 +22,7 @@ def figures(cpu: int = 0, memory: int = 0, disk: int = 0, gpu: int = 0) -> Figur
 def made(clock: HandClock | None = None, *, share: float = 1.0, reserve: Figures | None = None, **more: Any) -> MeasuredCapacity:
     machine = figures(4000, 8000, 10_000, 2)
     return MeasuredCapacity(
-        clock or HandClock(),
+        clock or HandClock(0.0),
         Path(),
         share=share,
         reserve=reserve or figures(100, 1000, 500),
@@ -56,7 +46,7 @@ def test_what_else_is_on_the_disk_is_not_free() -> None:
     machine = figures(4000, 8000, 10_000, 2)
     nothing = figures()
     capacity = MeasuredCapacity(
-        HandClock(), Path(), share=0.5, reserve=nothing, measure=lambda path: machine, disk_taken=lambda: taken["bytes"]
+        HandClock(0.0), Path(), share=0.5, reserve=nothing, measure=lambda path: machine, disk_taken=lambda: taken["bytes"]
     )
     assert capacity.free() == figures(2000, 4000, 3000, 1)
     assert not capacity.reserve("a", figures(disk=3001), 10)
@@ -110,7 +100,7 @@ def test_every_figure_is_checked_exactly(field: str) -> None:
 
 
 def test_a_promise_ends_by_itself_unless_confirmed() -> None:
-    clock = HandClock()
+    clock = HandClock(0.0)
     capacity = made(clock)
     assert capacity.reserve("a", figures(1000), 10)
     assert capacity.reserve("b", figures(1000), 10)
@@ -122,7 +112,7 @@ def test_a_promise_ends_by_itself_unless_confirmed() -> None:
 
 
 def test_a_late_confirmation_counts_all_the_same() -> None:
-    clock = HandClock()
+    clock = HandClock(0.0)
     capacity = made(clock)
     assert capacity.reserve("a", figures(3900), 10)
     clock.time_s = 11
@@ -151,7 +141,7 @@ def test_reserving_again_replaces_and_a_refusal_changes_nothing() -> None:
 
 
 def test_a_confirmed_promise_stays_confirmed() -> None:
-    clock = HandClock()
+    clock = HandClock(0.0)
     capacity = made(clock)
     assert capacity.reserve("a", figures(1000), 10)
     capacity.confirm("a")
@@ -168,7 +158,7 @@ def test_what_runs_after_a_restart_counts_even_if_it_does_not_fit() -> None:
 
 
 def test_expired_promises_are_not_kept_for_ever() -> None:
-    clock = HandClock()
+    clock = HandClock(0.0)
     capacity = made(clock)
     for number in range(EXPIRED_MAX + 10):
         assert capacity.reserve(number, figures(1), 1)
@@ -184,7 +174,7 @@ def test_expired_promises_are_not_kept_for_ever() -> None:
 )
 def test_no_more_is_promised_than_there_is(steps: list[tuple[str, str, int]]) -> None:
     """Against a plain count of what is held: a reservation is given exactly when it fits."""
-    clock = HandClock()
+    clock = HandClock(0.0)
     capacity, held = made(clock), dict[str, tuple[int, float]]()
     for verb, key, amount in steps:
         held = {name: entry for name, entry in held.items() if entry[1] > clock.time_s}
@@ -222,7 +212,7 @@ def test_this_machine_is_measured(tmp_path: Path, monkeypatch: pytest.MonkeyPatc
 def test_while_closed_nothing_is_promised_not_even_nothing() -> None:
     closed = [False]
     capacity = MeasuredCapacity(
-        HandClock(), Path(), measure=lambda path: figures(4000, 8 << 30, 8 << 30), closed=lambda: closed[0]
+        HandClock(0.0), Path(), measure=lambda path: figures(4000, 8 << 30, 8 << 30), closed=lambda: closed[0]
     )
     assert capacity.reserve("before", figures(1000), 10)
     closed[0] = True
@@ -235,7 +225,7 @@ def test_while_closed_nothing_is_promised_not_even_nothing() -> None:
 
 
 def test_no_more_promises_than_instances_may_be_here() -> None:
-    clock = HandClock()
+    clock = HandClock(0.0)
     capacity = made(clock, instances_max=3)
     capacity.restore("old", figures())
     capacity.restore("older", figures())

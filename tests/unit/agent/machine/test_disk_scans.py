@@ -4,6 +4,7 @@ import asyncio
 
 import pytest
 
+from tests.doubles.clocks import LoopClock
 from veil.agent.machine.disk_scans import LOOK_EVERY_S, WAIT_S, DiskLooks
 from veil.errors import NotFound
 from veil.runtime.machine.disk_use import UNCOUNTABLE
@@ -12,20 +13,13 @@ from veil.types import Generation, ObjectId, ReplicaKey
 pytestmark = pytest.mark.looptime
 
 
-class LoopClock:
-    def now_s(self) -> float:
-        return asyncio.get_running_loop().time()
-
-    monotonic_s = now_s
-
-
 QUICK, SLOW, GONE, ENDLESS = (ReplicaKey(ObjectId(bytes(32)), Generation(1), number) for number in range(4))
 
 
 class Machine:
     def __init__(self) -> None:
         self.looked: list[int] = []
-        self.disk = DiskLooks(self.look, LoopClock())
+        self.disk = DiskLooks(self.look, LoopClock(0.0))
 
     async def look(self, key: ReplicaKey) -> int:
         self.looked.append(key.replica)

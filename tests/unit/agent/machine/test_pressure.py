@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.machine.capacity import NOTHING, MeasuredCapacity
 from veil.agent.machine.pressure import (
@@ -51,19 +52,8 @@ def test_the_marks(facts: dict[str, Any], found: set[Pressure]) -> None:
     assert pressures(reading(**facts)) == found
 
 
-class HandClock:
-    def __init__(self) -> None:
-        self.s = 0.0
-
-    def now_s(self) -> float:
-        return self.s
-
-    def monotonic_s(self) -> float:
-        return self.s
-
-
 async def test_a_pressure_closes_the_node_until_it_has_been_over_for_a_while(tmp_path: Path) -> None:
-    clock, free = HandClock(), [0]
+    clock, free = HandClock(0.0), [0]
     machine = FakeMachine(clock)
     watch = Pressures(FakeRuntime(machine), clock, lambda disk: reading(disk=disk, memory_free_bytes=free[0]))
     capacity = MeasuredCapacity(
@@ -79,17 +69,17 @@ async def test_a_pressure_closes_the_node_until_it_has_been_over_for_a_while(tmp
     assert not capacity.reserve("a", Figures(cpu_milli=1, memory_bytes=0, disk_bytes=0, gpu_count=0), 10)
     assert capacity.total().cpu_milli == 1000
     free[0] = GIB
-    clock.s = HOLD_S - 1
+    clock.time_s = HOLD_S - 1
     await watch.sync()
     assert watch.active
-    clock.s = HOLD_S + 1
+    clock.time_s = HOLD_S + 1
     await watch.sync()
     assert not watch.active
     assert capacity.free().cpu_milli == 1000
 
 
 async def test_a_runtime_that_is_away_says_nothing_of_the_disk() -> None:
-    clock = HandClock()
+    clock = HandClock(0.0)
     machine = FakeMachine(clock)
     watch = Pressures(FakeRuntime(machine), clock, lambda disk: reading(disk=disk))
     machine.disk_used_bytes = 99 * GIB

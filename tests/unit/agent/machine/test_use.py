@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.clocks import LoopClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
 from veil.agent.machine.use import WINDOW_S, Measuring, Used
 from veil.agent.plan.keys import container_id, container_labels
@@ -16,20 +17,13 @@ pytestmark = pytest.mark.looptime
 MINE, OTHER = ObjectId(b"m" * 32), ObjectId(b"o" * 32)
 
 
-class LoopClock:
-    def now_s(self) -> float:
-        return asyncio.get_running_loop().time()
-
-    monotonic_s = now_s
-
-
 class Machine:
     """A container that uses half a core and the memory of its replica's number, in MiB."""
 
     def __init__(self, path: Path) -> None:
-        self.machine = FakeMachine(LoopClock())
+        self.machine = FakeMachine(LoopClock(0.0))
         self.runtime = FakeRuntime(self.machine)
-        self.measuring = Measuring(self.runtime, LoopClock(), "node-1")
+        self.measuring = Measuring(self.runtime, LoopClock(0.0), "node-1")
         self._path = path
 
     async def run(self, of: ObjectId, replica: int, *, node: str = "node-1") -> str:

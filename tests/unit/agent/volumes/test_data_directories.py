@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import Behaviour
 from veil.agent.plan.references import in_place
 from veil.agent.volumes.data_directories import KEPT_S, MARK, Claims
@@ -97,27 +98,17 @@ async def test_its_name_has_no_generation(host: Any) -> None:
     assert (spec.hostname, spec.env["HOSTNAME"], spec.env["VEIL_INSTANCE"]) == ("w1-0", "w1-0", "w1-7-0")
 
 
-class Clock:
-    at_s = 1_700_000_000.0
-
-    def now_s(self) -> float:
-        return self.at_s
-
-    def monotonic_s(self) -> float:
-        return self.at_s
-
-
 def test_it_goes_a_week_after_its_workload(tmp_path: Path) -> None:
-    clock, there = Clock(), {"a"}
+    clock, there = HandClock(), {"a"}
     claims = Claims(tmp_path / "claims", clock)
     claims.sync(there)
     for name in ("a", "b"):
         (tmp_path / "claims" / name / "data-0").mkdir(parents=True)
     claims.sync(there)
-    clock.at_s += KEPT_S - 1
+    clock.time_s += KEPT_S - 1
     claims.sync(there | {"b"})
     assert not (tmp_path / "claims" / "b" / MARK).exists(), "a chain that was taken back had it"
     claims.sync(there)
-    clock.at_s += KEPT_S
+    clock.time_s += KEPT_S
     claims.sync(there)
     assert [path.name for path in (tmp_path / "claims").iterdir()] == ["a"]

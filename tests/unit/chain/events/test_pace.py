@@ -6,6 +6,7 @@ from collections.abc import Callable
 
 import pytest
 
+from tests.doubles.clocks import LoopClock
 from veil.chain.events.pace import BLOCK_TIME_MAX_S, EXPECTED_S, FAR_IDLE_S, GAPS_KEPT, IDLE_POLLS, POLL_S, PollPace
 
 pytestmark = [pytest.mark.unit, pytest.mark.looptime]
@@ -13,16 +14,6 @@ pytestmark = [pytest.mark.unit, pytest.mark.looptime]
 IDLE_S = POLL_S * IDLE_POLLS
 EPOCH_S = 1_700_000_000
 """What the chain's clock says when the loop's says 0."""
-
-
-class LoopClock:
-    """The event loop's virtual time."""
-
-    def now_s(self) -> float:
-        return self.monotonic_s()
-
-    def monotonic_s(self) -> float:
-        return asyncio.get_running_loop().time()
 
 
 async def looks(pace: PollPace, during_s: float) -> int:
@@ -64,7 +55,7 @@ def slots(length_s: float, *, arrives_s: float = 0.0, jitter_s: float = 0.0) -> 
 
 
 async def test_idle_looks_are_few_and_expected_ones_many() -> None:
-    pace = PollPace(clock=LoopClock())
+    pace = PollPace(clock=LoopClock(0.0))
     assert await looks(pace, 10) == 10 / IDLE_S
     pace.expect("a test")
     assert await looks(pace, EXPECTED_S) == pytest.approx(EXPECTED_S / POLL_S, abs=2)
@@ -72,7 +63,7 @@ async def test_idle_looks_are_few_and_expected_ones_many() -> None:
 
 
 async def test_who_waits_long_is_woken_at_once() -> None:
-    pace, loop = PollPace(clock=LoopClock()), asyncio.get_running_loop()
+    pace, loop = PollPace(clock=LoopClock(0.0)), asyncio.get_running_loop()
     pausing, begin_s = asyncio.create_task(pace.pause()), loop.time()
     await asyncio.sleep(0.01)
     pace.expect("a test")
@@ -82,7 +73,7 @@ async def test_who_waits_long_is_woken_at_once() -> None:
 
 @pytest.mark.parametrize(("arrives_s", "jitter_s"), [(0.0, 0.0), (2.0, 0.0), (1.5, 1.0)])
 async def test_a_block_of_a_slow_chain_is_looked_for_once_when_it_is_due(arrives_s: float, jitter_s: float) -> None:
-    pace = PollPace(clock=LoopClock(), far=True)
+    pace = PollPace(clock=LoopClock(0.0), far=True)
     newest = slots(12, arrives_s=arrives_s, jitter_s=jitter_s)
     await follow(pace, newest, 120)
     a_second, late = await follow(pace, newest, 3600)
@@ -91,7 +82,7 @@ async def test_a_block_of_a_slow_chain_is_looked_for_once_when_it_is_due(arrives
 
 
 async def test_a_slot_without_a_block_costs_a_few_looks() -> None:
-    pace, whole = PollPace(clock=LoopClock(), far=True), slots(12, arrives_s=1)
+    pace, whole = PollPace(clock=LoopClock(0.0), far=True), slots(12, arrives_s=1)
 
     def gaps(now_s: float) -> tuple[int, int, float]:
         number, timestamp_s, there_s = whole(now_s)
@@ -103,22 +94,22 @@ async def test_a_slot_without_a_block_costs_a_few_looks() -> None:
 
 
 async def test_a_local_chain_with_a_block_each_second_is_seen_within_half_a_second() -> None:
-    _, late = await follow(PollPace(clock=LoopClock()), slots(1), 60)
+    _, late = await follow(PollPace(clock=LoopClock(0.0)), slots(1), 60)
     assert max(late) <= 0.5
 
 
 async def test_a_fast_chain_elsewhere_is_not_looked_at_for_each_block() -> None:
-    a_second, _ = await follow(PollPace(clock=LoopClock(), far=True), slots(0.25), 60)
+    a_second, _ = await follow(PollPace(clock=LoopClock(0.0), far=True), slots(0.25), 60)
     assert a_second == pytest.approx(1 / FAR_IDLE_S, rel=0.1)
 
 
 async def test_who_pays_for_calls_may_say_how_often() -> None:
-    a_second, _ = await follow(PollPace(idle_s=60, clock=LoopClock()), slots(12), 3600)
+    a_second, _ = await follow(PollPace(idle_s=60, clock=LoopClock(0.0)), slots(12), 3600)
     assert a_second == pytest.approx(1 / 60, rel=0.1)
 
 
 async def test_an_expected_block_is_seen_soon_after_it_is_there() -> None:
-    pace, newest = PollPace(clock=LoopClock(), far=True), slots(12, arrives_s=2)
+    pace, newest = PollPace(clock=LoopClock(0.0), far=True), slots(12, arrives_s=2)
     await follow(pace, newest, 240)
     pace.expect("a test")
     a_second, late = await follow(pace, newest, 24)
@@ -131,7 +122,7 @@ async def test_an_expected_block_is_seen_soon_after_it_is_there() -> None:
     [(False, False, IDLE_S), (False, True, POLL_S), (True, False, BLOCK_TIME_MAX_S), (True, True, 0.6)],
 )
 async def test_a_chain_that_mines_when_it_likes_is_looked_at_evenly(far: bool, expecting: bool, pause_s: float) -> None:
-    pace = PollPace(clock=LoopClock(), far=far)
+    pace = PollPace(clock=LoopClock(0.0), far=far)
     for number, timestamp_s in enumerate((0, 3, 90, 95, 400, 1000, 1002, 5000)):
         pace.saw(number, timestamp_s)
     if expecting:
@@ -149,12 +140,12 @@ async def test_a_local_block_that_nobody_announced_is_seen_within_half_a_second(
         number = sum(time_s <= now_s for time_s in times) - 1
         return number, int(EPOCH_S + times[number]), times[number]
 
-    _, late = await follow(PollPace(clock=LoopClock()), newest, 600)
+    _, late = await follow(PollPace(clock=LoopClock(0.0)), newest, 600)
     assert max(late[GAPS_KEPT:]) <= 0.5
 
 
 async def test_a_silent_chain_is_looked_at_all_the_same() -> None:
-    pace = PollPace(clock=LoopClock())
+    pace = PollPace(clock=LoopClock(0.0))
     for number in range(5):
         pace.saw(number, number * 86_400)
     assert pace.pause_s <= BLOCK_TIME_MAX_S

@@ -1,6 +1,7 @@
 """A node's console in front of a real API, whose guests are those that a registry in memory names."""
 
 import ssl
+import time
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from pathlib import Path
@@ -8,24 +9,18 @@ from pathlib import Path
 from eth_account import Account
 
 from tests.doubles.api import FakeNode, a_node, a_workload, an_instance
+from tests.doubles.clocks import HandClock
 from tests.unit.node.world import OPERATOR, World
 from veil.chain.records import Right
 from veil.config import load_settings, write_settings
 from veil.node.access.console import ConsoleListener
 from veil.node.access.guests import Guests
 from veil.node.access.listeners import Endpoint
-from veil.types import Address, SystemClock, SystemRandom
+from veil.types import Address, SystemRandom
 from veil.wire.objects import object_id
 
 SPACE, OTHER = object_id("default", "")[:16], "secret-plans"
 VIEWER = Account.create()
-
-
-class Clock(SystemClock):
-    ahead_s = 0.0
-
-    def monotonic_s(self) -> float:
-        return super().monotonic_s() + self.ahead_s
 
 
 class Door:
@@ -37,7 +32,7 @@ class Door:
         self.settings = load_settings(directory, {})
         self.endpoint = Endpoint(self.settings)
         self.endpoint.socket = node.socket
-        self.world, self.node, self.clock = world, node, Clock()
+        self.world, self.node, self.clock = world, node, HandClock(time.time())
         guests = Guests(node.server, node.store, world.projection, world.view.access, directory / "guests", OPERATOR)
         self.door = ConsoleListener(
             self.settings,

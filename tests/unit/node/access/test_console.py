@@ -88,7 +88,7 @@ async def test_an_account_without_rights_stays_outside(door: Door, tab: Tab) -> 
     assert (await tab.enter(given)).status == 200
     assert (await tab.enter(given)).status == 403, "a signature is good once"
     late = await signed(tab)
-    door.clock.ahead_s = TEXT_S + 1
+    door.clock.time_s += TEXT_S + 1
     assert (await tab.enter(late)).status == 403
 
 

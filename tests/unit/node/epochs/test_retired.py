@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node.world import LoopClock, World
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.world import World
 from veil.mesh.blobs import BlobStore
 from veil.node.epochs.retired import KEPT_S, RetiredEpochs
 from veil.store.journal import Journal

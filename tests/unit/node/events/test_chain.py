@@ -25,7 +25,7 @@ def heard(noted: Noted) -> ChainEvents:
 
 
 def block(noted: Noted, *events: ChainEvent, age_s: float = 0) -> BlockEvents:
-    return BlockEvents(Block(7, b"", int(noted.clock.time - age_s)), events, RegistryHead(1, b""))
+    return BlockEvents(Block(7, b"", int(noted.clock.time_s - age_s)), events, RegistryHead(1, b""))
 
 
 def found(noted: Noted) -> set[tuple[str, str, str, str, int]]:
@@ -47,7 +47,7 @@ def test_disputes_keys_and_the_policy_are_noted_on_what_they_are_about() -> None
         ObjectDeleted(rv=6, kind=1, object_id=ObjectId(bytes(32)), generation=Generation(1)),
     ):
         heard(noted).hear(block(noted, event))
-        noted.clock.time += 1
+        noted.clock.time_s += 1
     assert found(noted) == {
         ("Node", "node-p", "Warning", "DisputeOpened", 1),
         ("Node", "node-p", "Warning", "DisputeUpheld", 1),
@@ -70,7 +70,7 @@ def test_own_transactions_are_counted_by_what_became_of_them() -> None:
     events = heard(noted)
     for result in ("mined", "DeadlineExceeded", "mined"):
         events.sent("applyObjects", result)
-        noted.clock.time += 1
+        noted.clock.time_s += 1
     account = OPERATOR.lower()
     assert found(noted) == {
         ("Operator", account, "Normal", "TransactionMined", 2),

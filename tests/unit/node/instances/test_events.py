@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from tests.doubles.clocks import HandClock
 from veil.node.instances.events import PER_INSTANCE_MAX, PRUNE_EVERY_S, TOTAL_MAX, TTL_S, InstanceEvents, told
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.types import Obj
@@ -11,20 +12,10 @@ from veil.types import Obj
 PLACEMENT = {"shard": 3, "sequence": 7}
 
 
-class VirtualClock:
-    time = 1_700_000_000.0
-
-    def now_s(self) -> float:
-        return self.time
-
-    def monotonic_s(self) -> float:
-        return self.time
-
-
 class Noted:
     def __init__(self) -> None:
         counter = itertools.count(1, RV_BLOCK)
-        self.clock = VirtualClock()
+        self.clock = HandClock()
         self.store = ObjectStore(None, reserve_rv=lambda count: next(counter))
         self.events = InstanceEvents(self.store, self.clock)
         self.status: Obj = {}
@@ -67,9 +58,9 @@ def test_what_is_worth_a_note() -> None:
 def test_the_same_again_counts_up(noted: Noted) -> None:
     for _ in range(5):
         noted.say(reason="CrashLoopBackOff", message="it ended with 3")
-        noted.clock.time += 10
+        noted.clock.time_s += 10
         noted.say(phase="Running")
-        noted.clock.time += 10
+        noted.clock.time_s += 10
     assert noted.all() == [("Warning", "CrashLoopBackOff", 5), ("Normal", "Running", 5)]
     (looping,) = [one for one in noted.store.list("Event") if one["reason"] == "CrashLoopBackOff"]
     assert looping["lastTimestamp"] > looping["firstTimestamp"]
@@ -79,7 +70,7 @@ def test_the_same_again_counts_up(noted: Noted) -> None:
 def test_there_is_a_bound_for_each_instance_and_the_oldest_goes(noted: Noted) -> None:
     for number in range(PER_INSTANCE_MAX + 5):
         noted.say(reason=f"Reason{number}")
-        noted.clock.time += 1
+        noted.clock.time_s += 1
     noted.say("other-1-0", reason="Reason0")
     kept = [reason for _, reason, _ in noted.all()]
     assert len(kept) == PER_INSTANCE_MAX + 1
@@ -89,14 +80,14 @@ def test_there_is_a_bound_for_each_instance_and_the_oldest_goes(noted: Noted) ->
 
 def test_old_ones_go_and_so_do_the_oldest_of_too_many(noted: Noted) -> None:
     noted.say(reason="PullingImage")
-    noted.clock.time += TTL_S + 2
+    noted.clock.time_s += TTL_S + 2
     for number in range(TOTAL_MAX + 3):
-        noted.store.put(_bare(number, noted.clock.time + number))
+        noted.store.put(_bare(number, noted.clock.time_s + number))
     noted.events.prune()
     left = noted.store.list("Event")
     assert len(left) == TOTAL_MAX
     assert not any(one["reason"] == "PullingImage" for one in left)
-    noted.clock.time += PRUNE_EVERY_S / 2
+    noted.clock.time_s += PRUNE_EVERY_S / 2
     noted.store.put(_bare(9999, 0))
     noted.events.prune()
     assert len(noted.store.list("Event")) == TOTAL_MAX + 1, "not looked at again so soon"

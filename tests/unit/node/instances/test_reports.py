@@ -7,7 +7,8 @@ from typing import Any
 import msgspec
 import pytest
 
-from tests.unit.node.world import FIGURES, HELLO, TEMPLATE, LoopClock, World
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.world import FIGURES, HELLO, TEMPLATE, World
 from veil.api.kinds import WORKLOAD
 from veil.api.kubernetes.pods import identity
 from veil.api.kubernetes.tables import cell

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node.world import OPERATOR, LoopClock, World
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.world import OPERATOR, World
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.peers.callbacks import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling

@@ -12,8 +12,9 @@ import pytest
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain, fake_signature
+from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeNetwork
-from tests.unit.node.world import LoopClock, SeededRandom
+from tests.unit.node.world import SeededRandom
 from veil.chain.events.projector import follow
 from veil.chain.ports import NodeMarkedDown, NodeMarkedUp
 from veil.errors import ChainUnavailable

@@ -5,8 +5,9 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeMesh
-from tests.unit.node.world import HELLO, OPERATOR, LoopClock, World
+from tests.unit.node.world import HELLO, OPERATOR, World
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.ports import PeerState

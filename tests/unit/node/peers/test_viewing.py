@@ -4,7 +4,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.node.world import FIGURES, HELLO, OPERATOR, LoopClock, World
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.world import FIGURES, HELLO, OPERATOR, World
 from veil.chain.records import Right
 from veil.errors import MeshUnavailable
 from veil.identity import Identity

@@ -4,7 +4,8 @@ import asyncio
 
 import pytest
 
-from tests.unit.node.world import HELLO, LoopClock, World
+from tests.doubles.clocks import LoopClock
+from tests.unit.node.world import HELLO, World
 from veil.identity import Identity
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.words import ASKED_AGAIN_S, WORDS, MeshWords

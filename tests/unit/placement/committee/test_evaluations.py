@@ -29,7 +29,7 @@ class Bench:
         self.count += 1
         round = RoundId(b"%016d" % self.count)
         evaluate = Evaluate(round, 1, "default-choose-4", b"", ())
-        due = Due(coordinator, self.count, self.clock.time + self.patience_s, evaluate)
+        due = Due(coordinator, self.count, self.clock.time_s + self.patience_s, evaluate)
         return self.evaluations.take(due, whatever=whatever)
 
     def do(self, seconds):
@@ -37,7 +37,7 @@ class Bench:
         evaluate = self.evaluations.begin()
         if evaluate is None:
             return None
-        self.clock.time += seconds
+        self.clock.time_s += seconds
         self.evaluations.ended(evaluate.round)
         return int(evaluate.round)
 
@@ -102,7 +102,7 @@ def test_a_coordinator_rests_when_it_was_turned_away_and_begins_with_one(bench):
     assert not pace.allows(ROUNDS_AT_ONCE)
     pace.turned_away()
     assert not pace.allows(0)
-    bench.clock.time += WAIT_SHARE * bench.patience_s
+    bench.clock.time_s += WAIT_SHARE * bench.patience_s
     assert (pace.allows(0), pace.allows(1)) == (True, False)
     pace.decided()
     assert pace.allows(1)

@@ -179,7 +179,7 @@ def test_nor_is_the_round_itself(table):
 def test_a_reason_does_not_last(table):
     rounds = Rounds(table)
     rounds.first(without=(LEFT_OUT,))
-    table.clock.time += 2 * DEV.round_s + 1
+    table.clock.time_s += 2 * DEV.round_s + 1
     assert is_unfounded(table, rounds.second(reasons.TELEMETRY_MISSING))
 
 
@@ -247,7 +247,7 @@ def test_a_search_takes_time(table):
     asked = Asked(table)
     request = table.request(committed=(0, 1, 2))
     asked.look_for(request, 3)
-    table.clock.time -= asked.local.settings.commit_s / 2
+    table.clock.time_s -= asked.local.settings.commit_s / 2
     asked.give_telemetry()
     assert asked.ask(request) is None
     assert isinstance(asked.wait(asked.local.settings.commit_s / 4), Release)
@@ -260,12 +260,12 @@ def test_who_answers_in_time_is_passed_on_and_not_silent(table, after, released)
     request = table.request(committed=(0, 1, 2))
     asked.look_for(request, 3)
     commit = Commit(round=table.round, telemetry=bytes(32))
-    table.clock.time += (after - 0.5) * asked.local.settings.commit_s
+    table.clock.time_s += (after - 0.5) * asked.local.settings.commit_s
     signed = table.signed(3, commit)
     (passed,) = asked.member.on_commit(table.peers[3], commit, signed)
     assert (passed.peer, body_of(passed)) == (table.peers[table.coordinator], Passed(message=signed))
     assert asked.member.on_commit(table.peers[3], commit, signed) == []
-    table.clock.time += asked.local.settings.commit_s
+    table.clock.time_s += asked.local.settings.commit_s
     asked.give_telemetry()
     reply = asked.ask(request)
     assert isinstance(reply, Release if released else Withheld)

@@ -495,7 +495,7 @@ def test_a_round_that_was_given_up_costs_no_decision(table):
 
 def test_a_round_whose_coordinator_waits_no_longer_costs_no_decision(table):
     asked, result = evaluating(table)
-    table.clock.time += asked.local.settings.release_s + 0.1
+    table.clock.time_s += asked.local.settings.release_s + 0.1
     (answer,) = asked.member.on_evaluated(table.round, result)
     assert body_of(answer).reason == reasons.ROUND_EXPIRED
     assert asked.journal.rounds.spent == {}

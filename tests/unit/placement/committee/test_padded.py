@@ -8,12 +8,12 @@ import numpy as np
 import pytest
 from msgspec import structs
 
+from tests.doubles.clocks import HandClock
 from tests.unit.placement.simulator.doubles import (
     CLUSTER,
     DiceRandom,
     Liveness,
     StaticView,
-    VirtualClock,
     Workload,
     identity_of,
     key_epoch_of,
@@ -64,7 +64,7 @@ def local_of(identity):
         identity=identity,
         cluster=CLUSTER,
         view=view,
-        clock=VirtualClock(),
+        clock=HandClock(1_000_000.0),
         random=DiceRandom(Random(5)),
         liveness=Liveness(),
         settings=DEV,
@@ -232,7 +232,7 @@ def test_an_offer_waits_for_the_demand_of_its_round(homes):
     assert len(taken) == 2, "it is here now"
     local.demands = AskedDemands()
     offers.on_offer(HOME.peer_id, offer)
-    local.clock.time += local.settings.offer_s
+    local.clock.time_s += local.settings.offer_s
     assert offers.tick() == []
     assert len(taken) == 3
     offers.on_offer(OTHER.peer_id, offer)
@@ -273,7 +273,7 @@ def test_demands_of_the_next_epoch_are_made_before_it_takes_over(tmp_path):
     answer, _ = held.on_question(HOME.peer_id, question)
     own.on_held(COMMITTEE[0].peer_id, batch, answer.voucher)
     assert own.take_proven(2) is None, "one member cannot decrypt"
-    local.clock.time += PATIENCE_S
+    local.clock.time_s += PATIENCE_S
     own.on_held(COMMITTEE[1].peer_id, batch, b"no signature")
     assert own.take_proven(2) is None
     root = PadsVoucher(maker=HOME.peer_id, root=root_of([Digest(one) for one in made.digests]))

@@ -52,11 +52,11 @@ def test_a_round_waits_a_moment_for_the_workload_s_other_replicas(table):
 def test_it_does_not_wait_long_for_replicas_that_nobody_asks_for(table):
     core, _ = core_of(table, table.coordinator)
     core.coordinator.set_wanted(wanted(table)[:2])
-    table.clock.time += core.local.settings.gather_s
+    table.clock.time_s += core.local.settings.gather_s
     core.look_again()
     assert [round.open.replicas for round in core.coordinator._rounds.values()] == [(0, 1)]
     core.coordinator.set_wanted(wanted(table))
-    table.clock.time += core.local.settings.gather_s
+    table.clock.time_s += core.local.settings.gather_s
     core.look_again()
     assert len(core.coordinator._rounds) == 1, "one round at a time for one workload"
 
@@ -89,7 +89,7 @@ def test_leave_that_is_given_has_a_pinned_workload_placed_at_once(table):
     core, reports = core_of(table, table.coordinator)
     pin(table)
     core.coordinator.set_wanted(wanted(table)[:1])
-    table.clock.time += core.local.settings.gather_s
+    table.clock.time_s += core.local.settings.gather_s
     core.look_again()
     assert (reports.history, core.coordinator._rounds) == ([reasons.FEW_CANDIDATES], {})
     table.view.of = Asker(free=True)
@@ -118,7 +118,7 @@ def test_what_keeps_a_replica_unplaced_is_shown_once(table, reason, spoil):
         core.local.epoch = replace(core.local.epoch, decryptor=None)
     core.coordinator.set_wanted(wanted(table)[:1])
     for _ in range(5):
-        table.clock.time += core.local.settings.gather_s
+        table.clock.time_s += core.local.settings.gather_s
         core.look_again()
     assert reports.history == [reason]
 
@@ -129,7 +129,7 @@ def test_a_home_node_hears_why_a_replica_waits(table):
     core, _ = core_of(table, table.coordinator)
     core.local.epoch = None
     core.coordinator.set_wanted(wanted(table)[:1])
-    table.clock.time += core.local.settings.gather_s
+    table.clock.time_s += core.local.settings.gather_s
     told = [effect for effect in core.look_again() if isinstance(effect, Send) and effect.protocol == "pending/1"]
     assert [effect.peer for effect in told] == [home]
     at_home, reports = core_of(table, table.last_rank)
@@ -165,7 +165,7 @@ def test_when_none_fits_the_next_round_rounds_in_favour_of_fitting_and_then_it_w
     left_after(table, core, reasons.NO_NODE_FITS)
     core.look_again()
     assert core.coordinator._rounds == {}
-    table.clock.time += 60
+    table.clock.time_s += 60
     core.look_again()
     (round,) = core.coordinator._rounds.values()
     assert not round.open.optimistic
@@ -179,7 +179,7 @@ def test_a_workload_that_was_turned_away_says_so_and_keeps_its_place(table):
     assert reports.history[-1] == reasons.COMMITTEE_BUSY
     core.look_again()
     assert core.coordinator._rounds == {}, "it rests"
-    table.clock.time += core.local.settings.release_s / 2
+    table.clock.time_s += core.local.settings.release_s / 2
     core.look_again()
     assert len(core.coordinator._rounds) == 1
     assert {entry.attempts for entry in core.coordinator.backlog.entries()} == {0}
@@ -222,7 +222,7 @@ def test_disputes_without_end_are_waited_for(table):
     core.look_again()
     assert core.coordinator._rounds == {}
     assert reports.history[-1] == reasons.QUORUM_MISSING
-    table.clock.time += 60
+    table.clock.time_s += 60
     core.look_again()
     (round,) = core.coordinator._rounds.values()
     assert round.open.excluded == ()
@@ -297,7 +297,7 @@ def test_a_cluster_s_profile_decides_the_circuit(table):
     assert core.coordinator._rounds == {}
     assert reports.history[-1] == reasons.EPOCH_MISSING
     table.view.profile_name = None
-    table.clock.time += 60
+    table.clock.time_s += 60
     core.look_again()
     assert reports.history[-1] == reasons.POLICY_UNREADABLE
 

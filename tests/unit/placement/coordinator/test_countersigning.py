@@ -152,7 +152,7 @@ def test_another_leaf_is_signed_in_a_term_by_who_has_given_the_first_holder_up(t
     other = msgspec.structs.replace(request, winner=chosen[1], place=1, leaves=(leaf_of(table, proof, chosen[1], salt=b"t"),))
     assert second.answer(other, first) == []
     second.local.liveness.dead.add(chosen[0])
-    table.clock.time += second.local.settings.lease_s
+    table.clock.time_s += second.local.settings.lease_s
     assert second.leases.expired()
     assert second.answer(other, first)
     third = msgspec.structs.replace(other, leaves=(leaf_of(table, proof, chosen[1], salt=b"u"),))
@@ -238,7 +238,7 @@ def test_leaves_that_nobody_signs_in_time_go_to_the_log(table, first):
     _, _, chosen, _ = asked(table, first)
     assert first.signatures.overdue() == []
     assert first.signatures.keys
-    table.clock.time += first.local.settings.countersign_s
+    table.clock.time_s += first.local.settings.countersign_s
     (late,) = first.signatures.overdue()
     assert late.accepted.leaf.peer == chosen[0]
     assert not first.signatures.keys
@@ -328,7 +328,7 @@ def test_who_was_given_up_does_not_come_back_beside_its_successor(table, first, 
     )
     first.leases.heard(chosen[0], lost)
     first.local.liveness.dead.add(chosen[0])
-    table.clock.time += first.local.settings.lease_s
+    table.clock.time_s += first.local.settings.lease_s
     first.leases.expired()
     first.leases.begin(successor.bound)
     assert first.leases.reply(lost, acting=True, informed=True).reason == reasons.SUPERSEDED
@@ -396,7 +396,7 @@ def test_it_runs_as_soon_as_two_coordinators_have_signed(table, winner):
     signed = countersigned(table, winner.leaf())
     winner.answers(winner.holdings.on_bound(winner.coordinator, signed))
     assert winner.states() == ["bound"]
-    table.clock.time += 10 * winner.local.settings.reserve_s
+    table.clock.time_s += 10 * winner.local.settings.reserve_s
     winner.look()
     assert winner.states() == ["bound"], "its reservation is over, and it holds the replica"
 

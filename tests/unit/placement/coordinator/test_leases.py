@@ -104,11 +104,11 @@ def test_an_append_without_an_answer_is_repeated_as_it_is_and_given_up_in_the_en
     appends.add(WaitingLeaf(accepted(table, local, leaf_of(table)), 0))
     (first,) = appends.next(0)
     appends.on_answer(1, "unknown")
-    table.clock.time += 1
+    table.clock.time_s += 1
     (again,) = appends.next(0)
     assert isinstance(again, Append)
     assert again == first
-    table.clock.time += 10
+    table.clock.time_s += 10
     assert appends.next(0) == []
     assert appends.give_up() == 1
 
@@ -134,7 +134,7 @@ def test_a_lease_lives_by_renewals_and_ends_by_silence(table):
     leases = LeaseTable(local)
     bound = landed(table, local, leaf_of(table))
     assert leases.heard(table.peers[3], renew_of(table, bound))
-    table.clock.time += local.settings.lease_s
+    table.clock.time_s += local.settings.lease_s
     assert leases.expired() == []
     local.liveness.dead.add(table.peers[3])
     assert leases.expired() == [ReplicaKey(table.workload.id, 1, 0)]
@@ -144,7 +144,7 @@ def test_a_silent_node_that_is_alive_is_given_more_time_but_not_forever(table):
     local = table.local(table.coordinator)
     leases = LeaseTable(local)
     leases.heard(table.peers[3], renew_of(table, landed(table, local, leaf_of(table))))
-    table.clock.time += 3 * local.settings.lease_s
+    table.clock.time_s += 3 * local.settings.lease_s
     assert len(leases.expired()) == 1
 
 
@@ -209,7 +209,7 @@ def test_attempts_are_spaced_out_exponentially_up_to_a_limit(table):
     pauses = []
     for _ in range(12):
         backlog.later(entry, "as it is")
-        pauses.append(entry.due_s - table.clock.time)
+        pauses.append(entry.due_s - table.clock.time_s)
     assert pauses[0] < 2 * local.settings.backoff_min_s
     assert pauses == sorted(pauses) or max(pauses) <= 1.25 * local.settings.backoff_max_s
     assert backlog.due() == []

@@ -38,7 +38,7 @@ class Asking:
         return self.shards.may_place(self.table.shard, 0)
 
     def pass_s(self, seconds):
-        self.table.clock.time += seconds
+        self.table.clock.time_s += seconds
         self.shards.tick()
 
 

@@ -114,7 +114,7 @@ def test_how_a_round_ended_is_counted_once(table):
     assert ended("Placed") == placed + 1
     assert (opened.round.noted.outcome, list(opened.round.noted.steps_ms)) == ("Placed", ["committed", "decided", "accepted"])
     other = Opened(table)
-    table.clock.time += 60
+    table.clock.time_s += 60
     other.round.tick()
     other.round.tick()
     assert ended("NoCandidates") == empty + 1
@@ -186,7 +186,7 @@ def test_a_round_waits_for_the_member_that_checks_for_as_long_as_that_one_may_ta
     requests = opened.commit_all()
     assert len(requests) == 3
     opened.release(requests[:2])
-    table.clock.time += opened.local.settings.release_s - 0.1
+    table.clock.time_s += opened.local.settings.release_s - 0.1
     assert opened.take(opened.round.tick()) == []
     (offer,) = [body for _, body in opened.release(requests[2:]) if isinstance(body, Offer)]
     assert offer.checked
@@ -195,7 +195,7 @@ def test_a_round_waits_for_the_member_that_checks_for_as_long_as_that_one_may_ta
 def test_a_decision_that_nobody_checks_is_none_while_somebody_could(table):
     opened = Opened(table)
     opened.release(opened.commit_all()[:2])
-    table.clock.time += opened.local.settings.release_s
+    table.clock.time_s += opened.local.settings.release_s
     assert offers(opened.take(opened.round.tick())) == []
     assert opened.round.failed.reason == reasons.COMMITTEE_BUSY
 
@@ -204,7 +204,7 @@ def test_without_the_member_that_checks_the_decision_goes_on_unchecked(table):
     opened = Opened(table)
     opened.release(opened.commit_all()[:2])
     table.dead.add(table.peers[2])
-    table.clock.time += opened.local.settings.check_s
+    table.clock.time_s += opened.local.settings.check_s
     ((winner, _),) = offers(opened.take(opened.round.tick()))
     opened.answer(winner, accept_of(table, 0))
     (accepted,) = opened.round.accepted()
@@ -219,7 +219,7 @@ def test_too_few_answers_end_the_round(table, gone, reason):
     opened.release([one for one in requests if one[0] == opened.local.peer])
     others = [peer for peer in table.peers[:3] if peer != opened.local.peer]
     table.dead |= set(others) if gone else set()
-    table.clock.time += 60
+    table.clock.time_s += 60
     sent = opened.take(opened.round.tick())
     assert opened.round.failed.reason == reason
     assert not opened.round.failed.turned_away, "it may have cost a decision"
@@ -268,7 +268,7 @@ def test_a_member_whose_answer_is_not_needed_any_more_hears_so(table):
     opened = Opened(table)
     opened.release(opened.commit_all()[:2])
     table.dead.add(table.peers[2])
-    table.clock.time += opened.local.settings.check_s
+    table.clock.time_s += opened.local.settings.check_s
     assert (table.peers[2], Over(round=table.round)) in opened.take(opened.round.tick())
 
 
@@ -293,7 +293,7 @@ def test_members_are_asked_for_the_keys_of_an_unchecked_decision_until_they_see_
     keys = [one for one in sent if isinstance(one[1], KeyRequest)]
     assert len(keys) == 2
     assert opened.take(opened.round.tick()) == []
-    table.clock.time += opened.local.settings.offer_s / 4
+    table.clock.time_s += opened.local.settings.offer_s / 4
     assert opened.take(opened.round.tick()) == keys
     assert opened.take(opened.round.tick()) == []
 
@@ -350,13 +350,13 @@ def test_where_one_member_withholds_another_checks(table, committee):
 
 def test_a_round_without_commitments_is_over(table):
     opened = Opened(table)
-    table.clock.time += opened.local.settings.commit_s / 2
+    table.clock.time_s += opened.local.settings.commit_s / 2
     looked = opened.take(opened.round.tick())
     assert [(peer, type(body), body.peers) for peer, body in looked] == [
         (table.peers[number], MissingContents, opened.opened.candidates) for number in range(3)
     ]
     assert opened.round.tick() == [], "they are asked once"
-    table.clock.time += 60
+    table.clock.time_s += 60
     opened.round.tick()
     assert opened.round.failed.reason == reasons.NO_CANDIDATES
 

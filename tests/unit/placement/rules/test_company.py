@@ -129,7 +129,7 @@ def test_members_count_the_replicas_that_strangers_are_asked_about(table, tmp_pa
     assert isinstance(again, Release), "the same replica again"
     new = asked_by(table, journal=journal, **in_round(table, b"2" * 16, replicas=(1,)))[1]
     assert new.reason == reasons.HOURLY_LIMIT
-    table.clock.time += 3600
+    table.clock.time_s += 3600
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"3" * 16, replicas=(1,)))[1], Release)
     table.view.of = Asker(free=True)
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"4" * 16, replicas=(2,)))[1], Release)

@@ -28,7 +28,7 @@ def table():
 
 def asked_for(table, number=0, *, asked=None, given=(0, 1, 2, 3), **request):
     """What a member answers, once its patience is over where it waits; and the member. Each time in a later second."""
-    table.clock.time += 1
+    table.clock.time_s += 1
     asked = asked or Asked(table, number)
     built = table.request(**request)
     asked.give_telemetry(given)
@@ -220,7 +220,7 @@ def test_a_candidate_that_was_not_told_of_the_inputs_gets_them_from_members(tabl
     request = table.request()
     asked.give_telemetry((0, 1, 2))
     asked.ask(request)
-    table.clock.time += asked.local.settings.telemetry_s / 2
+    table.clock.time_s += asked.local.settings.telemetry_s / 2
     sent = [(effect.peer, body_of(effect)) for effect in asked.member.look_again()]
     assert (table.peers[3], Passed(message=request.inputs)) in sent
     assert table.telemetry[3].round == Telemetry(round=table.round, epoch=1, vector=b"").round

@@ -71,11 +71,11 @@ def test_the_first_rank_acts_and_the_second_after_a_timeout(table):
     local.liveness.dead.add(table.peers[table.ranks[0]])
     for _ in range(2):
         assert not second.is_acting(table.shard)
-        table.clock.time += local.settings.stand_in_s
+        table.clock.time_s += local.settings.stand_in_s
         second.tick()
     assert second.is_acting(table.shard)
     local.liveness.dead.clear()
-    table.clock.time += local.settings.stand_in_s
+    table.clock.time_s += local.settings.stand_in_s
     second.tick()
     assert not second.is_acting(table.shard)
 
@@ -87,7 +87,7 @@ def test_a_new_coordinator_listens_only_for_what_it_cannot_know(table):
     assert shards.view_changed() == [table.shard]
     assert not shards.may_place(table.shard, 250)
     assert shards.may_place(table.shard, 252)
-    table.clock.time += local.settings.lease_s
+    table.clock.time_s += local.settings.lease_s
     assert shards.may_place(table.shard, 250)
     shards.own[table.shard, 2] = b"y" * 32
     table.view.append(table.shard, 2, b"y" * 32, sender=f"operator-{table.coordinator}", block=252)

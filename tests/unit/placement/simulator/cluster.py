@@ -9,6 +9,7 @@ import msgspec
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FakeChain
+from tests.doubles.clocks import LoopClock
 from tests.doubles.mesh.network import FakeNetwork
 from tests.unit.placement.simulator.doubles import GIB, Reports, SimpleCapacity, Workload, identity_of, key_epoch_of, parts_of
 from veil.chain.events.projector import follow
@@ -34,14 +35,6 @@ SETTINGS = replace(DEV, lease_s=8.0)
 ADMIN = Address("0x" + "ad" * 20)
 NODE = Figures(cpu_milli=2000, memory_bytes=8 * GIB, disk_bytes=64 * GIB, gpu_count=0)
 SMALL = Figures(cpu_milli=500, memory_bytes=GIB, disk_bytes=GIB, gpu_count=0)
-
-
-class LoopClock:
-    def now_s(self):
-        return 1_700_000_000.0 + asyncio.get_running_loop().time()
-
-    def monotonic_s(self):
-        return asyncio.get_running_loop().time()
 
 
 class SeededRandom:

@@ -96,17 +96,6 @@ class DiceRandom:
         return self.dice.randbytes(count)
 
 
-class VirtualClock:
-    def __init__(self):
-        self.time = 1_000_000.0
-
-    def now_s(self):
-        return self.time
-
-    def monotonic_s(self):
-        return self.time
-
-
 class MemoryBindings:
     def __init__(self):
         self.rows = {}

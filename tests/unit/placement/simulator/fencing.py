@@ -61,9 +61,9 @@ class FencedWorld(World):
         """Let time go by."""
         end = self.now + seconds
         while self.queue and self.queue[0][0] <= end:
-            self.clock.time, _, action, arguments = heapq.heappop(self.queue)
+            self.clock.time_s, _, action, arguments = heapq.heappop(self.queue)
             action(*arguments)
-        self.clock.time = end
+        self.clock.time_s = end
 
     def until(self, true, within_s):
         """Seconds until ``true()``. Raises Broken."""

@@ -82,19 +82,19 @@ class Chain:
 
     def __init__(self, clock, faster="", *, hourly=False):
         self.clock, self.faster, self.hourly = clock, faster, hourly
-        self.blocks, self.times = [[]], [clock.time]
+        self.blocks, self.times = [[]], [clock.time_s]
         self.pending = []
         self.turns = {}
         """By shard: the begin of each turn, and whose it is."""
 
     def turn(self, shard):
         """Whose it is now, and when it ends."""
-        begin = self.clock.time // TURN_S * TURN_S
+        begin = self.clock.time_s // TURN_S * TURN_S
         return self.turns.get(shard, {}).get(begin), begin + TURN_S
 
     def take_turn(self, shard, operator):
         """When it begins; that of the one that it has, if it has one."""
-        turns, now = self.turns.setdefault(shard, {}), self.clock.time // TURN_S * TURN_S
+        turns, now = self.turns.setdefault(shard, {}), self.clock.time_s // TURN_S * TURN_S
         own = [begin for begin, who in turns.items() if who == operator and begin >= now]
         begin = own[0] if own else max(now, *turns, 0) + TURN_S
         turns[begin] = operator
@@ -120,7 +120,7 @@ class Chain:
 
     def mine(self):
         self.blocks.append([])
-        self.times.append(self.clock.time)
+        self.times.append(self.clock.time_s)
         pending, self.pending = self.pending, []
         if self.faster:
             self.hinder()

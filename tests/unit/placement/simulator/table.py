@@ -3,6 +3,7 @@
 import random
 from dataclasses import replace
 
+from tests.doubles.clocks import HandClock
 from tests.unit.placement.simulator.doubles import (
     CLUSTER,
     GIB,
@@ -12,7 +13,6 @@ from tests.unit.placement.simulator.doubles import (
     MemoryPads,
     SimpleCapacity,
     StaticView,
-    VirtualClock,
     Workload,
     evaluate_now,
     identity_of,
@@ -49,7 +49,7 @@ class Table:
     def __init__(self, *, replicas=3, max_decryptions=100, confidential=False, signing=Identity):
         self.identities = [identity_of(number, signing) for number in range(4)]
         self.peers = [identity.peer_id for identity in self.identities]
-        self.clock = VirtualClock()
+        self.clock = HandClock(1_000_000.0)
         self.key_epoch = key_epoch_of(self.peers[:3], 2, max_decryptions=max_decryptions)
         self.workload = Workload("web", replicas, SMALL, self.peers[:3], 2, confidential=confidential)
         self.view = StaticView(self.peers, key_epoch=self.key_epoch)
@@ -157,7 +157,7 @@ class Asked:
             open=request.open, what="commitments", peers=tuple(self.table.peers[number] for number in numbers)
         )
         self.passed = self.member.on_missing(request.open.signer, missing)
-        self.table.clock.time += self.local.settings.commit_s / 2
+        self.table.clock.time_s += self.local.settings.commit_s / 2
 
     def ask(self, request, sender=None):
         """The member's last answer: a Release, a Withheld, or None."""
@@ -182,7 +182,7 @@ class Asked:
         return answer
 
     def wait(self, seconds):
-        self.table.clock.time += seconds
+        self.table.clock.time_s += seconds
         return self.carry_out(self.member.look_again())
 
     def partial(self, release):

@@ -8,15 +8,8 @@ import heapq
 from contextlib import suppress
 from random import Random as Dice
 
-from tests.unit.placement.simulator.doubles import (
-    CLUSTER,
-    VirtualClock,
-    Workload,
-    evaluate_now,
-    identity_of,
-    key_epoch_of,
-    node_row,
-)
+from tests.doubles.clocks import HandClock
+from tests.unit.placement.simulator.doubles import CLUSTER, Workload, evaluate_now, identity_of, key_epoch_of, node_row
 from tests.unit.placement.simulator.invariants import Watch
 from tests.unit.placement.simulator.nodes import DRAIN_AT_S, NODE, SETTINGS, SMALL, TALLY, Broken, Chain, Faults, Node
 from veil.errors import Untrusted, VeilError
@@ -84,8 +77,8 @@ class World:
         """What the cluster's policy names: in every other history coordinators choose nothing."""
         self.seed = seed
         self.dice = Dice(seed)
-        self.clock = VirtualClock()
-        self.began = self.clock.time
+        self.clock = HandClock(1_000_000.0)
+        self.began = self.clock.time_s
         self.queue, self.counter = [], 0
         self.settings = settings
         self.evaluation_s = evaluation_s
@@ -150,7 +143,7 @@ class World:
 
     @property
     def now(self):
-        return self.clock.time
+        return self.clock.time_s
 
     @property
     def quiet(self):
@@ -171,7 +164,7 @@ class World:
         """Until every replica has been bound and live for a while after the faults stopped. Raises Broken."""
         settled_since = None
         while self.queue:
-            self.clock.time, _, action, arguments = heapq.heappop(self.queue)
+            self.clock.time_s, _, action, arguments = heapq.heappop(self.queue)
             action(*arguments)
             if self.moved:
                 self.check()

@@ -137,7 +137,7 @@ def test_telemetry_that_is_never_used_looks_like_a_round_s_and_comes_on_time(tab
     first = winner.candidate.tick()
     assert [effect.peer for effect in first] == table.peers[:3], "the committee's"
     assert winner.candidate.tick() == []
-    table.clock.time += winner.local.settings.cover_tick_s
+    table.clock.time_s += winner.local.settings.cover_tick_s
     again = winner.candidate.tick()
     commit = body_of(winner.open()[0])
     inputs = Inputs(round=table.round, commits=(table.signed(3, commit),))
@@ -233,7 +233,7 @@ def test_shares_may_come_before_the_offer(table, winner):
 
 def test_too_few_shares_end_in_a_decline(table, winner):
     assert winner.offer(shares=(1,)) == []
-    table.clock.time += 60
+    table.clock.time_s += 60
     (decline,) = [body_of(e) for e in winner.candidate.tick() if isinstance(e, Send)][:1]
     assert decline == Decline(round=table.round, replicas=(0,), reason=reasons.KEY_UNAVAILABLE)
 
@@ -368,7 +368,7 @@ def test_a_wrong_proof_is_not_taken(winner):
 def test_a_reservation_that_is_over_is_let_go_for_good(table, winner):
     winner.offer()
     leaf = winner.leaf()
-    table.clock.time += winner.local.settings.reserve_s
+    table.clock.time_s += winner.local.settings.reserve_s
     bound = winner.append(leaf=leaf)
     winner.look()
     assert winner.holdings.bindings() == []
@@ -434,7 +434,7 @@ def test_what_no_longer_fits_after_a_restart_is_counted_all_the_same(table, winn
     again = Winner(table, journal=winner.journal, capacity=SimpleCapacity(table.clock, replace(SMALL, cpu_milli=400)))
     assert again.capacity.free().cpu_milli < 0
     if not appended:
-        table.clock.time += again.local.settings.reserve_s + 1
+        table.clock.time_s += again.local.settings.reserve_s + 1
         again.look()
         assert again.capacity.free().cpu_milli == 400, "a reservation that ended gives its room back"
 
@@ -442,7 +442,7 @@ def test_what_no_longer_fits_after_a_restart_is_counted_all_the_same(table, winn
 def test_a_restarted_node_remembers_its_turn(table, winner):
     assert winner.candidate._standing(anchored(table.view, table.workload.id)).since_last_s == math.inf
     winner.offer()
-    table.clock.time += 90
+    table.clock.time_s += 90
     again = Winner(table, journal=winner.journal)
     assert again.candidate._standing(anchored(table.view, table.workload.id)).since_last_s == 90
 
@@ -456,7 +456,7 @@ def test_a_turn_is_the_owner_s_and_tells_nobody_else_that_a_node_took_something(
 def test_renewals_go_to_all_ranks_and_homes_at_a_cadence(table, winner):
     table.view.home_peers = {table.workload.id: (table.peers[table.last_rank],)}
     bound_winner(winner)
-    table.clock.time += 1.0
+    table.clock.time_s += 1.0
     asked = [effect.peer for effect in winner.holdings.look_again() if isinstance(effect, AskRenewal)]
     assert asked == [table.peers[number] for number in (*table.ranks[:3], table.last_rank)]
     assert [e for e in winner.holdings.look_again() if isinstance(e, AskRenewal)] == []
