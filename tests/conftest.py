@@ -5,11 +5,17 @@ and the collector's ResourceWarning then fails some later, innocent test.
 """
 
 import asyncio
+from collections.abc import AsyncIterator
+from pathlib import Path
+from typing import TYPE_CHECKING
 
 import pytest
 
 from tests import turns
 from tests.guardian.runs import Run, begin
+
+if TYPE_CHECKING:
+    from tests.doubles.api import FakeNode
 
 RUN = pytest.StashKey[Run]()
 
@@ -30,3 +36,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
 def pytest_unconfigure(config: pytest.Config) -> None:
     if (run := config.stash.get(RUN, None)) is not None:
         run.end()
+
+
+@pytest.fixture
+async def served(tmp_path: Path) -> AsyncIterator["FakeNode"]:
+    """Starts a node whose API is real, with doubles for the chain and the containers."""
+    from tests.doubles.api import FakeNode  # here, so that the other tests do not load the API
+
+    node = FakeNode(tmp_path)
+    await node.start()
+    yield node
+    await node.close()

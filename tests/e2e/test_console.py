@@ -18,7 +18,7 @@ import pytest
 
 from tests.browser.wallet import NAME, PAGE, Wallet
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
-from tests.e2e.test_images import manifest_of
+from tests.e2e.cluster.images import manifest_of
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
 expect = playwright.expect

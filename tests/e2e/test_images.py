@@ -1,6 +1,5 @@
 """Images that the registry does not allow run nowhere, as the runtimes say."""
 
-import subprocess
 from collections.abc import Callable, Iterator
 from pathlib import Path
 from typing import Any
@@ -8,18 +7,11 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.images import manifest_of
 
 pytestmark = pytest.mark.e2e
 BUSYBOX = "veil.dev/busybox:1"
 OTHER = "sha256:" + "77" * 32
-
-
-def manifest_of(cluster: Cluster, image: str) -> str:
-    """The digest that ``image`` stands for in the first node's containerd."""
-    node = cluster.members["node-1"]
-    command = ["ctr", "-a", node["runtime"]["socket"], "-n", node["runtime"]["namespace"], "images", "ls"]
-    lines = subprocess.run(command, capture_output=True, text=True, check=True).stdout.splitlines()[1:]
-    return next(line.split()[2] for line in lines if line.split()[0] == image)
 
 
 @pytest.fixture

@@ -10,6 +10,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.unit.resident import resident_bytes
 from veil import memory
 
 SMAPS = """\
@@ -58,32 +59,32 @@ def test_less_is_resident_afterwards(tmp_path: Path) -> None:
     path.write_bytes(bytes(64 << 20))
     with path.open("rb") as file:
         mapped = mmap.mmap(file.fileno(), 0, flags=mmap.MAP_PRIVATE, prot=mmap.PROT_READ)
-    before = _resident_bytes()
+    before = resident_bytes()
     assert not any(mapped[:: mmap.PAGESIZE])
-    assert _resident_bytes() > before + (60 << 20)
+    assert resident_bytes() > before + (60 << 20)
     memory.give_back()
-    assert _resident_bytes() < before + (4 << 20)
+    assert resident_bytes() < before + (4 << 20)
 
 
 def test_what_is_freed_is_kept_for_the_next_piece_of_work() -> None:
     """In a process of its own, as it is for good."""
-    code = f"""
+    code = """
 from veil import memory
-from {__name__} import _resident_bytes
+from tests.unit.resident import resident_bytes
 LARGE = 40 << 20
 def left():
-    before = _resident_bytes()
+    before = resident_bytes()
     del [b"x" * LARGE][0]
-    return _resident_bytes() - before
+    return resident_bytes() - before
 memory.keep_little()
 assert left() < LARGE / 8
 memory.keep_for_next()
 assert left() > LARGE * 7 / 8
-before = _resident_bytes()
+before = resident_bytes()
 memory.give_back()
-assert _resident_bytes() < before - LARGE * 7 / 8
+assert resident_bytes() < before - LARGE * 7 / 8
 """
-    subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(__file__).parent, env={"PYTHONPATH": ":".join(sys.path)})
+    subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(__file__).parents[2], env={})
 
 
 def test_the_collector_looks_rarely_and_not_at_what_was_imported(monkeypatch: pytest.MonkeyPatch) -> None:
@@ -92,7 +93,3 @@ def test_the_collector_looks_rarely_and_not_at_what_was_imported(monkeypatch: py
     monkeypatch.setattr(gc, "set_threshold", lambda *values: set_to.append(values))
     memory.collect_rarely()
     assert set_to == [(), memory.COLLECT_AFTER]
-
-
-def _resident_bytes() -> int:
-    return int(Path("/proc/self/statm").read_text().split()[1]) * mmap.PAGESIZE

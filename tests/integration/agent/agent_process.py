@@ -1,4 +1,5 @@
-"""An agent as a process of its own, so that a test can kill -9 it: python agent_process.py DIRECTORY MARKER"""
+"""An agent as a process of its own, so that a test can kill -9 it:
+python -m tests.integration.agent.agent_process DIRECTORY COUNT"""
 
 import asyncio
 import sys

@@ -1,5 +1,5 @@
 """An agent on a running private containerd as a process of its own, to be killed by signal:
-python containerd_agent_process.py CONTAINERD_DIRECTORY DIRECTORY BOUND RESERVED"""
+python -m tests.integration.agent.containerd_agent_process CONTAINERD_DIRECTORY DIRECTORY BOUND RESERVED"""
 
 import asyncio
 import sys

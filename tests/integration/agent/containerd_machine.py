@@ -4,6 +4,7 @@ import asyncio
 import hashlib
 import time
 from collections.abc import Callable
+from dataclasses import replace
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
@@ -110,3 +111,13 @@ def desired(*numbers: int) -> dict[ReplicaKey, DesiredInstance]:
         for number in numbers
     ]
     return {one.key: one for one in instances}
+
+
+def serving(number: int, host_port: int = 0) -> dict[ReplicaKey, DesiredInstance]:
+    """An instance that says its number on port 8080, and one port further by a second container."""
+    ports = [{"containerPort": 8080} | ({"hostPort": host_port} if host_port else {})]
+    serve = "mkdir -p /www; echo I am {0} > /www/index.html; exec httpd -f -p {1} -h /www"
+    main = {"name": "main", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", serve.format(number, 8080)], "ports": ports}
+    side = {"name": "side", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", serve.format("beside", 8081)]}
+    (one,) = desired(number).values()
+    return {one.key: replace(one, spec={"containers": [main, side], "terminationGracePeriodSeconds": 0})}

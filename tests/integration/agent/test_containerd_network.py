@@ -13,11 +13,9 @@ from typing import Any
 
 import pytest
 
-from tests.integration.agent.containerd_machine import PLUGINS, Machine, desired
+from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from veil.agent.network.networks import networks_in
-from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.network_spec import network_of
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.types import ReplicaKey
 
 pytestmark = [
@@ -32,16 +30,6 @@ def free_port() -> int:
         listener.bind(("0.0.0.0", 0))
         port: int = listener.getsockname()[1]
         return port
-
-
-def serving(number: int, host_port: int = 0) -> dict[ReplicaKey, DesiredInstance]:
-    """An instance that says its number on port 8080, and one port further by a second container."""
-    ports = [{"containerPort": 8080} | ({"hostPort": host_port} if host_port else {})]
-    serve = "mkdir -p /www; echo I am {0} > /www/index.html; exec httpd -f -p {1} -h /www"
-    main = {"name": "main", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", serve.format(number, 8080)], "ports": ports}
-    side = {"name": "side", "image": BUSYBOX_IMAGE, "command": ["sh", "-c", serve.format("beside", 8081)]}
-    (one,) = desired(number).values()
-    return {one.key: replace(one, spec={"containers": [main, side], "terminationGracePeriodSeconds": 0})}
 
 
 async def get(address: str, port: int) -> str:

@@ -8,8 +8,7 @@ from ipaddress import IPv4Address
 
 import pytest
 
-from tests.integration.agent.containerd_machine import PLUGINS, Machine
-from tests.integration.agent.test_containerd_network import serving
+from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import networks_in
 from veil.identity import Identity

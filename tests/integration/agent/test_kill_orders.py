@@ -33,7 +33,6 @@ ORDERS = int(os.environ.get("SOAK_RUNTIME_ORDERS", "4"))
 COUNT = 4
 RESERVED = 2
 SETTLE_S = 60.0
-HERE = Path(__file__).parent
 
 
 class Killed:
@@ -47,17 +46,17 @@ class Killed:
         self.node = node_of(directory)
 
     def start_agent(self, *, bound: int = COUNT) -> None:
-        path = os.pathsep.join([str(HERE), os.environ.get("PYTHONPATH", "")])
         command = [
             sys.executable,
-            str(HERE / "containerd_agent_process.py"),
+            "-m",
+            "tests.integration.agent.containerd_agent_process",
             str(self.private.directory),
             str(self.directory),
             str(bound),
             str(COUNT + RESERVED - bound),
         ]
         with (self.directory / "agent.log").open("ab") as log:
-            self.agent = subprocess.Popen(command, stdout=log, stderr=log, env={**os.environ, "PYTHONPATH": path})
+            self.agent = subprocess.Popen(command, stdout=log, stderr=log)
 
     def running(self) -> dict[str, list[int]]:
         """By Instance, the pids of its command, by the environment of this machine's processes."""

@@ -1,7 +1,6 @@
 """The agent on real processes: what is killed runs again, and an agent that was killed finds its containers again."""
 
 import asyncio
-import importlib.util
 import os
 import signal
 import statistics
@@ -14,18 +13,12 @@ from typing import Any
 import psutil
 import pytest
 
+from tests.integration.agent import agent_process
 from veil.agent.agent import Agent
 from veil.runtime.ports import Container, ContainerState
 from veil.runtime.process import ProcessRuntime
 from veil.store.journal import Journal
 from veil.types import LogOptions, SystemClock
-
-SCRIPT = Path(__file__).parent / "agent_process.py"
-spec = importlib.util.spec_from_file_location("agent_process", SCRIPT)
-assert spec is not None
-assert spec.loader is not None
-agent_process = importlib.util.module_from_spec(spec)
-spec.loader.exec_module(agent_process)
 
 FOREVER = "echo here; exec sleep 1000"
 
@@ -105,7 +98,7 @@ def back(views: list[Container], id: str, pid: int) -> bool:
 
 
 async def test_a_killed_agent_finds_its_containers_again(machine: Machine) -> None:
-    former = await asyncio.create_subprocess_exec(sys.executable, str(SCRIPT), str(machine.directory), "4")
+    former = await asyncio.create_subprocess_exec(sys.executable, "-m", agent_process.__name__, str(machine.directory), "4")
     try:
         await machine.until(runs(4), 30)
     finally:

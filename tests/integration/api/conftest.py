@@ -3,7 +3,7 @@
 import asyncio
 import os
 import shutil
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import NamedTuple
 
@@ -23,14 +23,6 @@ class Ran(NamedTuple):
 
 
 Run = Callable[..., Awaitable[Ran]]
-
-
-@pytest.fixture
-async def served(tmp_path: Path) -> AsyncIterator[FakeNode]:
-    node = FakeNode(tmp_path)
-    await node.start()
-    yield node
-    await node.close()
 
 
 @pytest.fixture

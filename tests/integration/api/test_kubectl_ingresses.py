@@ -5,7 +5,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.doubles.api import FakeNode
-from tests.integration.services.test_sites import a_certificate
+from tests.integration.services.site_machine import a_certificate
 from veil.node.sites.certified import names_in, pem_of
 
 Run = Callable[..., Awaitable[Any]]

@@ -12,7 +12,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.integration.services.test_sites import Machine, a_certificate, free_port, machine
+from tests.integration.services.site_machine import Machine, a_certificate, free_port
 from veil.errors import Refused
 from veil.node.sites.certified import names_in
 from veil.node.sites.issuing import Order, issue
@@ -24,7 +24,6 @@ pytestmark = [
     pytest.mark.skipif(shutil.which("pebble") is None, reason="apt-get install pebble"),
     pytest.mark.skipif(shutil.which("haproxy", path="/usr/sbin:/usr/bin") is None, reason="apt-get install haproxy"),
 ]
-__all__ = ["machine"]
 
 
 def until_open(port: int) -> None:

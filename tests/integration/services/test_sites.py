@@ -9,33 +9,20 @@ import shutil
 import socket
 import ssl
 import subprocess
-from collections.abc import AsyncIterator
-from contextlib import ExitStack, asynccontextmanager
-from datetime import UTC, datetime, timedelta
+from contextlib import ExitStack
 from pathlib import Path
 
 import aiohttp
 import pytest
-from aiohttp import web
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
 from msgspec import structs
 
 from bench.mesh.wires import wires
-from veil.identity import Identity
+from tests.integration.services.site_machine import Machine, a_certificate, a_machine
 from veil.runtime.daemon import search_path
 from veil.services import proxy
 from veil.services.carrier import haproxy, outgoing
-from veil.services.carrier.connections import Connections
-from veil.services.carrier.lookups import Lookups
-from veil.services.carrier.outgoing import Outgoing
-from veil.services.carrier.sites import PROGRAM, Sites
-from veil.services.meeting import Meetings
-from veil.services.state import CarrierState, Certificate, Replica, ServedInstance, Service, ServiceBackend, Site, SiteRoute
-from veil.types import ClusterId, Generation, ReplicaKey, Secret
-from veil.wire.objects import object_id
+from veil.services.carrier.sites import PROGRAM
+from veil.services.state import Certificate, SiteRoute
 
 pytestmark = [
     pytest.mark.runtime,
@@ -43,96 +30,8 @@ pytestmark = [
     pytest.mark.skipif(shutil.which(PROGRAM, path="/usr/sbin:/usr/bin") is None, reason="apt-get install haproxy"),
 ]
 
-WEB = object_id("shop", "web")
-ME = Identity(Secret(b"m" * 32))
 UNIT = Path(__file__).parents[3] / "packaging" / "systemd" / "veil-node.service"
 UPLOAD_BYTES = 32 << 20
-
-
-def a_certificate(host: str) -> str:
-    """With its key, signed by itself."""
-    key, name = ec.generate_private_key(ec.SECP256R1()), x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, host)])
-    now = datetime.now(UTC)
-    builder = x509.CertificateBuilder(name, name, key.public_key(), 1, now, now + timedelta(days=1))
-    builder = builder.add_extension(x509.SubjectAlternativeName([x509.DNSName(host)]), critical=False)
-    private = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
-    return (builder.sign(key, hashes.SHA256()).public_bytes(Encoding.PEM) + private).decode()
-
-
-def free_port() -> int:
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return int(listener.getsockname()[1])
-
-
-class Machine:
-    """With one workload, which says what it is asked."""
-
-    def __init__(self, directory: Path) -> None:
-        self.directory = directory
-        self.http, self.https, self.port = free_port(), free_port(), free_port()
-        behind = ServiceBackend(name="web", object_id=WEB, targets=(self.port,), ready=(Replica(ME.peer_id, 1, 0),))
-        self.state = CarrierState(
-            served=(
-                ServedInstance(
-                    address="127.0.0.1", namespace="shop", names=(), own=True, instance=ReplicaKey(WEB, Generation(1), 0).text
-                ),
-            ),
-            services=(Service(namespace="shop", name="web", ports=(80,), workloads=(behind,)),),
-            site_ports=(self.http, self.https),
-        )
-        self.outgoing = Outgoing(ME, self._known, Connections(lambda peer: None, Meetings(ME, lambda: ClusterId(bytes(32)))))
-        self.sites = self.anew()
-
-    def anew(self) -> Sites:
-        """As a newer process begins."""
-        return Sites(self.outgoing, self._known, self.directory)
-
-    def _known(self) -> Lookups:
-        return Lookups(self.state)
-
-    async def serve(self, *sites: Site, certificates: tuple[Certificate, ...] = ()) -> proxy.ProxyStatus:
-        self.state = structs.replace(self.state, sites=sites, certificates=certificates)
-        await self.sites.sync()
-        return proxy.read_told(self.directory)
-
-    def site(self, host: str, **more: object) -> Site:
-        ways = (SiteRoute("/", False, "shop/web", 80), SiteRoute("/gone", False, "shop/web", 0))
-        return Site(host=host, namespace="shop", **{"ways": ways, **more})  # type: ignore[arg-type]
-
-
-async def says(request: web.Request) -> web.StreamResponse:
-    if request.path == "/socket":
-        talk = web.WebSocketResponse()
-        await talk.prepare(request)
-        async for message in talk:
-            await talk.send_str(f"heard {message.data}")
-        return talk
-    digest = hashlib.sha256()
-    async for part in request.content.iter_any():
-        digest.update(part)
-    return web.json_response({"path": request.path_qs, "body": digest.hexdigest(), **request.headers})
-
-
-@pytest.fixture
-async def machine(tmp_path: Path) -> AsyncIterator[Machine]:
-    async with a_machine(tmp_path) as made:
-        yield made
-
-
-@asynccontextmanager
-async def a_machine(directory: Path) -> AsyncIterator[Machine]:
-    made = Machine(directory)
-    application = web.Application(client_max_size=0)
-    application.router.add_route("*", "/{path:.*}", says)
-    runner = web.AppRunner(application)
-    await runner.setup()
-    await web.TCPSite(runner, "127.0.0.1", made.port).start()
-    yield made
-    made.sites.stop()
-    async with asyncio.timeout(10):
-        while made.outgoing.count:
-            await asyncio.sleep(0.01)
-    await runner.cleanup()
 
 
 async def ask(machine: Machine, host: str, path: str = "/", **more: object) -> tuple[int, dict[str, str]]:

@@ -6,7 +6,7 @@ import pytest
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
-from tests.unit.node.epochs.test_epochs import others, published
+from tests.unit.node.epochs.published import others, published
 from veil.ceremony.dealing import next_number
 from veil.ceremony.epoch_admin import activate, retire, states
 from veil.ceremony.epoch_files import BLOBS, EPOCH_FILE, blobs_of, hand_over, load_epoch, save_epoch

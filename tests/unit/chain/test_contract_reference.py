@@ -1,23 +1,19 @@
 """docs/reference/contract.md is what the artifact and the sources say; the slots of storage are what their names say."""
 
-import importlib.util
 import re
 from pathlib import Path
 
 import pytest
 from eth_hash.auto import keccak
 
+from contracts import reference
+
 pytestmark = pytest.mark.unit
 ROOT = Path(__file__).parents[3]
 
 
 def test_the_reference_is_current() -> None:
-    spec = importlib.util.spec_from_file_location("contract_reference", ROOT / "contracts" / "reference.py")
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    spec.loader.exec_module(module)
-    assert module.PAGE.read_text() == module.page(), "run `make contracts`"
+    assert reference.PAGE.read_text() == reference.page(), "run `make contracts`"
 
 
 def test_slots_are_those_of_their_namespaces() -> None:

@@ -1,7 +1,6 @@
-"""A node whose API is real and whose rest is not, and `veil` against it."""
+"""Runs `veil` against the node of the fixture `served`."""
 
 import asyncio
-from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
@@ -11,14 +10,6 @@ from tests.unit.cli.invocation import Ran, Veil
 from veil.cli.main import run
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
-
-
-@pytest.fixture
-async def served(tmp_path: Path) -> AsyncIterator[FakeNode]:
-    node = FakeNode(tmp_path)
-    await node.start()
-    yield node
-    await node.close()
 
 
 @pytest.fixture

@@ -1,7 +1,6 @@
 """A console whose server is real, in front of a node whose API is real and whose rest is not."""
 
 from collections.abc import AsyncIterator
-from pathlib import Path
 
 import pytest
 
@@ -11,14 +10,6 @@ from veil.client.blocking import unix_config
 from veil.console.server import Console
 
 WORDS = {"NoNodeFits": {"cause": "none-fits", "meaning": "No candidate has room.", "todo": "Ask for less."}}
-
-
-@pytest.fixture
-async def served(tmp_path: Path) -> AsyncIterator[FakeNode]:
-    node = FakeNode(tmp_path)
-    await node.start()
-    yield node
-    await node.close()
 
 
 @pytest.fixture

@@ -1,25 +1,13 @@
 """The page on conditions names every reason that the code can give, and no other."""
 
-import ast
 import re
-from pathlib import Path
 
 import pytest
 
-ROOT = Path(__file__).parents[3]
+from tests.unit.docs.reasons import ROOT, reasons
+
 PAGE = (ROOT / "docs" / "reference" / "conditions.md").read_text()
 SOURCES = ("veil/placement/reasons.py", "veil/agent/status.py", "veil/rollout/status.py")
-
-
-def reasons(source: str) -> set[str]:
-    """The upper-case module constants whose value is an identifier in CamelCase."""
-    tree = ast.parse((ROOT / source).read_text())
-    values = [
-        node.value.value
-        for node in tree.body
-        if isinstance(node, ast.Assign) and isinstance(node.value, ast.Constant) and isinstance(node.value.value, str)
-    ]
-    return {value for value in values if re.fullmatch(r"[A-Z][A-Za-z]+", value)}
 
 
 @pytest.mark.parametrize("source", SOURCES)

@@ -8,7 +8,7 @@ from typing import Any
 import yaml
 
 from tests.unit.docs.proofs import missing
-from tests.unit.docs.test_conditions_page import reasons
+from tests.unit.docs.reasons import reasons
 from veil.manifest.schemas import schema
 
 ROOT = Path(__file__).parents[3]

@@ -1,53 +1,13 @@
 """A drain: one replica after the other, for as long as somebody asks, of a node that is cordoned."""
 
-from dataclasses import dataclass, field
-
 import pytest
 
 from tests.doubles.clocks import HandClock
+from tests.unit.node.placed import FakePlaced, binding
 from veil.errors import Conflict, Forbidden, NotFound
 from veil.node.draining import ASKED_S, TURN_S, Draining
-from veil.store.journal import Binding
-from veil.types import Generation, Obj, ObjectId, ReplicaKey
+from veil.types import Obj, ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
-
-
-@dataclass
-class FakePlaced:
-    held: list[Binding]
-    moving: frozenset[ReplicaKey] = frozenset()
-    evicted: list[tuple[int, bool]] = field(default_factory=list)
-    hindrances: dict[ReplicaKey, str] = field(default_factory=dict)
-    statuses: dict[ReplicaKey, InstanceStatus] = field(default_factory=dict)
-
-    def bindings(self) -> list[Binding]:
-        return self.held
-
-    def move(self, keys: frozenset[ReplicaKey]) -> None:
-        self.moving = keys
-
-    def evict(self, key: ReplicaKey, *, at_once: bool) -> None:
-        self.evicted.append((key.replica, at_once))
-
-    def hindrance(self, key: ReplicaKey) -> str:
-        return self.hindrances.get(key, "")
-
-    def said(self, key: ReplicaKey) -> InstanceStatus | None:
-        return self.statuses.get(key)
-
-
-def binding(replica: int, state: str = "bound") -> Binding:
-    return Binding(
-        object_id=ObjectId(bytes(32)),
-        generation=Generation(1),
-        replica=replica,
-        state=state,  # type: ignore[arg-type]
-        leaf=b"",
-        resources=b"",
-        expires_s=0,
-        workload="web",
-        namespace="team",
-    )
 
 
 class Drained:

@@ -16,7 +16,7 @@ import dns.message
 import msgspec
 from msgspec import inspect
 
-from tests.unit.agent.plan.test_instance_fields import FULL, asked
+from tests.unit.agent.plan.full_template import FULL, asked
 from tests.unit.wire.test_vectors import TYPES, VECTORS, example
 from veil.agent.network.firewall import Attached, rules
 from veil.agent.plan.resolvers import names_conf

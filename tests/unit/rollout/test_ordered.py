@@ -8,7 +8,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from tests.unit.rollout.test_plan import OBSERVED, seen
+from tests.unit.rollout.observed import OBSERVED, seen
 from veil.rollout.ordered import next_step
 from veil.rollout.plan import Desired, Observed, RolloutStep
 

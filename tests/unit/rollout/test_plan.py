@@ -9,6 +9,7 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.doubles.api import an_instance
+from tests.unit.rollout.observed import OBSERVED, seen
 from veil.agent.status import PORT_TAKEN
 from veil.rollout.instance import observed_of
 from veil.rollout.plan import Desired, Observed, RolloutStep, plan
@@ -29,23 +30,6 @@ DESIRED = st.builds(
     st.integers(1, 4),
     st.integers(0, 6),
     STRATEGIES,
-)
-
-
-def seen(generation: int, replica: int, *, ready: bool = True, phase: str = "Running") -> Observed:
-    return Observed(name=f"w-{generation}-{replica}", generation=generation, replica=replica, phase=phase, ready=ready)
-
-
-OBSERVED = st.lists(
-    st.builds(
-        lambda generation, replica, ready, phase: seen(generation, replica, ready=ready, phase=phase),
-        st.integers(1, 4),
-        st.integers(0, 7),
-        st.booleans(),
-        st.sampled_from(["", "Pending", "Creating", "Running", "Succeeded", "Terminating"]),
-    ),
-    max_size=14,
-    unique_by=lambda one: one.name,
 )
 
 

@@ -1,38 +1,13 @@
 """What a user reads of a Workload, from what is known of its Instances."""
 
-from typing import Any
-
 import pytest
 
+from tests.unit.rollout.objects import NOW, condition, instance, running, workload
 from veil.manifest.kubernetes import deployments, statefulsets
 from veil.rollout.instance import desired_of, new_instance, observed_of
 from veil.rollout.status import CONDITIONS, withheld_status, workload_status
-from veil.types import Obj
 
-NOW = "2026-01-01T00:00:00Z"
 LATER = "2026-01-01T00:05:00Z"
-
-
-def workload(replicas: int = 2, generation: int = 3, **metadata: Any) -> Obj:
-    return {
-        "apiVersion": "veil.dev/v1alpha1",
-        "kind": "Workload",
-        "metadata": {"name": "web", "namespace": "shop", "uid": "u1", "generation": generation, "labels": {"a": "b"}, **metadata},
-        "spec": {"replicas": replicas},
-    }
-
-
-def instance(of: Obj, replica: int, generation: int = 3, **status: Any) -> Obj:
-    return {**new_instance(of, generation, replica), "status": status}
-
-
-def running(of: Obj, replica: int, generation: int = 3) -> Obj:
-    return instance(of, replica, generation, phase="Running", ready=True, node="n1", placement={"shard": 1})
-
-
-def condition(status: Obj, kind: str) -> tuple[str, str]:
-    (found,) = [entry for entry in status["conditions"] if entry["type"] == kind]
-    return found["status"], found["reason"]
 
 
 def test_all_is_well() -> None:

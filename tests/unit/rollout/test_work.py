@@ -4,8 +4,8 @@ from typing import Any
 
 import pytest
 
-from tests.unit.rollout.test_plan import seen
-from tests.unit.rollout.test_status import NOW, condition, instance, running, workload
+from tests.unit.rollout.objects import NOW, condition, instance, running, workload
+from tests.unit.rollout.observed import seen
 from veil.manifest.ending import WorkOutcome
 from veil.rollout.instance import desired_of, observed_of
 from veil.rollout.plan import Desired, Observed, plan

@@ -14,7 +14,7 @@ from unittest.mock import AsyncMock, Mock, patch
 from msgspec import inspect
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
-from tests.unit.node.test_draining import FakePlaced, binding
+from tests.unit.node.placed import FakePlaced, binding
 from tests.unit.node.world import HELLO, OPERATOR, World
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed

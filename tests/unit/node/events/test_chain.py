@@ -1,6 +1,6 @@
 """Events of the chain: what is worth a note, on what, and how far back."""
 
-from tests.unit.node.instances.test_events import Noted
+from tests.unit.node.events.noted import Noted
 from veil.chain.ports import (
     Block,
     BlockEvents,

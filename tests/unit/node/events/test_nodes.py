@@ -1,6 +1,6 @@
 """Events of members: what is worth a note, and where the notes are."""
 
-from tests.unit.node.instances.test_events import Noted
+from tests.unit.node.events.noted import Noted
 from veil.node.events.nodes import NodeEvents, told
 from veil.types import Obj
 

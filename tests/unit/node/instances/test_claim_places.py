@@ -6,7 +6,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import a_workload
-from tests.unit.node.instances.test_reports import binding
+from tests.unit.node.instances.bindings import binding
 from tests.unit.node.world import World
 from veil.errors import Conflict
 from veil.identity import Identity, peer_id_text

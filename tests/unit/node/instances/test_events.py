@@ -1,38 +1,12 @@
 """Events of Instances: what is worth a note, how many there are, and when they go."""
 
-import itertools
-
 import pytest
 
-from tests.doubles.clocks import HandClock
-from veil.node.instances.events import PER_INSTANCE_MAX, PRUNE_EVERY_S, TOTAL_MAX, TTL_S, InstanceEvents, told
-from veil.store.objects import RV_BLOCK, ObjectStore
+from tests.unit.node.events.noted import Noted, instance
+from veil.node.instances.events import PER_INSTANCE_MAX, PRUNE_EVERY_S, TOTAL_MAX, TTL_S, told
 from veil.types import Obj
 
 PLACEMENT = {"shard": 3, "sequence": 7}
-
-
-class Noted:
-    def __init__(self) -> None:
-        counter = itertools.count(1, RV_BLOCK)
-        self.clock = HandClock()
-        self.store = ObjectStore(None, reserve_rv=lambda count: next(counter))
-        self.events = InstanceEvents(self.store, self.clock)
-        self.status: Obj = {}
-
-    def say(self, name: str = "hello-1-0", **status: object) -> None:
-        after = {"phase": "Creating", "reason": "", **status}
-        self.events.changed(instance(name), self.status, after)
-        self.status = after
-
-    def all(self) -> list[tuple[str, str, int]]:
-        ordered = sorted(self.store.list("Event"), key=lambda one: (one["firstTimestamp"], one["metadata"]["name"]))
-        return [(one["type"], one["reason"], one["count"]) for one in ordered]
-
-
-def instance(name: str) -> Obj:
-    metadata = {"name": name, "namespace": "default", "uid": "u", "labels": {"veil.dev/workload": "hello"}}
-    return {"apiVersion": "veil.dev/v1alpha1", "kind": "Instance", "metadata": metadata}
 
 
 @pytest.fixture

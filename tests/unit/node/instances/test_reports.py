@@ -8,6 +8,7 @@ import msgspec
 import pytest
 
 from tests.doubles.clocks import LoopClock
+from tests.unit.node.instances.bindings import FIRST, binding
 from tests.unit.node.world import FIGURES, HELLO, TEMPLATE, World
 from veil.api.kinds import WORKLOAD
 from veil.api.kubernetes.pods import identity
@@ -22,16 +23,14 @@ from veil.placement.settings import LAN
 from veil.rollout.instance import STOPPED, new_instance
 from veil.rollout.lives import changed, ended
 from veil.rollout.status import workload_status
-from veil.store.journal import Binding
 from veil.store.rows import NodeRow
-from veil.types import Address, Generation, Obj, ObjectId
+from veil.types import Address, Obj, ObjectId
 from veil.wire.codec import encode
 from veil.wire.objects import Body, object_id
 from veil.wire.placement.rounds import Bound, Countersigned, InstanceStatus, Leaf
 
 pytestmark = pytest.mark.looptime
 
-FIRST = Generation(1)
 SILENT_S = SILENT_RENEWALS * LAN.renew_s
 RUNNING = InstanceStatus(phase="Running", ready=True, restarts=2, started_s=1_700_000_000, observed_s=1_700_000_005)
 
@@ -368,20 +367,6 @@ async def test_only_what_is_neither_coordinated_nor_at_home_here_is_dropped(worl
 
 
 # what the agent is to run
-
-
-def binding(of: ObjectId = HELLO, *, state: str = "bound", template: bytes | None = None) -> Binding:
-    return Binding(
-        object_id=of,
-        generation=FIRST,
-        replica=0,
-        state=state,  # type: ignore[arg-type]
-        template=encode(Body(spec={"template": TEMPLATE})) if template is None else template,
-        resources=encode(FIGURES),
-        expires_s=0,
-        workload="hello",
-        namespace="default",
-    )
 
 
 async def test_only_bound_replicas_run(world: World) -> None:

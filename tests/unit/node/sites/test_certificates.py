@@ -8,7 +8,7 @@ import pytest
 from msgspec import structs
 
 from tests.doubles.clocks import LoopClock
-from tests.unit.node.sites.test_sites import OBJECTS, a_certificate, an_ingress
+from tests.unit.node.sites.ingresses import OBJECTS, a_certificate, an_ingress
 from tests.unit.node.world import World
 from veil.errors import Refused
 from veil.node.sites.certificates import AGAIN_S, SETTLED_S, SiteCertificates

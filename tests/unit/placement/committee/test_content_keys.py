@@ -5,42 +5,14 @@ from dataclasses import replace
 import msgspec
 
 from tests.doubles.fhe import FakeDecryptor
-from tests.unit.placement.simulator.doubles import CLUSTER
+from tests.unit.placement.committee.key_requests import decided, key_share
 from tests.unit.placement.simulator.table import NODE, Asked, Table, body_of
 from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.coordinator.outcome import DecisionProof, key_request
 from veil.placement.log.leaves import make_bound
-from veil.placement.messages import read_opening
-from veil.placement.rules.decision import candidates_in_order
-from veil.placement.rules.draws import read_result
 from veil.types import RoundId
 from veil.wire.merkle import leaf_hash, root_of
 from veil.wire.placement.rounds import Leaf, Telemetry
-
-
-def decided(table, *, members=(1, 2, 3), **request):
-    """A whole round's decision: opening, inputs and the partials of ``members``."""
-    built = table.request(members=members, **request)
-    asked = {member: Asked(table, member - 1) for member in members}
-    for one in asked.values():
-        one.give_telemetry()
-    releases = {member: one.ask(built) for member, one in asked.items()}
-    result = releases[members[0]].result
-    parts = {member: one.partial(releases[member]).partial for member, one in asked.items()}
-    opening = read_opening(built.open, CLUSTER)
-    places, ciphertexts = read_result(opening, result)
-    opened = table.local(0).epoch.combiner.open(ciphertexts, members, parts)
-    chosen = candidates_in_order(table.key_epoch, opening, places, opened.bits)
-    return DecisionProof(built.open, built.inputs, members, tuple(one.partial for one in releases.values()), result, 0), chosen
-
-
-def key_share(table, request, *, number=2, sender=None):
-    """What key holder ``number`` answers, if anything."""
-    keeper = KeyKeeper(table.local(number))
-    found = []
-    for effect in keeper.on_key_request(table.peers[table.coordinator] if sender is None else sender, request):
-        found += keeper.on_content(effect.digest, table.workload.blobs[effect.digest])
-    return [(effect.peer, body_of(effect)) for effect in found]
 
 
 def test_a_key_share_goes_to_the_chosen_node_from_a_member_that_saw_nothing_else(table):

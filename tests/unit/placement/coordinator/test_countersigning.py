@@ -5,12 +5,12 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from tests.unit.placement.committee.test_content_keys import decided, key_share
+from tests.unit.placement.audit_scene import Scene, lies
+from tests.unit.placement.committee.key_requests import decided, key_share
 from tests.unit.placement.simulator.cluster import Cluster
 from tests.unit.placement.simulator.doubles import CLUSTER, MemoryJournal
 from tests.unit.placement.simulator.table import Table, body_of
-from tests.unit.placement.test_audit import Scene, lies
-from tests.unit.placement.winner.test_roles import KEEP, Winner
+from tests.unit.placement.winner.winning_node import KEEP, Winner
 from veil.errors import StorageUnavailable
 from veil.placement import reasons
 from veil.placement.coordinator.appends import WaitingLeaf

@@ -5,61 +5,16 @@ import logging
 import msgspec
 import pytest
 
+from tests.unit.placement.coordinator.opened_round import Opened, accept_of, offers
 from tests.unit.placement.simulator.doubles import key_epoch_of
-from tests.unit.placement.simulator.table import SMALL, Asked, body_of
+from tests.unit.placement.simulator.table import SMALL
 from veil import metrics
 from veil.placement import reasons
 from veil.placement.coordinator.outcome import RoundFailure
-from veil.placement.coordinator.round import Round
-from veil.placement.effects import Keep, Send
 from veil.placement.rules.decision import candidates_in_order
 from veil.placement.rules.draws import places_of
-from veil.placement.rules.policies import FILL, SPREAD
-from veil.wire.placement.rounds import Accept, Decline, Exclusion, KeyRequest, MissingContents, Offer, Over, Withheld
-
-
-class Opened:
-    """A round as its coordinator runs it, and the members that answer."""
-
-    def __init__(self, table, members=(1, 2, 3), *, replicas=(0,), manner=FILL):
-        self.table = table
-        self.local = table.local(table.coordinator)
-        self.opened = table.opened(replicas=replicas)
-        self.round = Round(self.local, self.local.epoch, self.opened, base=0, members=members, manner=manner)
-        self.sent = [body_of(effect) for effect in self.round.start()]
-        self.kept = []
-
-    def take(self, effects):
-        self.kept += [effect.transcript for effect in effects if isinstance(effect, Keep)]
-        self.sent = [(effect.peer, body_of(effect)) for effect in effects if isinstance(effect, Send)]
-        return self.sent
-
-    def answer(self, peer, message):
-        """What ``peer`` says to an offer."""
-        heard = self.round.on_accept if isinstance(message, Accept) else self.round.on_decline
-        return heard(peer, message, self.table.signed(self.table.peers.index(peer), message))
-
-    def commit_all(self):
-        request = self.table.request(opened=self.opened)
-        inputs = body_of(Send(b"", request.inputs))
-        for signed in inputs.commits:
-            self.take(self.round.on_commit(signed.signer, body_of(Send(b"", signed)), signed))
-        return [(peer, body) for peer, body in self.sent if type(body).__name__ == "ReleaseRequest"]
-
-    def release(self, requests, *, lie_of=(), spoil=(), other_class=()):
-        """What honest members answer, and some that are not: by member, the place of a lie; those that send rubbish."""
-        for peer, request in requests:
-            number = self.table.peers.index(peer)
-            asked = Asked(self.table, number)
-            asked.local.epoch.decryptor.lie_at = dict(lie_of).get(number + 1)
-            asked.local.epoch.evaluator.other_class = number + 1 in other_class
-            asked.give_telemetry()
-            release = asked.ask(request)
-            partial = asked.partial(release)
-            if number + 1 in spoil:
-                partial = msgspec.structs.replace(partial, partial=b"rubbish")
-            self.take(self.round.on_release(peer, release.partial, partial, release.result))
-        return self.sent
+from veil.placement.rules.policies import SPREAD
+from veil.wire.placement.rounds import Decline, Exclusion, KeyRequest, MissingContents, Offer, Over, Withheld
 
 
 def test_winners_come_in_the_beacon_s_order_and_not_at_all_when_none_fits(table):
@@ -70,18 +25,8 @@ def test_winners_come_in_the_beacon_s_order_and_not_at_all_when_none_fits(table)
     assert candidates_in_order(epoch, opened, places, []) == []
 
 
-def accept_of(table, *replicas, offered=None):
-    return Accept(
-        round=table.round, offered=offered or replicas, replicas=replicas, salts=(b"s" * 32,) * len(replicas), expires_s=1
-    )
-
-
 def decline_of(table, *replicas):
     return Decline(round=table.round, replicas=replicas, reason=reasons.CAPACITY_SHORT)
-
-
-def offers(sent):
-    return [(peer, body.replicas) for peer, body in sent if isinstance(body, Offer)]
 
 
 def test_a_round_offers_to_the_first_winner_and_asks_for_its_keys(table):

@@ -7,7 +7,7 @@ from collections import Counter
 
 import pytest
 
-from tests.unit.placement.histories.test_fencing import (
+from tests.unit.placement.histories.accidents import (
     LEASE_S,
     PROMISE_S,
     all_processes_restart,
@@ -16,7 +16,7 @@ from tests.unit.placement.histories.test_fencing import (
     the_chain_is_away,
     the_committee_is_away,
 )
-from tests.unit.placement.histories.test_simulated import QUICK, TWIN_HISTORIES, all_ranks_act, asks_for, caught
+from tests.unit.placement.histories.twins import QUICK, TWIN_HISTORIES, all_ranks_act, asks_for, caught
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World

@@ -9,8 +9,16 @@ from random import Random as Dice
 
 import pytest
 
+from tests.unit.placement.histories.accidents import (
+    LEASE_S,
+    PROMISE_S,
+    all_processes_restart,
+    nothing_is_reached,
+    settled,
+    the_chain_is_away,
+    the_committee_is_away,
+)
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
-from tests.unit.placement.simulator.fencing import LOOK_S, FencedWorld
 from tests.unit.placement.simulator.nodes import HISTORIES, NODE, SETTINGS, seeds
 from veil.placement.settings import DEV, LAN, PRESETS, SILENT_LEASES
 from veil.placement.winner.fencing import FENCE_LEASES, ChainSight, Tenure, is_fenced
@@ -20,24 +28,10 @@ from veil.wire.objects import Body
 
 pytestmark = pytest.mark.turn("histories: fencing", of=3)
 
-LEASE_S = SETTINGS.lease_s
-PROMISE_S = FENCE_LEASES * LEASE_S + SETTINGS.renew_s + 2 * LOOK_S
-"""With the moment until its holder looks, and until the observer does."""
-
-BIG = replace(NODE, cpu_milli=20_000, memory_bytes=NODE.memory_bytes * 8, disk_bytes=NODE.disk_bytes * 8)
-
 
 @pytest.fixture(autouse=True)
 def _cheap(monkeypatch):
     use_cheap_signatures(monkeypatch)
-
-
-def settled(seed=3, **more):
-    """A cluster whose replicas have run for a while, and the node that runs most of them."""
-    world = FencedWorld(seed, **({"replicas": (4, 3), "policy": "Spread", "capacity": BIG} | more))
-    world.until(world.all_run_once, 60)
-    world.pass_s(LEASE_S + 2)
-    return world, max(world.runs, key=lambda number: len(world.runs[number]))
 
 
 # a machine that comes back
@@ -213,28 +207,6 @@ def test_an_end_that_nobody_hears_is_not_said_for_ever():
 
 
 # accidents of the whole cluster
-
-
-def nothing_is_reached(world):
-    world.split([0], [1], [2], [3])
-
-
-def the_chain_is_away(world):
-    world.chain_cut |= {0, 1, 2, 3}
-
-
-def the_committee_is_away(world):
-    """Two of its three members, so that nobody can decide anything."""
-    for number in (0, 1):
-        world.stop(number)
-
-
-def all_processes_restart(world):
-    for number in range(4):
-        world.stop(number)
-    world.pass_s(2)
-    for number in range(4):
-        world.start(number)
 
 
 def a_coordinator_goes_and_others_place_new_workloads(world):

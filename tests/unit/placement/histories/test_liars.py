@@ -7,10 +7,10 @@ its seed.
 import msgspec
 import pytest
 
-from tests.unit.placement.histories.test_simulated import NoFaults, caught
+from tests.unit.placement.histories.twins import caught
 from tests.unit.placement.simulator.doubles import GIB, identity_of, renamed, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES as ALL
-from tests.unit.placement.simulator.nodes import Faults, seeds
+from tests.unit.placement.simulator.nodes import Faults, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
 from veil.fhe.decryption.quorum import subsets
 from veil.placement import reasons

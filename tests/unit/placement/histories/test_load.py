@@ -8,9 +8,9 @@ from collections import Counter
 
 import pytest
 
-from tests.unit.placement.histories.test_simulated import NoFaults
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.load import ROOMY, TINY, LoadWorld, watch_rounds
+from tests.unit.placement.simulator.nodes import NoFaults
 from veil.placement.rules.ranking import shard_of
 
 pytestmark = pytest.mark.turn("histories: load", of=3)

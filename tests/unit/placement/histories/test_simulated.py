@@ -9,8 +9,9 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from tests.unit.placement.simulator.doubles import CIRCUITS, CLUSTER, renamed, use_cheap_signatures
-from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, Broken, NoFaults, seeds
+from tests.unit.placement.histories.twins import QUICK, all_ranks_act, asks_for, caught
+from tests.unit.placement.simulator.doubles import CIRCUITS, renamed, use_cheap_signatures
+from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement import reasons
 from veil.placement.committee.checks import (
@@ -23,15 +24,11 @@ from veil.placement.committee.checks import (
 from veil.placement.coordinator import coordinator
 from veil.placement.coordinator.appends import ShardAppends
 from veil.placement.coordinator.round import Round
-from veil.placement.effects import ROUND, Append, AskRenewal, Send
-from veil.placement.messages import open_any
-from veil.wire.codec import Message, encode
+from veil.placement.effects import Append, AskRenewal
 from veil.wire.placement.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest
 
 pytestmark = pytest.mark.turn("histories: simulated", of=3)
 
-TWIN_HISTORIES = 40
-"""Within how many histories a broken twin must be found out."""
 
 EVIL = 1
 """The node that is told to cheat."""
@@ -40,20 +37,6 @@ EVIL = 1
 @pytest.fixture(autouse=True)
 def _cheap(monkeypatch):
     use_cheap_signatures(monkeypatch)
-
-
-def caught(make_world, match, first=0, **run):
-    """Whether one of some histories breaks the invariant, tried from ``first`` on: the one that did when this was written."""
-    for seed in range(first, first + TWIN_HISTORIES):
-        world = make_world(seed)
-        try:
-            world.run(**run)
-        except Broken as broken:
-            world.broken = str(broken)
-        if world.broken:
-            assert match in world.broken, world.broken
-            return seed
-    return None
 
 
 # honest nodes, hostile world
@@ -156,11 +139,6 @@ def never_listens(node):
     shards.may_place = lambda shard, since_block: shards.is_acting(shard)
 
 
-def all_ranks_act(node):
-    """Three coordinators at once, each sure that it is the only one: not broken, only the worst case."""
-    node.core.coordinator.shards._should_act = lambda above, now: True
-
-
 def appends_what_is_stale(node):
     """Takes no notice of others' appends, and when it meets one, appends behind it."""
     all_ranks_act(node)
@@ -225,8 +203,6 @@ AWAY = ((2, 6.0, 40.0), (3, 6.0, 40.0))
 MANY = (2, 1, 1, 1)
 """Rounds of several workloads: one round places all replicas of one."""
 LOST = ((2, 6.0, 1e9),)
-QUICK = (0.01, 0.05)
-"""Evaluations: so that rounds of several coordinators for one replica end at the same moment."""
 SELDOM = replace(SETTINGS, renew_s=3.0, reserve_s=2.0)
 """Renewals: so that only an answer to a roll call can tell in time."""
 RENEWED_AND_AWAY = {"falls": lambda node, effect: isinstance(effect, AskRenewal), "fallen_s": 20.0}
@@ -261,18 +237,6 @@ def test_three_coordinators_at_once_are_held_apart_by_the_log():
 
 
 # a coordinator that dies at any step
-
-
-def asks_for(step):
-    """The first time that a coordinator asks for it."""
-
-    def falls(node, effect):
-        if isinstance(step, type) and issubclass(step, Message):
-            signed = effect.message if isinstance(effect, Send) and effect.protocol == ROUND else None
-            return signed is not None and isinstance(open_any(signed.signer, encode(signed), CLUSTER)[0], step)
-        return isinstance(effect, step)
-
-    return falls
 
 
 @pytest.mark.parametrize("step", [Open, Inputs, ReleaseRequest, Offer, KeyRequest, Append, Bound], ids=lambda step: step.__name__)

@@ -3,7 +3,7 @@
 import msgspec
 import pytest
 
-from tests.unit.placement.committee.test_content_keys import decided, key_share
+from tests.unit.placement.committee.key_requests import decided, key_share
 from tests.unit.placement.simulator.doubles import CLUSTER, node_row
 from tests.unit.placement.simulator.drawn import DrawnTable
 from tests.unit.placement.simulator.table import Asked, Table, body_of

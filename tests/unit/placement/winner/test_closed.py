@@ -7,7 +7,7 @@ import pytest
 from tests.unit.placement.simulator.cluster import Cluster
 from tests.unit.placement.simulator.doubles import SimpleCapacity, Workload
 from tests.unit.placement.simulator.table import NODE
-from tests.unit.placement.winner.test_roles import Winner
+from tests.unit.placement.winner.winning_node import Winner
 from veil.placement import reasons
 from veil.placement.rules.policies import NEVER
 from veil.types import Figures, RoundId

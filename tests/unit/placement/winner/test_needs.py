@@ -4,7 +4,7 @@ import pytest
 
 from tests.unit.placement.simulator.doubles import Workload
 from tests.unit.placement.simulator.table import SMALL
-from tests.unit.placement.winner.test_roles import Winner, bound_winner
+from tests.unit.placement.winner.winning_node import Winner, bound_winner
 from veil.placement import reasons
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import order, shard_of

@@ -14,7 +14,7 @@ from typing import Any, NamedTuple
 import pytest
 
 from tests.unit.docs.proofs import missing
-from tests.unit.runtime.images.test_oci import BLOB, Documents, entry, manifest
+from tests.unit.runtime.images.documents import BLOB, Documents, entry, manifest
 from veil.errors import ImageUnavailable
 from veil.runtime.containerd.spec import User, runtime_spec
 from veil.runtime.containerd.user import resolve_user

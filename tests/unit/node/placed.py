@@ -1,0 +1,45 @@
+"""A double of placement holds the bindings that a drain moves."""
+
+from dataclasses import dataclass, field
+
+from veil.store.journal import Binding
+from veil.types import Generation, ObjectId, ReplicaKey
+from veil.wire.placement.rounds import InstanceStatus
+
+
+@dataclass
+class FakePlaced:
+    held: list[Binding]
+    moving: frozenset[ReplicaKey] = frozenset()
+    evicted: list[tuple[int, bool]] = field(default_factory=list)
+    hindrances: dict[ReplicaKey, str] = field(default_factory=dict)
+    statuses: dict[ReplicaKey, InstanceStatus] = field(default_factory=dict)
+
+    def bindings(self) -> list[Binding]:
+        return self.held
+
+    def move(self, keys: frozenset[ReplicaKey]) -> None:
+        self.moving = keys
+
+    def evict(self, key: ReplicaKey, *, at_once: bool) -> None:
+        self.evicted.append((key.replica, at_once))
+
+    def hindrance(self, key: ReplicaKey) -> str:
+        return self.hindrances.get(key, "")
+
+    def said(self, key: ReplicaKey) -> InstanceStatus | None:
+        return self.statuses.get(key)
+
+
+def binding(replica: int, state: str = "bound") -> Binding:
+    return Binding(
+        object_id=ObjectId(bytes(32)),
+        generation=Generation(1),
+        replica=replica,
+        state=state,  # type: ignore[arg-type]
+        leaf=b"",
+        resources=b"",
+        expires_s=0,
+        workload="web",
+        namespace="team",
+    )

@@ -1,0 +1,34 @@
+"""Decides a round and asks a key holder for its share of a sealed key."""
+
+from tests.unit.placement.simulator.doubles import CLUSTER
+from tests.unit.placement.simulator.table import Asked, body_of
+from veil.placement.committee.content_keys import KeyKeeper
+from veil.placement.coordinator.outcome import DecisionProof
+from veil.placement.messages import read_opening
+from veil.placement.rules.decision import candidates_in_order
+from veil.placement.rules.draws import read_result
+
+
+def decided(table, *, members=(1, 2, 3), **request):
+    """A whole round's decision: opening, inputs and the partials of ``members``."""
+    built = table.request(members=members, **request)
+    asked = {member: Asked(table, member - 1) for member in members}
+    for one in asked.values():
+        one.give_telemetry()
+    releases = {member: one.ask(built) for member, one in asked.items()}
+    result = releases[members[0]].result
+    parts = {member: one.partial(releases[member]).partial for member, one in asked.items()}
+    opening = read_opening(built.open, CLUSTER)
+    places, ciphertexts = read_result(opening, result)
+    opened = table.local(0).epoch.combiner.open(ciphertexts, members, parts)
+    chosen = candidates_in_order(table.key_epoch, opening, places, opened.bits)
+    return DecisionProof(built.open, built.inputs, members, tuple(one.partial for one in releases.values()), result, 0), chosen
+
+
+def key_share(table, request, *, number=2, sender=None):
+    """What key holder ``number`` answers, if anything."""
+    keeper = KeyKeeper(table.local(number))
+    found = []
+    for effect in keeper.on_key_request(table.peers[table.coordinator] if sender is None else sender, request):
+        found += keeper.on_content(effect.digest, table.workload.blobs[effect.digest])
+    return [(effect.peer, body_of(effect)) for effect in found]

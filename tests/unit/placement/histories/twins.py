@@ -1,0 +1,45 @@
+"""Runs histories until a node that was broken on purpose is found out, and alters nodes for them."""
+
+from tests.unit.placement.simulator.doubles import CLUSTER
+from tests.unit.placement.simulator.nodes import Broken
+from veil.placement.effects import ROUND, Send
+from veil.placement.messages import open_any
+from veil.wire.codec import Message, encode
+
+TWIN_HISTORIES = 40
+"""Within how many histories a broken twin must be found out."""
+
+
+def caught(make_world, match, first=0, **run):
+    """Whether one of some histories breaks the invariant, tried from ``first`` on: the one that did when this was written."""
+    for seed in range(first, first + TWIN_HISTORIES):
+        world = make_world(seed)
+        try:
+            world.run(**run)
+        except Broken as broken:
+            world.broken = str(broken)
+        if world.broken:
+            assert match in world.broken, world.broken
+            return seed
+    return None
+
+
+def all_ranks_act(node):
+    """Three coordinators at once, each sure that it is the only one: not broken, only the worst case."""
+    node.core.coordinator.shards._should_act = lambda above, now: True
+
+
+QUICK = (0.01, 0.05)
+"""Evaluations: so that rounds of several coordinators for one replica end at the same moment."""
+
+
+def asks_for(step):
+    """The first time that a coordinator asks for it."""
+
+    def falls(node, effect):
+        if isinstance(step, type) and issubclass(step, Message):
+            signed = effect.message if isinstance(effect, Send) and effect.protocol == ROUND else None
+            return signed is not None and isinstance(open_any(signed.signer, encode(signed), CLUSTER)[0], step)
+        return isinstance(effect, step)
+
+    return falls

@@ -1,0 +1,22 @@
+"""Makes Instances as the plan of a rollout observes them."""
+
+from hypothesis import strategies as st
+
+from veil.rollout.plan import Observed
+
+
+def seen(generation: int, replica: int, *, ready: bool = True, phase: str = "Running") -> Observed:
+    return Observed(name=f"w-{generation}-{replica}", generation=generation, replica=replica, phase=phase, ready=ready)
+
+
+OBSERVED = st.lists(
+    st.builds(
+        lambda generation, replica, ready, phase: seen(generation, replica, ready=ready, phase=phase),
+        st.integers(1, 4),
+        st.integers(0, 7),
+        st.booleans(),
+        st.sampled_from(["", "Pending", "Creating", "Running", "Succeeded", "Terminating"]),
+    ),
+    max_size=14,
+    unique_by=lambda one: one.name,
+)
