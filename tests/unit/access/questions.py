@@ -47,7 +47,7 @@ _FOLLOWED = {
 
 def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
     """As ``peer`` would ask them. Each is about what there is."""
-    own, winner, name = whole.node.identity.peer_id, whole.peers["winner"].peer, secrets.token_bytes(16)
+    own, winner, name = whole.node.base.identity.peer_id, whole.peers["winner"].peer, secrets.token_bytes(16)
     renewal = _signed(whole, peer, _an(rounds.Renew, bound=bound(peer.peer, 0)))
     of = SourcesQuestion(namespace=SPACE)
     return {
@@ -105,7 +105,7 @@ def _signed(whole: Whole, peer: Peer, message: Message) -> Signed:
 
 async def open_some(whole: Whole, peer: Peer) -> None:
     """``peer`` has a log and a command open."""
-    here = whole.node.identity.peer_id
+    here = whole.node.base.identity.peer_id
     await peer.mesh.request(here, "logs-open/1", encode(LogOpen(reader=OPEN, follow=True, **REPLICA)))
     await peer.mesh.request(here, "exec-open/1", encode(ExecOpen(session=OPEN, command=("sh",), **REPLICA)))
 
@@ -121,7 +121,7 @@ async def ask(whole: Whole, peer: Peer, request: str, *, past_the_gate: bool = F
             if past_the_gate:
                 answers.append(await whole.world.mesh.handle(peer.peer, name, payload))
             else:
-                answers.append(await peer.mesh.request(whole.node.identity.peer_id, name, payload, deadline_s=60))
+                answers.append(await peer.mesh.request(whole.node.base.identity.peer_id, name, payload, deadline_s=60))
         except VeilError:
             return
 

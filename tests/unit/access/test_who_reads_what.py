@@ -51,7 +51,7 @@ async def test_whatever_a_node_answers_has_a_line(whole: Whole) -> None:
     served = set(whole.world.mesh._handlers)
     assert served == REQUESTS.keys() - OF_THE_MESH == questions(whole, whole.peers["member"]).keys()
     assert {name.member for name in wire() if name.owner == "protocol"} == REQUESTS.keys()
-    assert routes(whole.node.api) - {BY_OBJECT} == ROUTES.keys()
+    assert routes(whole.node.listeners.api) - {BY_OBJECT} == ROUTES.keys()
     assert {kind.stored for kind in SERVED} - {"Event"} == KINDS.keys()
     below = {one["name"].partition("/")[2] for document in documents().values() for one in document.get("resources", ())}
     assert below - {"", "status", "scale"} == SUBRESOURCES.keys()
@@ -64,13 +64,13 @@ async def test_every_party_reads_what_the_table_says(whole: Whole, tmp_path: Pat
         assert given <= may_have(peer.parties), name
         for party in peer.parties - {Party.READER, Party.MEMBER}:
             found[party] |= given
-    await whole.node.api.listen_unix(tmp_path / "own.sock")
-    asked = await paths(whole.node.api, tmp_path / "own.sock")
+    await whole.node.listeners.api.listen_unix(tmp_path / "own.sock")
+    asked = await paths(whole.node.listeners.api, tmp_path / "own.sock")
     shown = {content for _, body in (await answers(tmp_path / "own.sock", asked)).values() for content in whole.found(body)}
     assert Content.NODE in shown
     found[Party.HOME] |= shown - {Content.NODE}
     kept = whole.found(*whole.world.mesh.blobs.values())
-    anchored = whole.found(*(row.envelope for kind in ANCHORED.values() for row in whole.node.projection.objects(kind)))
+    anchored = whole.found(*(row.envelope for kind in ANCHORED.values() for row in whole.node.state.projection.objects(kind)))
     assert (anchored, kept) == ({Content.PUBLISHED}, {Content.PUBLIC}), "what the chain has, and what members keep for each other"
     for party in Party:
         promised = {content for content in Content if READERS[content][party] is Extent.ALL}
@@ -83,25 +83,25 @@ async def test_nobody_reads_on_after_a_right_has_ended(whole: Whole) -> None:
     viewer, home, member = (whole.peers[name] for name in ("viewer", "home node", "committee member"))
     assert await told(whole, "viewer") > {Content.SEALED}
     whole.grant(viewer, Right.NONE)
-    whole.world.homes(whole.node.identity.peer_id)
+    whole.world.homes(whole.node.base.identity.peer_id)
     for name in ("viewer", "home node"):
         assert await told(whole, name) == set(), name
     whole.grant(home, Right.VIEW)
-    whole.world.homes(whole.node.identity.peer_id, home.peer)
+    whole.world.homes(whole.node.base.identity.peer_id, home.peer)
     for peer in (home, member):
-        row = whole.node.projection.node(peer.peer)
+        row = whole.node.state.projection.node(peer.peer)
         assert row is not None
         whole.leave(row)
     for name in ("home node", "committee member"):
         assert await told(whole, name, past_the_gate=True) <= {Content.PUBLISHED, Content.PUBLIC}, name
-    await whole.node.membership.sync()
+    await whole.node.upkeep.membership.sync()
     with pytest.raises(MeshUnavailable):
-        await home.mesh.request(whole.node.identity.peer_id, "kept/1", b"")
+        await home.mesh.request(whole.node.base.identity.peer_id, "kept/1", b"")
 
 
 async def test_an_account_sees_by_a_node_s_console_what_its_own_node_is_told(whole: Whole, tmp_path: Path) -> None:
-    await whole.node.api.listen_unix(tmp_path / "own.sock")
-    asked = await paths(whole.node.api, tmp_path / "own.sock")
+    await whole.node.listeners.api.listen_unix(tmp_path / "own.sock")
+    asked = await paths(whole.node.listeners.api, tmp_path / "own.sock")
     for name, peer in whole.peers.items():
         try:
             socket = await whole.guests.door(peer.account)

@@ -26,8 +26,10 @@ from veil.config import NodeSettings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity, peer_id_text
 from veil.node.access.guests import Guests
-from veil.node.node import Node
-from veil.node.parts import knowing
+from veil.node.parts import cluster_state, listeners
+from veil.node.parts.assembly import NodeParts, make_parts
+from veil.node.parts.foundation import make_foundation
+from veil.node.parts.upkeep import make_channel
 from veil.placement.coordinator.notes import Noted
 from veil.placement.rules.ranking import shard_of
 from veil.placement.service import PlacementService
@@ -82,7 +84,7 @@ class Peer:
 class Whole:
     """The node, its world, and what others are to the namespace ``default``."""
 
-    def __init__(self, node: Node, world: World) -> None:
+    def __init__(self, node: NodeParts, world: World) -> None:
         self.node, self.world = node, world
         self.signs = dict(SIGNS)
         self.peers: dict[str, Peer] = {}
@@ -99,18 +101,18 @@ class Whole:
         one["winner"] = Peer(self, Party.MEMBER, Party.WINNER)
         one["winner of another replica"] = Peer(self, Party.MEMBER, Party.WINNER)
         self.grant(one["viewer"], Right.VIEW)
-        ranking, shard, others = self.node.placement.local.ranking, shard_of(HELLO), {peer.peer for peer in one.values()}
+        ranking, shard, others = self.node.work.placement.local.ranking, shard_of(HELLO), {peer.peer for peer in one.values()}
         spare: dict[PeerId, Peer] = {}
         while not others.isdisjoint(coordinators := ranking.coordinators(shard, ranking.term())):
             for peer in [Peer(self, Party.MEMBER, Party.COORDINATOR) for _ in range(10)]:
                 spare[peer.peer] = peer
         one["coordinator"] = next(spare[peer] for peer in coordinators if peer in spare)
         epoch: KeyEpoch = example(inspect.type_info(KeyEpoch), count(1))
-        committee = (one["committee member"].peer, self.node.identity.peer_id)
-        self.node.auditing._local = Mock(epoch=Mock(key_epoch=replace(epoch, epoch=1, committee=committee)))
-        await self.node.membership.sync()
+        committee = (one["committee member"].peer, self.node.base.identity.peer_id)
+        self.node.protocols.auditing._local = Mock(epoch=Mock(key_epoch=replace(epoch, epoch=1, committee=committee)))
+        await self.node.upkeep.membership.sync()
         for peer in one.values():
-            peer.mesh.allow({self.node.identity.peer_id: ()})
+            peer.mesh.allow({self.node.base.identity.peer_id: ()})
             await peer.mesh.start()
 
     def grant(self, to: Peer, right: Right) -> None:
@@ -123,14 +125,14 @@ class Whole:
 
     @property
     def guests(self) -> Guests:
-        return self.node.console._guests
+        return self.node.listeners.console._guests
 
     # what there is
 
     async def fill(self) -> None:
         """After :meth:`join`."""
         world, node = self.world, self.node
-        own = node.identity.peer_id
+        own = node.base.identity.peer_id
         await world.namespace(own, self.peers["home node"].peer)
         world.transfer(OWNER)
         public = encode(Body(spec={"template": {"containers": [{"name": "main", "command": ["okapi-public!"]}]}}))
@@ -150,7 +152,7 @@ class Whole:
             template=await world.mesh.put(encode(part)),
         )
         world.anchor("Workload", HELLO, encode(envelope))
-        await node.reader.sync()
+        await node.state.reader.sync()
         self._report()
         self._store()
 
@@ -160,8 +162,8 @@ class Whole:
             InstanceStatus(phase="Running", ready=True, message="okapi-places"),
             ("winner", "winner of another replica"),
         )
-        for replica, peer in enumerate((*(self.peers[one].peer for one in winners), self.node.identity.peer_id)):
-            self.node.reports.report(HELLO, Generation(1), replica, status, bound(peer, replica))
+        for replica, peer in enumerate((*(self.peers[one].peer for one in winners), self.node.base.identity.peer_id)):
+            self.node.state.reports.report(HELLO, Generation(1), replica, status, bound(peer, replica))
         noted = Noted(
             round=ROUND,
             object_id=HELLO,
@@ -173,15 +175,15 @@ class Whole:
             left_out=(),
             message="okapi-places",
         )
-        self.node.placement._core.coordinator.notes.keep(noted)
-        self.node.placement.status_changed(ReplicaKey(HELLO, Generation(1), 2), status)
-        leaf = bound(self.node.identity.peer_id, 2)
+        self.node.work.placement._core.coordinator.notes.keep(noted)
+        self.node.work.placement.status_changed(ReplicaKey(HELLO, Generation(1), 2), status)
+        leaf = bound(self.node.base.identity.peer_id, 2)
         transcript: Transcript = example(inspect.type_info(Transcript), count(1))
-        self.node.transcripts.keep_leaf(leaf_hash(leaf.leaf), leaf)
-        self.node.transcripts.keep(ROUND, "coordinator", replace(transcript, result=b"okapi-transcripts"))
+        self.node.work.transcripts.keep_leaf(leaf_hash(leaf.leaf), leaf)
+        self.node.work.transcripts.keep(ROUND, "coordinator", replace(transcript, result=b"okapi-transcripts"))
 
     def _store(self) -> None:
-        store, metadata = self.node.store, {"namespace": "default", "name": "shop"}
+        store, metadata = self.node.state.store, {"namespace": "default", "name": "shop"}
         source = {"apiVersion": "veil.dev/v1alpha1", "kind": "GitSource", "metadata": metadata, "spec": {}}
         refused = {"type": "Ready", "status": "False", "reason": "FetchFailed", "message": "okapi-sealed"}
         store.put({**source, "status": {"conditions": [refused]}})
@@ -193,7 +195,7 @@ class Whole:
             event = {"type": "Normal", "reason": "Told", "message": text, "count": 1, "source": {"component": "veil"}, **times}
             named = {**metadata, "name": f"shop.{number}"}
             store.put({"apiVersion": "v1", "kind": "Event", "metadata": named, "involvedObject": of, **event})
-        (own,) = [one for one in store.list("Node") if one["status"]["peerID"] == peer_id_text(self.node.identity.peer_id)]
+        (own,) = [one for one in store.list("Node") if one["status"]["peerID"] == peer_id_text(self.node.base.identity.peer_id)]
         trouble = {"type": "DiskFree", "status": "False", "reason": "DiskPressure", "message": "okapi-node"}
         store.put({**own, "status": {**own["status"], "conditions": [*own["status"]["conditions"], trouble]}})
 
@@ -257,9 +259,9 @@ async def whole_node(directory: Path) -> AsyncIterator[Whole]:
     settings = NodeSettings(
         directory=directory, name="here", rpc_urls=("http://chain.invalid",), contract=NOBODY, runtime="process"
     )
-    node = Node(settings)
-    node.chain.cluster = world.chain.cluster
-    node.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
+    base = make_foundation(settings)
+    base.chain.cluster = world.chain.cluster
+    base.chain.endpoints.current = Mock(side_effect=ChainUnavailable("there is none"))  # type: ignore[method-assign]
     here = Binding(
         object_id=HELLO,
         generation=Generation(1),
@@ -272,26 +274,37 @@ async def whole_node(directory: Path) -> AsyncIterator[Whole]:
         workload="hello",
         namespace="default",
     )
-    node.journal.bindings.put(here)
-    with patch.object(knowing, "LibP2PMesh", lambda *_, **__: world.mesh), patch.object(PlacementService, "_turn", AsyncMock()):
-        node._make_parts()
-        node.api._pids = dict
+    base.journal.bindings.put(here)
+    with (
+        patch.object(cluster_state, "LibP2PMesh", lambda *_, **__: world.mesh),
+        patch.object(listeners, "_pids", lambda *_: {}),
+        patch.object(PlacementService, "_turn", AsyncMock()),
+    ):
+        node = make_parts(base)
         sessions = _Sessions()
-        for part in (node.logs, node.execs):
+        for part in (node.protocols.logs, node.protocols.execs):
             part._sessions = sessions  # type: ignore[assignment]
-        node.use._measuring = sessions  # type: ignore[assignment]
-        node.use._disk = Mock(held=AsyncMock(return_value={}))
-        node.membership._publish = AsyncMock()  # type: ignore[method-assign]
-        world.projection, world.store, world.view = node.projection, node.store, node.view
-        await node.placement.start()
-        channel = node._make_channel(directory / "channel.db", NOBODY)
+        node.protocols.use._measuring = sessions  # type: ignore[assignment]
+        node.protocols.use._disk = Mock(held=AsyncMock(return_value={}))
+        node.upkeep.membership._publish = AsyncMock()  # type: ignore[method-assign]
+        world.projection, world.store, world.view = node.state.projection, node.state.store, node.state.view
+        await node.work.placement.start()
+        channel = make_channel(base, node.state, directory / "channel.db", NOBODY)
     world.register(identity, name="here")
     await world.mesh.start()
     whole = Whole(node, world)
     await whole.join()
     await whole.fill()
     yield whole
-    for part in (node.api, node.placement, node.logs, node.execs, channel, node.runtime, node.chain):
+    for part in (
+        node.listeners.api,
+        node.work.placement,
+        node.protocols.logs,
+        node.protocols.execs,
+        channel,
+        node.base.runtime,
+        node.base.chain,
+    ):
         await part.close()
-    for stored in (node.store, node.projection, node.journal):
+    for stored in (node.state.store, node.state.projection, node.base.journal):
         stored.close()

@@ -1,6 +1,5 @@
 """When a node works."""
 
-import inspect
 import time
 from collections.abc import Iterator
 from pathlib import Path
@@ -8,10 +7,9 @@ from unittest.mock import Mock
 
 import pytest
 
+from tests.unit.node.conditions.table import health_of, verdict
 from veil.config import load_settings
 from veil.errors import ConfigInvalid
-from veil.node.conditions.checks import NodeConditions
-from veil.node.conditions.health import ConditionVerdict
 from veil.node.hours import is_within
 
 NEEDED = {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
@@ -60,7 +58,5 @@ def test_what_is_no_span_is_refused_with_an_example(text: str) -> None:
 
 async def test_outside_its_hours_a_node_is_well_and_says_so() -> None:
     for off_duty in (False, True):
-        parts = {name: Mock() for name in inspect.signature(NodeConditions).parameters} | {"capacity": Mock(off_duty=off_duty)}
-        (found,) = [one for one in NodeConditions(**parts).all() if one.kind == "OnDuty"]
-        said = await found.check()
-        assert (isinstance(said, ConditionVerdict) and said.well and said.reason == "OutsideHours") if off_duty else said == ""
+        found = await verdict("OnDuty", health_of(supply=Mock(capacity=Mock(off_duty=off_duty))))
+        assert (found.well, found.reason) == (True, "OutsideHours" if off_duty else "InHours")

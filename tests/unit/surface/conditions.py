@@ -3,14 +3,12 @@
 A word counts when docs/reference/conditions.md names it and the code still says it.
 """
 
-import inspect
 import re
 from pathlib import Path
-from unittest.mock import Mock
 
+from tests.unit.node.conditions.table import health_of
 from tests.unit.surface.entries import Entries, Name, facts
 from veil.cli.diagnosis.explanations import EXPLANATIONS
-from veil.node.conditions.checks import NodeConditions
 
 ROOT = Path(__file__).parents[3]
 PAGE = ROOT / "docs" / "reference" / "conditions.md"
@@ -23,8 +21,7 @@ def conditions() -> Entries:
     for word in sorted(_documented() & _said()):
         explained = EXPLANATIONS.get(word)
         found[Name("conditions", "word", word)] = facts(cause=str(explained.cause) if explained else None)
-    parts = inspect.signature(NodeConditions).parameters
-    for one in NodeConditions(**{part: Mock() for part in parts}).all():
+    for one in health_of().table:
         found[Name("conditions", "Node", one.kind)] = {"true": one.good, "false": one.bad}
     return found
 

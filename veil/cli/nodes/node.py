@@ -64,7 +64,7 @@ async def _run(settings: object) -> None:
     from veil.cli.ui import words
     from veil.config import NodeSettings
     from veil.memory import collect_rarely
-    from veil.node.node import Node
+    from veil.node.node import run_node
 
     collect_rarely()
     assert isinstance(settings, NodeSettings)
@@ -72,7 +72,7 @@ async def _run(settings: object) -> None:
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, stop.set)
-    await Node(settings, words).run(stop)
+    await run_node(settings, stop, words)
 
 
 @node.command()

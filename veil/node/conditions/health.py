@@ -20,8 +20,8 @@ class ConditionVerdict(NamedTuple):
     message: str = ""
 
 
-Check = Callable[[], Awaitable[str | ConditionVerdict]]
-"""Gives back what is wrong in words (empty for nothing), or a Verdict with a reason of its own. May raise VeilError instead."""
+Check = Callable[[], str | ConditionVerdict | Awaitable[str | ConditionVerdict]]
+"""Returns what is wrong in words (empty for nothing), or a verdict with a reason of its own. May raise VeilError instead."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +33,18 @@ class Condition:
     """The reason when all is well."""
     bad: str
     check: Check
+
+    async def verdict(self) -> ConditionVerdict:
+        """Runs the check, and returns what it found or raised as a verdict."""
+        try:
+            found = self.check()
+            if isinstance(found, Awaitable):
+                found = await found
+        except VeilError as error:
+            found = f"{error.reason}: {error.message}"
+        if isinstance(found, ConditionVerdict):
+            return found
+        return ConditionVerdict(not found, self.bad if found else self.good, found)
 
 
 class NodeHealth:
@@ -73,7 +85,7 @@ class NodeHealth:
 
     async def sync(self) -> None:
         """Nothing to write on until the registry has this node under its name."""
-        verdicts = [(condition, await _verdict(condition)) for condition in self._conditions]
+        verdicts = [(condition, await condition.verdict()) for condition in self._conditions]
         self.found = {condition.kind: verdict for condition, verdict in verdicts}
         node = self._store.find("Node", "", self._name())
         if node is None:
@@ -89,13 +101,3 @@ class NodeHealth:
             entry = {"type": condition.kind, "status": value, "reason": reason, "message": message, "lastTransitionTime": since}
             shown.append(entry)
         self._store.put({**node, "status": {**status, **self._facts(), "conditions": shown}})
-
-
-async def _verdict(condition: Condition) -> ConditionVerdict:
-    try:
-        found = await condition.check()
-    except VeilError as error:
-        found = f"{error.reason}: {error.message}"
-    if isinstance(found, ConditionVerdict):
-        return found
-    return ConditionVerdict(not found, condition.bad if found else condition.good, found)

@@ -1,48 +1,58 @@
 """What a node says of its parts: the checks that have something to decide themselves."""
 
-import inspect
-from typing import Any
-from unittest.mock import Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
-from veil.node.conditions.checks import NodeConditions
-from veil.node.conditions.health import Condition, ConditionVerdict
+from tests.unit.node.conditions.table import health_of, verdict
+from veil.errors import RuntimeUnavailable
+from veil.node.conditions.health import ConditionVerdict
 
 
-def condition(kind: str, **parts: Any) -> Condition:
-    given = {name: Mock() for name in inspect.signature(NodeConditions).parameters} | parts
-    return next(one for one in NodeConditions(**given).all() if one.kind == kind)
-
-
-@pytest.mark.parametrize(("missing", "said"), [("", ""), ("finalized", "the chain has no finalized block")])
+@pytest.mark.parametrize(("missing", "said"), [("safe", ""), ("finalized", "the chain has no finalized block")])
 async def test_a_chain_whose_blocks_never_get_final_is_told(missing: str, said: str) -> None:
-    found = await condition("BlocksFinal", missing_level=lambda: missing).check()
-    assert isinstance(found, str)
-    assert found.startswith(said)
-    assert bool(found) == bool(missing)
+    base, state = MagicMock(), MagicMock()
+    base.chain.missing_levels, base.settings.finality = {missing}, "finalized"
+    state.view.finality_agreed.return_value = ""
+    found = await verdict("BlocksFinal", health_of(base=base, state=state))
+    assert found.message.startswith(said)
+    assert found.well == (not said)
 
 
 async def test_no_ether_and_unforeseen_errors_are_conditions() -> None:
-    assert await condition("Funded", funds=Mock(problem="no ether")).check() == "no ether"
-    assert await condition("Working", faults=Mock(problem="KeyError in loop.py:7")).check() == "KeyError in loop.py:7"
+    health = health_of(base=MagicMock(faults=Mock(problem="KeyError in loop.py:7")))
+    health.funds.problem = "no ether"
+    assert await verdict("Funded", health) == (False, "NoEther", "no ether")
+    assert await verdict("Working", health) == (False, "UnexpectedError", "KeyError in loop.py:7")
+
+
+async def test_a_runtime_that_does_not_answer_is_told() -> None:
+    runtime = AsyncMock()
+    health = health_of(base=MagicMock(runtime=runtime))
+    assert await verdict("RuntimeReady", health) == (True, "Answers", "")
+    runtime.version.side_effect = RuntimeUnavailable("no socket")
+    assert await verdict("RuntimeReady", health) == (False, "Away", "RuntimeUnavailable: no socket")
 
 
 async def test_a_node_that_signs_with_its_former_operator_s_key_is_told() -> None:
     row = Mock(operator="0xnew", status="Active", proven=True, down_incarnation=None)
-    projection = Mock(node=Mock(return_value=row))
-    found = await condition("Registered", projection=projection, operator="0xold").check()
-    assert isinstance(found, ConditionVerdict)
+    state = Mock(projection=Mock(node=Mock(return_value=row)))
+
+    async def registered(operator: str) -> ConditionVerdict:
+        return await verdict("Registered", health_of(base=MagicMock(chain=Mock(operator=operator)), state=state))
+
+    found = await registered("0xold")
     assert (found.well, found.reason) == (False, "OtherOperator")
     assert "0xnew" in found.message
-    assert await condition("Registered", projection=projection, operator="0xnew").check() == ""
+    assert await registered("0xnew") == (True, "Active", "")
     row.info = None
-    found = await condition("Registered", projection=projection, operator="0xnew").check()
-    assert isinstance(found, ConditionVerdict)
+    found = await registered("0xnew")
     assert (found.well, found.reason) == (True, "NotPublished")
 
 
-async def test_keys_are_ready_once_the_committee_holds_this_nodes_pads() -> None:
-    for problem in ("this node's first pads are being made", ""):
-        assert await condition("KeysReady", epochs=Mock(problem=""), pads_problem=Mock(return_value=problem)).check() == problem
-    assert await condition("KeysReady", epochs=Mock(problem="no epoch"), pads_problem=lambda: "pads").check() == "no epoch"
+@pytest.mark.parametrize(
+    ("epoch", "pads", "said"), [("", "first pads", "first pads"), ("", "", ""), ("no epoch", "first pads", "no epoch")]
+)
+async def test_keys_are_ready_once_the_committee_holds_this_nodes_pads(epoch: str, pads: str, said: str) -> None:
+    health = health_of(keys=Mock(epochs=Mock(problem=epoch)), work=Mock(placement=Mock(pads_problem=pads)))
+    assert (await verdict("KeysReady", health)).message == said

@@ -1,0 +1,18 @@
+"""Tests read the node's real table of conditions here, with mocks for the parts behind it."""
+
+import inspect
+from typing import Any
+from unittest.mock import MagicMock
+
+from veil.node.conditions.health import ConditionVerdict
+from veil.node.parts.health import Health, make_health
+
+
+def health_of(**parts: Any) -> Health:
+    """Returns the health of a node that has ``parts``, and a mock for each other one."""
+    return make_health(**{name: MagicMock() for name in inspect.signature(make_health).parameters} | parts)
+
+
+async def verdict(kind: str, health: Health) -> ConditionVerdict:
+    """Returns what the condition ``kind`` says now."""
+    return await next(one for one in health.table if one.kind == kind).verdict()

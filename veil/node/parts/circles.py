@@ -1,0 +1,73 @@
+"""A few parts need a part that is made after them. They reach it through :class:`Circles`, and in no other way."""
+
+from enum import StrEnum
+
+from veil.agent.agent import Agent
+from veil.api.server import ApiServer
+from veil.node.epochs.keeper import EpochKeeper
+from veil.node.loop import LevelLoop
+from veil.node.peers.viewing import Viewing
+from veil.placement.ports import EpochParts
+from veil.placement.service import PlacementService
+from veil.types import ObjectId
+from veil.wire.nodes import KeyEpoch
+
+
+class Duty(StrEnum):
+    """Names a loop of :mod:`veil.node.duties` that a change can wake. The value is the loop's name in the log."""
+
+    OBJECTS = "assemble objects"
+    MEMBERSHIP = "membership"
+    KEY_EPOCH = "key epoch"
+    AGENT = "instances to run"
+    PLACEMENT = "instances to place"
+    STATUS = "workload status"
+    DEMANDS = "demand for the key epoch"
+    COPIES = "copies of contents"
+    IMAGES = "allowed images"
+    SOURCES = "GitSources"
+    ENDINGS = "finished work"
+    EVERYWHERE = "replicas on every node"
+    DATA = "where data is"
+    SERVICES = "services"
+
+
+class Circles:
+    """Hands calls on to later parts. Each attribute is set as soon as its part is made, before anything runs."""
+
+    epochs: EpochKeeper
+    placement: PlacementService
+    agent: Agent
+    viewing: Viewing
+    api: ApiServer
+    loops: dict[str, LevelLoop]
+
+    def wake(self, *duties: Duty) -> None:
+        """Makes these loops run again."""
+        for duty in duties:
+            self.loops[duty].poke()
+
+    def key_epoch(self) -> KeyEpoch | None:
+        """Returns the key epoch that the node works with."""
+        parts = self.epochs.parts
+        return parts.key_epoch if parts else None
+
+    def epoch_changed(self, parts: EpochParts | None) -> None:
+        """Tells placement which key epoch to open rounds with."""
+        self.placement.set_epoch(parts, self.epochs.last_parts)
+
+    def coordinates(self, workload: ObjectId) -> bool:
+        """True if this node coordinates the workload's shard."""
+        return self.placement.coordinates(workload)
+
+    def views(self, workload: ObjectId) -> bool:
+        """True if this node shows the workload's replicas because its operator may view them."""
+        return self.viewing.shows(workload)
+
+    def disk_within_requests_bytes(self) -> int:
+        """Returns how much disk the Instances here use of what was promised to them."""
+        return self.agent.disk_within_requests_bytes
+
+    def reset_watches(self) -> None:
+        """Makes the controllers list again, because this node is in charge of other objects now."""
+        self.api.reset_watches()

@@ -1,0 +1,81 @@
+"""The cluster's state is what a node knows of the others: the chain's projection, the mesh, and the objects made of both."""
+
+from dataclasses import dataclass
+from functools import partial
+
+from veil.access.log import AccessLog
+from veil.mesh.client import LibP2PMesh
+from veil.node.chain_follower import ChainFollower
+from veil.node.events.chain import ChainEvents
+from veil.node.instances.reports import InstanceReports
+from veil.node.membership import is_dev_chain
+from veil.node.parts.circles import Circles
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.viewpoint import Viewpoint
+from veil.node.view import NodeView
+from veil.objects.contents import Contents
+from veil.objects.reader import ChainReader
+from veil.placement.settings import PRESETS
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+
+MESH_PRESETS = {"dev": "local", "lan": "lan", "wan": "wan"}
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClusterState:
+    """Holds the node's stores, and the parts that fill them from the chain and the mesh."""
+
+    is_local: bool
+    """True if the whole cluster is on this machine."""
+    access_log: AccessLog
+    projection: Projection
+    store: ObjectStore
+    mesh: LibP2PMesh
+    view: NodeView
+    viewpoint: Viewpoint
+    reports: InstanceReports
+    follower: ChainFollower
+    contents: Contents
+    reader: ChainReader
+
+
+def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
+    """Opens the stores. The chain's client must have been started, because only the chain knows the cluster's id."""
+    settings, directory, chain = base.settings, base.settings.directory, base.chain
+    is_local = is_dev_chain(chain.cluster, chain.registry)
+    access_log = AccessLog(directory / "access.log", base.clock)
+    projection = Projection(directory / "store.db", chain.cluster)
+    store = ObjectStore(directory / "store.db", reserve_rv=partial(base.journal.counters.reserve, "resource-version"))
+    mesh = LibP2PMesh(
+        base.identity,
+        chain.cluster,
+        blobs=directory / "blobs",
+        listen=base.listen,
+        ports=directory / "mesh-ports",
+        preset=MESH_PRESETS[settings.preset],
+        capture=settings.capture,
+        mdns=settings.mdns == "yes",
+        announce=base.announce,
+        local=is_local,
+        limits=settings.mesh,
+    )
+    view = NodeView(projection, circles.key_epoch)
+    viewpoint = Viewpoint(base.identity.peer_id, projection, view, circles)
+    reports = InstanceReports(store, projection, base.clock, shows=viewpoint.shows, settings=PRESETS[settings.preset])
+    events = ChainEvents(reports.events, base.clock, operator=chain.operator, host=settings.name, name=viewpoint.name_of)
+    chain.on_sent = events.sent
+    contents = Contents(mesh, base.identity)
+    return ClusterState(
+        is_local=is_local,
+        access_log=access_log,
+        projection=projection,
+        store=store,
+        mesh=mesh,
+        view=view,
+        viewpoint=viewpoint,
+        reports=reports,
+        follower=ChainFollower(chain, projection, base.clock, events.hear),
+        contents=contents,
+        reader=ChainReader(store, projection, contents, mesh),
+    )

@@ -1,0 +1,75 @@
+"""The foundation holds what a node makes from its settings and its directory alone, before it has reached the chain."""
+
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass
+
+from veil.agent.plan.runtime_classes import RuntimeClasses
+from veil.chain.client import RegistryChain
+from veil.chain.transactions.keystore import open_signer
+from veil.chain.transactions.signer import Signer
+from veil.config import NodeSettings
+from veil.identity import Identity
+from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, parse_listen
+from veil.node.access.listeners import Endpoint
+from veil.node.conditions.faults import Faults
+from veil.node.runtimes import make_classes, make_runtime
+from veil.runtime.ports import Runtime
+from veil.store.journal import Journal
+from veil.types import Address, Clock, PeerId, Random, SystemClock, SystemRandom
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Foundation:
+    """Holds the node's keys, its journal, and its clients of the chain and the runtime, which are not started yet."""
+
+    settings: NodeSettings
+    identity: Identity
+    listen: Sequence[str]
+    announce: Sequence[str]
+    bootstrap: Mapping[PeerId, tuple[str, ...]]
+    signer: Signer
+    clock: Clock
+    random: Random
+    journal: Journal
+    classes: RuntimeClasses
+    runtime: Runtime
+    chain: RegistryChain
+    endpoint: Endpoint
+    faults: Faults
+
+
+def make_foundation(settings: NodeSettings) -> Foundation:
+    """Checks keys and addresses before it writes anything into the node's directory. Raises ConfigInvalid."""
+    directory = settings.directory
+    identity = Identity.load(directory / "peer.key")
+    check_peer_id(settings.peer_id, identity.peer_id)
+    listen = parse_listen(settings.listen)
+    announce = parse_announce(settings.announce, identity.peer_id)
+    bootstrap = parse_bootstrap(settings.bootstrap)
+    signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
+    journal = Journal(directory / "journal.db")
+    classes = make_classes(settings)
+    return Foundation(
+        settings=settings,
+        identity=identity,
+        listen=listen,
+        announce=announce,
+        bootstrap=bootstrap,
+        signer=signer,
+        clock=SystemClock(),
+        random=SystemRandom(),
+        journal=journal,
+        classes=classes,
+        runtime=make_runtime(settings, classes),
+        chain=RegistryChain(
+            settings.rpc_urls,
+            Address(settings.contract),
+            signer,
+            deploy_block=settings.contract_block,
+            idle_s=settings.chain_idle_s,
+            compare_s=settings.chain_compare_s,
+            unproven=directory / "unproven.jsonl",
+        ),
+        endpoint=Endpoint(settings),
+        faults=Faults(),
+    )

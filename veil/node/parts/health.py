@@ -1,0 +1,90 @@
+"""These parts watch over the others. Their table has one line for each condition of a node (docs/reference/conditions.md)."""
+
+from dataclasses import dataclass
+
+from veil.agent.machine.pressure import Pressure
+from veil.node.conditions import checks
+from veil.node.conditions.disk import DiskCheck
+from veil.node.conditions.funds import Funds
+from veil.node.conditions.health import Condition, NodeHealth
+from veil.node.conditions.reachability import judge
+from veil.node.conditions.readiness import Readiness
+from veil.node.epochs.facts import facts_of
+from veil.node.events.nodes import NodeEvents
+from veil.node.image_grants import ImagesGiven
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.execution import Execution
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.parts.supply import Supply
+from veil.node.parts.traffic import Traffic
+from veil.node.parts.upkeep import Upkeep
+from veil.node.runtimes import registries_of
+from veil.types import rfc3339
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Health:
+    """Holds the node's conditions, and the checks among them that need a loop of their own."""
+
+    table: list[Condition]
+    """The conditions, in the order in which they are shown."""
+    funds: Funds
+    disk: DiskCheck
+    conditions: NodeHealth
+    events: NodeEvents
+    readiness: Readiness
+
+
+def make_health(
+    base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution, upkeep: Upkeep, traffic: Traffic
+) -> Health:
+    """Makes the parts. The checks read the other parts, and change none."""
+    chain, peer, epochs, standing = base.chain, base.identity.peer_id, keys.epochs, work.agent.standing
+    funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
+    images = ImagesGiven(standing, registries_of(base.settings), base.clock)
+    table = [
+        Condition("Registered", "Active", "NotActive", lambda: checks.registered(state.projection, peer, chain.operator)),
+        Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.problem),
+        Condition("ChainEndpointsAgree", "Agree", "EndpointLeft", lambda: "; ".join(chain.endpoints.complaints)),
+        Condition("BlocksFinal", "Known", "NoSuchBlocks", lambda: checks.final(_finality(base, state), chain.missing_levels)),
+        Condition("Funded", "Enough", "NoEther", lambda: funds.problem),
+        Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.joined(state.mesh, peer)),
+        Condition("Dialled", "ByPeers", "ByNobody", lambda: judge(state.mesh.reach(), state.viewpoint.name_of)),
+        Condition("KeysReady", "EpochComplete", "EpochIncomplete", lambda: epochs.problem or work.placement.pads_problem),
+        Condition("NextKeysReady", "Prepared", "NotPrepared", lambda: epochs.prepared),
+        Condition("BudgetLeft", "Enough", "NearlySpent", lambda: keys.budget.problem),
+        Condition("FheReady", "InClass", "EvaluatorAway", lambda: epochs.fhe),
+        Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
+        Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
+        Condition("RuntimeReady", "Answers", "Away", lambda: checks.answers(base.runtime)),
+        Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.relaxed(supply.pressures, Pressure.DISK)),
+        Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.relaxed(supply.pressures, Pressure.MEMORY)),
+        Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(supply.pressures, Pressure.PIDS)),
+        Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.on_duty(supply.capacity)),
+        Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(supply.gpus)),
+        Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(standing.forbidden())),
+        Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
+        Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.isolated(standing)),
+        Condition("ServicesReady", "Listening", "NotListening", lambda: checks.serves(work.services, traffic.reachability)),
+        Condition("SitesReady", "Listening", "NotListening", lambda: checks.sites_served(work.services)),
+        Condition("RestartsPossible", "Possible", "NotRestartable", lambda: ", ".join(standing.without_place())),
+        Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.controlled(upkeep.controllers)),
+        Condition("Working", "NoErrors", "UnexpectedError", lambda: base.faults.problem),
+    ]
+    conditions = NodeHealth(
+        state.store, state.viewpoint.name, table, lambda: rfc3339(base.clock.now_s()), lambda: facts_of(epochs.parts)
+    )
+    return Health(
+        table=table,
+        funds=funds,
+        disk=disk,
+        conditions=conditions,
+        events=NodeEvents(state.store, state.reports.events),
+        readiness=Readiness(lambda: conditions.found),
+    )
+
+
+def _finality(base: Foundation, state: ClusterState) -> str:
+    """Returns the finality that placements wait for."""
+    return state.view.finality_agreed() or base.settings.finality

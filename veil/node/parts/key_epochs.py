@@ -1,0 +1,45 @@
+"""These parts load the key epochs that a node works with, and guard its shares of them."""
+
+from dataclasses import dataclass
+from functools import partial
+
+from veil.mesh.blobs import BlobStore
+from veil.node.epochs.budget import DecryptionBudget
+from veil.node.epochs.keeper import EpochKeeper
+from veil.node.epochs.loading import EpochLoader
+from veil.node.epochs.retired import RetiredEpochs
+from veil.node.epochs.share_ownership import ShareClaims
+from veil.node.parts.circles import Circles, Duty
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.foundation import Foundation
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeyEpochs:
+    """Holds the loaded epochs, which journal owns each share, and how many decryptions are left."""
+
+    claims: ShareClaims
+    epochs: EpochKeeper
+    retired: RetiredEpochs
+    budget: DecryptionBudget
+
+
+def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> KeyEpochs:
+    """Makes the parts; no epoch is loaded until its loop runs."""
+    settings, journal, projection = base.settings, base.journal, state.projection
+    claims = ShareClaims(base.identity, projection, journal.id, lambda: state.follower.caught_up)
+    loader = EpochLoader(
+        identity=base.identity,
+        mesh=state.mesh,
+        journal=journal,
+        claims=claims,
+        public_key_file=settings.public_key_file,
+        evaluator_threads=settings.evaluator_threads,
+        on_claim=partial(circles.wake, Duty.MEMBERSHIP),
+    )
+    return KeyEpochs(
+        claims=claims,
+        epochs=EpochKeeper(projection=projection, loader=loader, on_parts=circles.epoch_changed),
+        retired=RetiredEpochs(BlobStore(settings.directory / "blobs"), journal.shares, projection, base.clock),
+        budget=DecryptionBudget(journal.rounds, state.view.key_epoch, state.view.decisions_per_candidate),
+    )

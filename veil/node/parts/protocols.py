@@ -1,0 +1,87 @@
+"""These parts ask other members, and answer them, about everything but placement rounds."""
+
+from dataclasses import dataclass
+from functools import partial
+
+from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.use import Measuring
+from veil.client.kinds import GROUP
+from veil.identity import peer_id_text
+from veil.node.gitops.sources import Sources
+from veil.node.parts.circles import Circles, Duty
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.execution import Execution
+from veil.node.parts.foundation import Foundation
+from veil.node.peers.auditing import Auditing
+from veil.node.peers.down_marks import DownMarks
+from veil.node.peers.execs import MeshExecs
+from veil.node.peers.logs import MeshLogs
+from veil.node.peers.rounds import MeshRounds
+from veil.node.peers.use import MeshUse
+from veil.node.peers.viewing import Viewing
+from veil.node.peers.words import MeshWords
+from veil.rollout.names import instance_name
+from veil.types import PeerId, ReplicaKey
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PeerProtocols:
+    """Holds one part for each protocol of the mesh."""
+
+    down_marks: DownMarks
+    viewing: Viewing
+    sources: Sources
+    auditing: Auditing
+    logs: MeshLogs
+    execs: MeshExecs
+    use: MeshUse
+    words: MeshWords
+    rounds: MeshRounds
+
+
+def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: Circles) -> PeerProtocols:
+    """Makes the parts; each registers its protocol with the mesh."""
+    identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.agent
+    note = partial(_note_session, state)
+    return PeerProtocols(
+        down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),
+        viewing=Viewing(
+            mesh=mesh,
+            projection=state.projection,
+            access=access,
+            contents=state.contents,
+            reports=state.reports,
+            coordinates=placement.coordinates,
+            on_keys=partial(circles.wake, Duty.OBJECTS),
+        ),
+        sources=Sources(mesh=mesh, projection=state.projection, access=access, store=state.store, on_turn=circles.reset_watches),
+        auditing=Auditing(
+            local=placement.local,
+            access=access,
+            mesh=mesh,
+            transcripts=work.transcripts,
+            bindings=placement.bindings,
+            verify=base.chain.verify_placement,
+        ),
+        logs=MeshLogs(identity=identity, mesh=mesh, sessions=agent.sessions, access=access, random=base.random),
+        execs=MeshExecs(identity=identity, mesh=mesh, sessions=agent.sessions, access=access, random=base.random, note=note),
+        use=MeshUse(
+            identity=identity,
+            mesh=mesh,
+            access=access,
+            measuring=Measuring(base.runtime, base.clock, base.settings.name),
+            disk=DiskLooks(agent.disk_bytes, base.clock),
+        ),
+        words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=agent.words, reports=state.reports),
+        rounds=MeshRounds(
+            identity=identity, mesh=mesh, view=state.view, noted=placement.rounds_of, coordinators=placement.coordinators_of
+        ),
+    )
+
+
+def _note_session(state: ClusterState, peer: PeerId, key: ReplicaKey, what: str) -> None:
+    """Logs that the home node ``peer`` does ``what`` for a user. That node's own access log names the user."""
+    namespace, workload = state.view.names(key.object_id)
+    name = instance_name(workload, key.generation, key.replica) if workload else key.text
+    on = {"resource": "instances", "apiGroup": GROUP, "namespace": namespace, "name": name, "subresource": what}
+    state.access_log.note("create", user=f"node:{peer_id_text(peer)}", code=None, on=on)

@@ -1,0 +1,91 @@
+"""These parts lead connections to Instances: from other Instances by a Service's name, from outside by a site's."""
+
+from dataclasses import dataclass
+from functools import partial
+
+from veil.mesh.ports import PeerState
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.execution import Execution
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.upkeep import Upkeep
+from veil.node.peers.callbacks import Calling
+from veil.node.peers.reachability import Reachability
+from veil.node.peers.services import ServiceDirectory
+from veil.node.sites.certificates import SiteCertificates
+from veil.node.sites.certified import pem_in
+from veil.node.sites.directory import SiteDirectory
+from veil.objects.resharing import whose_turn
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Traffic:
+    """Holds the directories of Services and of sites, and the parts that find out which nodes can be dialled."""
+
+    reachability: Reachability
+    calling: Calling
+    service_directory: ServiceDirectory
+    certificates: SiteCertificates
+    site_directory: SiteDirectory
+
+
+def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep: Upkeep) -> Traffic:
+    """Makes the parts. A node serves sites only for namespaces that its operator owns."""
+    identity, cluster, clock, running = base.identity, base.chain.cluster, base.clock, work.services
+    mesh, projection = state.mesh, state.projection
+    reachability = Reachability(
+        mesh, projection, clock, port=lambda: running.port if running is not None else 0, local=state.is_local
+    )
+    certificates = SiteCertificates(
+        store=state.store,
+        apply=upkeep.writer.apply,
+        acts=partial(_certifies, state),
+        sites=lambda: running.sites if running is not None else (),
+        clock=clock,
+        directory=base.settings.acme_directory,
+        authorities=str(base.settings.acme_authorities or ""),
+    )
+    return Traffic(
+        reachability=reachability,
+        calling=Calling(
+            identity=identity, cluster=cluster, mesh=mesh, projection=projection, clock=clock, doors=reachability, running=running
+        ),
+        service_directory=ServiceDirectory(
+            identity=identity,
+            cluster=cluster,
+            mesh=mesh,
+            projection=projection,
+            access=state.view.access,
+            store=state.store,
+            reports=state.reports,
+            clock=clock,
+            running=running,
+            doors=reachability,
+        ),
+        certificates=certificates,
+        site_directory=_site_directory(base, state, work, reachability, certificates),
+    )
+
+
+def _site_directory(
+    base: Foundation, state: ClusterState, work: Execution, reachability: Reachability, certificates: SiteCertificates
+) -> SiteDirectory:
+    settings, peer = base.settings, base.identity.peer_id
+    return SiteDirectory(
+        store=state.store,
+        running=work.services,
+        ports=settings.site_ports,
+        me=peer,
+        entrances=state.viewpoint.entrances_of,
+        hosts=partial(reachability.published, peer),
+        certificates=certificates,
+        own=partial(pem_in, settings.site_certificate),
+        clock=base.clock,
+        node=settings.name,
+        note=state.reports.events.note,
+    )
+
+
+def _certifies(state: ClusterState, namespace: str) -> bool:
+    """True if this node is the first living one of those that serve the namespace's sites."""
+    gone = {member.peer for member in state.mesh.members() if member.state in (PeerState.DEAD, PeerState.LEFT)}
+    return whose_turn(state.viewpoint.entrances_of(namespace), lambda peer: peer not in gone) == state.viewpoint.peer

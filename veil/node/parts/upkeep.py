@@ -1,0 +1,164 @@
+"""These parts write to the chain, and look after the node's own entry and the objects that it is in charge of."""
+
+from dataclasses import dataclass
+from functools import partial
+from pathlib import Path
+
+from veil.agent.plan.builds import Builds
+from veil.agent.volumes.data_directories import Claims
+from veil.agent.volumes.directories import CLAIMS
+from veil.agent.volumes.nfs import LABEL as NFS_LABEL
+from veil.channel.channel import Channel
+from veil.channel.contract import ChannelContract
+from veil.errors import ConfigInvalid
+from veil.manifest.references import Objects
+from veil.node.channel import ChannelSwitch
+from veil.node.controllers import ControllersChild
+from veil.node.epochs.facts import sealing_keys
+from veil.node.instances.claim_places import ClaimPlaces
+from veil.node.instances.endings import Endings
+from veil.node.instances.everywhere import Everywhere
+from veil.node.membership import Membership
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.execution import Execution
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.parts.protocols import PeerProtocols
+from veil.node.parts.supply import Supply
+from veil.node.runtimes import registries_of
+from veil.objects.replication import Replication
+from veil.objects.resealing import Resealing
+from veil.objects.writer import ChainWriter
+from veil.types import GIVEN, Address, Obj
+from veil.wire.nodes import HOSTNAME_LABEL, LEAVE_LABEL
+from veil.wire.objects import LABELS_MAX, object_id
+from veil.wire.presence import agreed_digest
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Upkeep:
+    """Holds the writer of objects, and the reconcilers that use it."""
+
+    channel: ChannelSwitch
+    writer: ChainWriter
+    controllers: ControllersChild
+    replication: Replication
+    resealing: Resealing
+    endings: Endings
+    claim_places: ClaimPlaces
+    claims_on_disk: Claims
+    everywhere: Everywhere
+    membership: Membership
+
+
+def make_upkeep(
+    base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution, protocols: PeerProtocols
+) -> Upkeep:
+    """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
+    settings, directory = base.settings, base.settings.directory
+    mesh, projection, store, acts = state.mesh, state.projection, state.store, protocols.sources.acts
+    channel = ChannelSwitch(
+        directory=directory,
+        chain=base.chain,
+        projection=projection,
+        make=partial(make_channel, base, state),
+        caught_up=lambda: state.follower.caught_up,
+    )
+    writer = _writer(base, state, keys, work, channel)
+    return Upkeep(
+        channel=channel,
+        writer=writer,
+        controllers=ControllersChild(
+            base.endpoint.controllers_socket,
+            directory / "controllers.log",
+            everybody=base.endpoint.socket,
+            operator=base.chain.operator,
+            git_paths=settings.git_paths,
+            git_hosts=settings.git_hosts,
+        ),
+        replication=Replication(mesh=mesh, projection=projection, store=store, copies=writer.copies, clock=base.clock),
+        resealing=Resealing(
+            mesh=mesh, projection=projection, store=store, contents=state.contents, copies=writer.copies, apply=writer.apply
+        ),
+        endings=Endings(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete),
+        claim_places=ClaimPlaces(store, acts=acts, apply=writer.apply),
+        claims_on_disk=Claims(directory / CLAIMS, base.clock),
+        everywhere=Everywhere(store, state.view, acts=acts, apply=writer.apply),
+        membership=_membership(base, state, keys, supply, work),
+    )
+
+
+def make_channel(base: Foundation, state: ClusterState, path: Path, address: Address) -> Channel:
+    """Opens the state channel whose contract is at ``address``, with its database at ``path``."""
+    return Channel(
+        path=path,
+        address=address,
+        chain_id=base.chain.chain_id,
+        chain=base.chain,
+        contract=ChannelContract(base.chain, address),
+        signer=base.signer,
+        mesh=state.mesh,
+        projection=state.projection,
+        clock=base.clock,
+    )
+
+
+def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, channel: ChannelSwitch) -> ChainWriter:
+    builds = Builds(base.runtime, registries_of(base.settings))
+
+    async def builds_of(namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
+        """A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`)."""
+        own = state.viewpoint.owns(object_id(namespace, ""))
+        return await builds.of(template, contents, confidential=confidential, own=own)
+
+    return ChainWriter(
+        identity=base.identity,
+        chain=base.chain,
+        mesh=state.mesh,
+        projection=state.projection,
+        store=state.store,
+        keys=lambda: sealing_keys(keys.epochs.parts),
+        objects=channel,
+        concerned=work.placement.coordinators_of,
+        builds=builds_of,
+    )
+
+
+def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution) -> Membership:
+    def agreed() -> bytes:
+        """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
+        root = work.allowed_images.root
+        return agreed_digest(state.projection.policy(), root) if root is not None else b""
+
+    settings = base.settings
+    return Membership(
+        identity=base.identity,
+        name=settings.name,
+        chain=base.chain,
+        mesh=state.mesh,
+        projection=state.projection,
+        journal=base.journal,
+        addresses=lambda: state.mesh.published,
+        labels=_labels(base, supply),
+        taints=dict(settings.taints),
+        claims=keys.claims,
+        bootstrap=base.bootstrap,
+        local=state.is_local,
+        agreed=agreed,
+        abstains=lambda: keys.epochs.abstains,
+    )
+
+
+def _labels(base: Foundation, supply: Supply) -> dict[str, str]:
+    """Returns the node's labels. Raises ConfigInvalid for more than others would read."""
+    settings = base.settings
+    nfs = {NFS_LABEL: GIVEN} if settings.nfs_mounts else {}
+    leave = {LEAVE_LABEL: GIVEN} if settings.preset == "dev" else {}  # all nodes of a development cluster are one person's
+    given = supply.consent.labels | base.classes.labels | nfs | leave
+    found = {HOSTNAME_LABEL: settings.name, **given, **dict(settings.labels)}
+    if len(found) > LABELS_MAX:
+        raise ConfigInvalid(
+            f"this node has {len(found)} labels, LABELS_MAX is {LABELS_MAX}: {', '.join(found)}",
+            hint="take some out of VEIL_NODE_LABELS, VEIL_HOST_PORTS or VEIL_RUNTIMES",
+        )
+    return found

@@ -1,0 +1,71 @@
+"""A viewpoint answers what the registry says of this node, and what this node is to a workload or a namespace."""
+
+from dataclasses import dataclass
+
+from veil.identity import peer_id_text
+from veil.manifest.marks import APART, belongs_to_nodes, marked_place, place_of
+from veil.node.parts.circles import Circles
+from veil.node.view import NodeView
+from veil.placement.rules.eligibility import anchored
+from veil.store.projection import Projection
+from veil.types import ObjectId, PeerId, ReplicaKey
+from veil.wire.objects import object_id
+
+
+@dataclass(frozen=True, slots=True)
+class Viewpoint:
+    """Reads the cluster's state on behalf of the node ``peer``, and keeps nothing."""
+
+    peer: PeerId
+    projection: Projection
+    view: NodeView
+    circles: Circles
+
+    def name(self) -> str:
+        """Returns this node's name in the registry, which has a suffix if another node registered that name first."""
+        row = self.projection.node(self.peer)
+        return row.name if row is not None and row.proven else ""
+
+    def status(self) -> str:
+        """Returns this node's status in the registry; empty if it is not there."""
+        row = self.projection.node(self.peer)
+        return row.status if row is not None else ""
+
+    def name_of(self, peer: PeerId) -> str:
+        """Returns what people call a member."""
+        row = self.projection.node(peer)
+        return row.name if row is not None and row.name else peer_id_text(peer)
+
+    def owns(self, workload: ObjectId) -> bool:
+        """True if the workload's namespace belongs to this node's operator."""
+        return self.view.access.is_own(self.peer, workload[:16])
+
+    def is_home(self, workload: ObjectId) -> bool:
+        """True if this node is a home node of the workload."""
+        return self.peer in self.view.homes(workload)
+
+    def may_show(self, workload: ObjectId) -> bool:
+        """True if this node shows the workload's replicas while another node coordinates it."""
+        return self.view.may_be_home(workload, self.peer) or self.circles.views(workload)
+
+    def shows(self, workload: ObjectId) -> bool:
+        """True if this node shows the workload's replicas.
+
+        A stand-in hears of them too: it would drop them, and report them anew.
+        """
+        return self.circles.coordinates(workload) or self.may_show(workload)
+
+    def belongs_to_nodes(self, workload: ObjectId) -> bool:
+        """True if the workload's replicas are tied to their nodes."""
+        found = anchored(self.view, workload)
+        return found is not None and belongs_to_nodes(found.envelope.labels)
+
+    def is_astray(self, replica: ReplicaKey) -> bool:
+        """True if the replica's data is on another node."""
+        found = anchored(self.view, replica.object_id)
+        return found is not None and marked_place(found.envelope.labels, replica.replica) not in ("", APART, place_of(self.peer))
+
+    def entrances_of(self, namespace: str) -> list[PeerId]:
+        """Returns the namespace's home nodes that its owner operates."""
+        half, access = object_id(namespace, "")[:16], self.view.access
+        return [peer for peer in access.homes(half) if access.is_own(peer, half)]
