@@ -24,7 +24,7 @@ def test_every_condition_of_a_node_is_explained() -> None:
     verdicts = {
         reason
         for path in (ROOT / "veil" / "node").rglob("*.py")
-        for reason in re.findall(r'Verdict\((?:True|False), "(\w+)"', path.read_text())
+        for reason in re.findall(r'Verdict\(\s*(?:True|False), "(\w+)"', path.read_text())
     }
     assert {"NotInCommittee", "InClass", "EpochMissing"} <= verdicts
     assert not {word for words in [*named, verdicts, ("ClassUnreachable",)] for word in words if f"`{word}`" not in PAGE}

@@ -70,7 +70,7 @@ def test_every_condition_of_a_node_has_advice() -> None:
     verdicts = {
         reason
         for path in (ROOT / "veil" / "node").rglob("*.py")
-        for reason in re.findall(r'Verdict\(False, "(\w+)"', path.read_text())
+        for reason in re.findall(r'Verdict\(\s*False, "(\w+)"', path.read_text())
     }
     assert verdicts
     usual = {"NotPrepared", "ByNobody"}
