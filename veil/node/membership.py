@@ -4,6 +4,7 @@ import asyncio
 import logging
 import math
 from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
 from typing import cast
 
 from msgspec import structs
@@ -42,6 +43,30 @@ def members_of(projection: Projection) -> dict[PeerId, NodeRow]:
     return {row.peer: row for row in projection.nodes() if row.is_member}
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Introduction:
+    """Holds what a node tells the other members of itself."""
+
+    name: str
+    labels: dict[str, str] = field(default_factory=dict)
+    taints: dict[str, str] = field(default_factory=dict)
+    agreed: Callable[[], bytes] = bytes
+    """Returns which policy the node applies."""
+    abstains: Callable[[], int] = int
+    """Returns the key epoch in which the node can check no decision, 0 for none."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class MeshAddresses:
+    """Says where this node is dialled, and where it finds others."""
+
+    addresses: Callable[[], Sequence[str]]
+    bootstrap: Mapping[PeerId, tuple[str, ...]] = field(default_factory=dict)
+    """Registered peers are found here, besides where they say themselves. An entry lets no peer in."""
+    local: bool = False
+    """True if the whole cluster is on this machine."""
+
+
 class Membership:
     """Level-triggered: the mesh's gate follows the registry, and others have this node's newest word."""
 
@@ -49,40 +74,28 @@ class Membership:
         self,
         *,
         identity: Identity,
-        name: str,
         chain: Registry,
         mesh: Mesh,
         projection: Projection,
         journal: Journal,
-        addresses: Callable[[], Sequence[str]],
-        labels: dict[str, str],
-        taints: dict[str, str],
         claims: ShareClaims,
-        bootstrap: Mapping[PeerId, tuple[str, ...]] | None = None,
-        local: bool = False,
-        agreed: Callable[[], bytes] = bytes,
-        abstains: Callable[[], int] = int,
+        introduction: Introduction,
+        where: MeshAddresses,
     ) -> None:
-        """``bootstrap``: where registered peers are found besides where they say themselves. It lets nobody in.
-
-        ``local``: the whole cluster is on this machine. ``agreed``: which policy the node applies.
-
-        ``abstains``: the key epoch in which it can check nobody's decision, 0 for none.
-        """
         self._identity = identity
-        self._name = name
+        self._name = introduction.name
         self._chain = chain
         self._mesh = mesh
         self._projection = projection
         self._journal = journal
-        self._addresses = addresses
-        self._labels = labels
-        self._taints = taints
+        self._addresses = where.addresses
+        self._labels = introduction.labels
+        self._taints = introduction.taints
         self._claims = claims
-        self._bootstrap = bootstrap or {}
-        self._local = local
-        self._agreed = agreed
-        self._abstains = abstains
+        self._bootstrap = where.bootstrap
+        self._local = where.local
+        self._agreed = introduction.agreed
+        self._abstains = introduction.abstains
         self._allowed: dict[PeerId, tuple[str, ...]] | None = None
         self._presence = b""
         self._published: tuple[NodeInfo | None, float] = (None, -math.inf)

@@ -14,7 +14,7 @@ from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import parse_bootstrap
 from veil.node.chain_follower import CATCH_UP_RETRY_S, SILENCE_MAX_S, ChainFollower
 from veil.node.epochs.share_ownership import ShareClaims
-from veil.node.membership import REPUBLISH_S, Membership
+from veil.node.membership import REPUBLISH_S, Introduction, Membership, MeshAddresses
 from veil.placement.liveness import MeshLiveness
 from veil.store.journal import Journal
 from veil.store.rows import EpochRow
@@ -50,18 +50,16 @@ def membership(world: World, tmp_path: Path, **parts: object) -> tuple[Membershi
     chain, addresses = Published(world), ["/ip4/10.0.0.1/tcp/1"]
     journal = Journal(tmp_path / "journal.db")
     claims = parts.pop("claims", ShareClaims(world.identity, world.projection, journal.id, lambda: True))
+    where = {name: parts.pop(name) for name in ("bootstrap", "local") if name in parts}
     made = Membership(
         identity=world.identity,
-        name="node-1",
         chain=chain,  # type: ignore[arg-type]
         mesh=world.mesh,
         projection=world.projection,
         journal=journal,
-        addresses=lambda: addresses,
-        labels={},
-        taints={},
         claims=claims,  # type: ignore[arg-type]
-        **parts,  # type: ignore[arg-type]
+        introduction=Introduction(name="node-1", **parts),  # type: ignore[arg-type]
+        where=MeshAddresses(addresses=lambda: addresses, **where),  # type: ignore[arg-type]
     )
     return made, chain, addresses
 

@@ -9,11 +9,12 @@ from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.upkeep import Upkeep
 from veil.node.peers.callbacks import Calling
+from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import ServiceDirectory
 from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.certified import pem_in
-from veil.node.sites.directory import SiteDirectory
+from veil.node.sites.directory import SiteDirectory, SiteHost
 from veil.objects.resharing import whose_turn
 
 
@@ -30,10 +31,10 @@ class Traffic:
 
 def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep: Upkeep) -> Traffic:
     """Makes the parts. A node serves sites only for namespaces that its operator owns."""
-    identity, cluster, clock, running = base.identity, base.chain.cluster, base.clock, work.services
-    mesh, projection = state.mesh, state.projection
+    settings, peer, clock, running = base.settings, base.identity.peer_id, base.clock, work.services
+    member = LocalMember(base.identity, base.chain.cluster, state.mesh, state.projection, clock)
     reachability = Reachability(
-        mesh, projection, clock, port=lambda: running.port if running is not None else 0, local=state.is_local
+        state.mesh, state.projection, clock, port=lambda: running.port if running is not None else 0, local=state.is_local
     )
     certificates = SiteCertificates(
         store=state.store,
@@ -41,47 +42,32 @@ def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep:
         acts=partial(_certifies, state),
         sites=lambda: running.sites if running is not None else (),
         clock=clock,
-        directory=base.settings.acme_directory,
-        authorities=str(base.settings.acme_authorities or ""),
+        directory=settings.acme_directory,
+        authorities=str(settings.acme_authorities or ""),
+    )
+    host = SiteHost(
+        peer=peer,
+        name=settings.name,
+        ports=settings.site_ports,
+        addresses=partial(reachability.published, peer),
+        certificate=partial(pem_in, settings.site_certificate),
     )
     return Traffic(
         reachability=reachability,
-        calling=Calling(
-            identity=identity, cluster=cluster, mesh=mesh, projection=projection, clock=clock, doors=reachability, running=running
-        ),
+        calling=Calling(member, reachability=reachability, running=running),
         service_directory=ServiceDirectory(
-            identity=identity,
-            cluster=cluster,
-            mesh=mesh,
-            projection=projection,
-            access=state.view.access,
-            store=state.store,
-            reports=state.reports,
-            clock=clock,
-            running=running,
-            doors=reachability,
+            member, access=state.view.access, store=state.store, reports=state.reports, running=running, reachability=reachability
         ),
         certificates=certificates,
-        site_directory=_site_directory(base, state, work, reachability, certificates),
-    )
-
-
-def _site_directory(
-    base: Foundation, state: ClusterState, work: Execution, reachability: Reachability, certificates: SiteCertificates
-) -> SiteDirectory:
-    settings, peer = base.settings, base.identity.peer_id
-    return SiteDirectory(
-        store=state.store,
-        running=work.services,
-        ports=settings.site_ports,
-        me=peer,
-        entrances=state.viewpoint.entrances_of,
-        hosts=partial(reachability.published, peer),
-        certificates=certificates,
-        own=partial(pem_in, settings.site_certificate),
-        clock=base.clock,
-        node=settings.name,
-        note=state.reports.events.note,
+        site_directory=SiteDirectory(
+            host,
+            store=state.store,
+            running=running,
+            entrances=state.viewpoint.entrances_of,
+            certificates=certificates,
+            clock=clock,
+            note=state.reports.events.note,
+        ),
     )
 
 

@@ -18,7 +18,7 @@ from veil.node.epochs.facts import sealing_keys
 from veil.node.instances.claim_places import ClaimPlaces
 from veil.node.instances.endings import Endings
 from veil.node.instances.everywhere import Everywhere
-from veil.node.membership import Membership
+from veil.node.membership import Introduction, Membership, MeshAddresses
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -133,19 +133,19 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, supply: 
     settings = base.settings
     return Membership(
         identity=base.identity,
-        name=settings.name,
         chain=base.chain,
         mesh=state.mesh,
         projection=state.projection,
         journal=base.journal,
-        addresses=lambda: state.mesh.published,
-        labels=_labels(base, supply),
-        taints=dict(settings.taints),
         claims=keys.claims,
-        bootstrap=base.bootstrap,
-        local=state.is_local,
-        agreed=agreed,
-        abstains=lambda: keys.epochs.abstains,
+        introduction=Introduction(
+            name=settings.name,
+            labels=_labels(base, supply),
+            taints=dict(settings.taints),
+            agreed=agreed,
+            abstains=lambda: keys.epochs.abstains,
+        ),
+        where=MeshAddresses(addresses=lambda: state.mesh.published, bootstrap=base.bootstrap, local=state.is_local),
     )
 
 

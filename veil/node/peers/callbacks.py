@@ -8,14 +8,14 @@ import asyncio
 import logging
 
 from veil.errors import VeilError
-from veil.identity import Identity, peer_id_text
-from veil.mesh.ports import Mesh, PeerState
+from veil.identity import peer_id_text
+from veil.mesh.ports import PeerState
+from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.meeting import TOKEN_S, make_token
 from veil.services.state import Meeting, ServiceAddress
 from veil.services.supervisor import Running
-from veil.store.projection import Projection
-from veil.types import Clock, ClusterId, PeerId
+from veil.types import PeerId
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
 
@@ -38,29 +38,27 @@ class Calling:
 
     def __init__(
         self,
+        member: LocalMember,
         *,
-        identity: Identity,
-        cluster: ClusterId,
-        mesh: Mesh,
-        projection: Projection,
-        clock: Clock,
-        doors: Reachability,
+        reachability: Reachability,
         running: Running | None,
     ) -> None:
-        self._identity = identity
-        self._cluster = cluster
-        self._mesh = mesh
-        self._projection = projection
-        self._clock = clock
-        self._doors = doors
+        self._identity = member.identity
+        self._cluster = member.cluster
+        self._mesh = member.mesh
+        self._projection = member.projection
+        self._clock = member.clock
+        self._reachability = reachability
         self._running = running
         self._tokens: dict[PeerId, dict[PeerId, tuple[bytes, float]]] = {}
         """By who seeks and who waits, the oldest first."""
         self._taken: dict[PeerId, tuple[MeetingPlace, float]] = {}
-        self._wanted = {PeerId(one.peer): (one, clock.monotonic_s()) for one in (running.meetings if running is not None else ())}
-        doors.call = self.call
-        mesh.serve(WANTED, self._on_wanted)
-        mesh.serve(MEETING, self._on_meeting)
+        self._wanted = {
+            PeerId(one.peer): (one, self._clock.monotonic_s()) for one in (running.meetings if running is not None else ())
+        }
+        reachability.call = self.call
+        member.mesh.serve(WANTED, self._on_wanted)
+        member.mesh.serve(MEETING, self._on_meeting)
 
     # whoever seeks
 
@@ -73,7 +71,7 @@ class Calling:
                 self._taken.pop(peer, None)
             else:
                 self._taken.setdefault(peer, (taken[0], self._clock.monotonic_s() + TOKEN_S / 2))
-                hosts = () if taken[0].at == self._identity.peer_id else await self._doors.found(PeerId(taken[0].at))
+                hosts = () if taken[0].at == self._identity.peer_id else await self._reachability.found(PeerId(taken[0].at))
                 return ServiceAddress(peer=peer, hosts=hosts, port=taken[0].port, token=taken[0].token)
         return None
 
@@ -98,7 +96,7 @@ class Calling:
         thirds = sorted(alive - {peer, self._identity.peer_id}, key=order)[:THIRDS_ASKED]
         found = await asyncio.gather(*(self._ask(third, MEETING, ServiceMeetingAsked(waiter=peer)) for third in thirds))
         places = [place for third, of in zip(thirds, found, strict=True) for place in of if place.at == third]
-        reached = await asyncio.gather(*(self._doors.reaches(PeerId(place.at), place.port) for place in places))
+        reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
         return tuple(place for place, is_reached in zip(places, reached, strict=True) if is_reached)
 
     async def _ask(self, peer: PeerId, protocol: str, question: ServiceWanted | ServiceMeetingAsked) -> tuple[MeetingPlace, ...]:
@@ -114,10 +112,10 @@ class Calling:
     async def _on_wanted(self, sender: PeerId, payload: bytes) -> bytes:
         """At the first place that this node reaches."""
         places = decode(payload, ServiceWanted).places if self._running is not None else ()
-        reached = await asyncio.gather(*(self._doors.reaches(PeerId(place.at), place.port) for place in places))
+        reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
         taken = [place for place, is_reached in zip(places, reached, strict=True) if is_reached][:1]
         for place in taken:
-            hosts = await self._doors.found(PeerId(place.at))
+            hosts = await self._reachability.found(PeerId(place.at))
             meeting = Meeting(peer=sender, hosts=hosts, port=place.port, token=place.token)
             self._wanted[sender] = meeting, self._clock.monotonic_s()
         await self.sync()

@@ -15,23 +15,23 @@ from msgspec import structs
 from veil.access.access import Access
 from veil.access.table import Party
 from veil.errors import Forbidden, VeilError
-from veil.identity import Identity, peer_id_text
+from veil.identity import peer_id_text
 from veil.manifest.ending import is_to_end
 from veil.manifest.network.network_policies import read_policies
 from veil.manifest.network.node_ports import OPENS
 from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, listed, node_ports_of, opens_unlisted
-from veil.mesh.ports import Mesh, PeerState
+from veil.mesh.ports import PeerState
 from veil.node.instances import reachable
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import members_of
+from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.state import Replica, Service, ServiceBackend, Space
 from veil.services.supervisor import Running
 from veil.services.tickets import give
 from veil.store.objects import ObjectStore
-from veil.store.projection import Projection
-from veil.types import Clock, ClusterId, Obj, ObjectId, PeerId, rfc3339
+from veil.types import Obj, ObjectId, PeerId, rfc3339
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.network_policies import NamespacePolicies
 from veil.wire.objects import KINDS, object_id
@@ -102,27 +102,23 @@ class ServiceDirectory:
 
     def __init__(
         self,
+        member: LocalMember,
         *,
-        identity: Identity,
-        cluster: ClusterId,
-        mesh: Mesh,
-        projection: Projection,
         access: Access,
         store: ObjectStore,
         reports: InstanceReports,
-        clock: Clock,
         running: Running | None,
-        doors: Reachability,
+        reachability: Reachability,
     ) -> None:
-        self._identity = identity
-        self._cluster = cluster
-        self._mesh = mesh
-        self._projection = projection
+        self._identity = member.identity
+        self._cluster = member.cluster
+        self._mesh = member.mesh
+        self._projection = member.projection
         self._store = store
         self._reports = reports
-        self._clock = clock
+        self._clock = member.clock
         self._running = running
-        self._doors = doors
+        self._reachability = reachability
         self._access = access
         self._heard: dict[str, _Heard] = {}
         self._tries: dict[str, int] = {}
@@ -135,7 +131,7 @@ class ServiceDirectory:
         """Since when clients from outside are to reach a Service here."""
         if running is not None:
             running.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
-        mesh.serve(SERVICES, self._serve)
+        member.mesh.serve(SERVICES, self._serve)
 
     @property
     def waits(self) -> bool:
@@ -160,7 +156,7 @@ class ServiceDirectory:
         peers = sorted(
             {PeerId(one.peer) for service in services for of in service.workloads for one in of.ready} - {self._identity.peer_id}
         )
-        doors = await self._doors.find(peers)
+        doors = await self._reachability.find(peers)
         await asyncio.to_thread(
             self._running.learn,
             cluster=self._cluster,
@@ -193,7 +189,7 @@ class ServiceDirectory:
         self._entered_s = {called: self._entered_s.get(called, now_s) for called in entered}
         hosts = [
             {"ip" if host[-1:].isdigit() or ":" in host else "hostname": host}
-            for host in self._doors.published(self._identity.peer_id)
+            for host in self._reachability.published(self._identity.peer_id)
         ]
         taken: dict[int, str] = {}
         for obj in sorted(self._store.list("Service"), key=lambda one: (one["metadata"]["namespace"], one["metadata"]["name"])):

@@ -5,6 +5,7 @@ Home nodes that the namespace's owner operates serve them, as they have the entr
 
 import asyncio
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 
 from veil.manifest.withheld import withheld_from
 from veil.node.sites.certificates import SiteCertificates
@@ -24,39 +25,43 @@ Note = Callable[..., None]
 """See :meth:`veil.node.instances.events.InstanceEvents.note`."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class SiteHost:
+    """Describes this node as a server of sites."""
+
+    peer: PeerId
+    name: str
+    ports: tuple[int, int]
+    addresses: Callable[[], Sequence[str]]
+    """Returns the addresses at which clients reach the node."""
+    certificate: Callable[[], str]
+    """Returns the operator's own certificate: ``own`` of :func:`veil.node.sites.planning.planned`."""
+
+
 class SiteDirectory:
-    """``entrances`` gives the nodes that serve a namespace's sites, ``hosts`` the addresses at which clients reach this one.
+    """Serves the Ingresses that lead to this node, and writes their status. :meth:`sync` is level-triggered.
 
-    ``own`` is as in :func:`veil.node.sites.planning.planned`.
-
-    ``running`` is None where Instances have no network of this node's. :meth:`sync` is level-triggered.
+    ``entrances`` returns the nodes that serve a namespace's sites. ``running`` is None where Instances have no network of this
+    node's.
     """
 
     def __init__(
         self,
+        host: SiteHost,
         *,
         store: ObjectStore,
         running: Running | None,
-        ports: tuple[int, int],
-        me: PeerId,
         entrances: Callable[[str], Sequence[PeerId]],
-        hosts: Callable[[], Sequence[str]],
         certificates: SiteCertificates,
-        own: Callable[[], str],
         clock: Clock,
-        node: str,
         note: Note,
     ) -> None:
+        self._host = host
         self._store = store
         self._running = running
-        self._ports = ports
-        self._me = me
         self._entrances = entrances
-        self._hosts = hosts
         self._certificates = certificates
-        self._own = own
         self._clock = clock
-        self._node = node
         self._note = note
 
     async def sync(self) -> None:
@@ -65,9 +70,9 @@ class SiteDirectory:
         for ingress, nodes in entered:
             if not nodes:
                 self._show(ingress, [NO_ENTRANCE], ())
-            elif self._me not in nodes and ingress.get("status"):
+            elif self._host.peer not in nodes and ingress.get("status"):
                 self._store.put({**ingress, "status": {}})  # what was so when this node served it
-        mine = [ingress for ingress, nodes in entered if self._me in nodes]
+        mine = [ingress for ingress, nodes in entered if self._host.peer in nodes]
         if self._running is None:
             for ingress in mine:
                 self._show(ingress, [NO_NETWORKS], ())
@@ -78,10 +83,10 @@ class SiteDirectory:
             self._store.find,
             held=held,
             thumbprints=self._certificates.thumbprints,
-            own=self._own,
+            own=self._host.certificate,
             now_s=self._clock.now_s(),
         )
-        await asyncio.to_thread(self._running.open, plan.sites, plan.certificates, self._ports)
+        await asyncio.to_thread(self._running.open, plan.sites, plan.certificates, self._host.ports)
         told = self._running.told
         is_served = told.serves == mark(plan.sites, plan.certificates)
         for ingress in mine:
@@ -100,7 +105,7 @@ class SiteDirectory:
         message = "; ".join(dict.fromkeys(one.message for one in problems))
         said = {"type": CONDITION, "status": "False" if problems else "True", "reason": reason, "message": message}
         since = known.get("lastTransitionTime") if known.get("status") == said["status"] else None
-        hosts = [{"ip" if host[-1:].isdigit() or ":" in host else "hostname": host} for host in self._hosts()]
+        hosts = [{"ip" if host[-1:].isdigit() or ":" in host else "hostname": host} for host in self._host.addresses()]
         status = {
             "conditions": [{**said, "lastTransitionTime": since or rfc3339(self._clock.now_s())}],
             "loadBalancer": {"ingress": hosts} if ports and hosts else {},
@@ -109,7 +114,9 @@ class SiteDirectory:
             return
         self._store.put({**ingress, "status": status})
         if (known.get("reason"), known.get("message")) != (reason, message):
-            self._note(ingress, reason, message or "clients reach it", self._node, usual=not problems or problems[0] == STARTING)
+            self._note(
+                ingress, reason, message or "clients reach it", self._host.name, usual=not problems or problems[0] == STARTING
+            )
 
 
 def _of_machine(told: ProxyStatus) -> list[Problem]:

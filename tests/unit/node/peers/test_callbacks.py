@@ -10,6 +10,7 @@ from tests.unit.node.world import OPERATOR, World
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.peers.callbacks import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling
+from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import DOOR_S, Reachability
 from veil.services.meeting import TOKEN_S, read_token
 from veil.services.state import ServiceAddress, StateFile
@@ -37,14 +38,10 @@ class Site:
         async def answers(host: str, port: int) -> bool:
             return host in open_ and port == PORT
 
-        self.doors = Reachability(self.mesh, world.projection, LoopClock(), port=lambda: PORT, answers=answers)
+        self.reachability = Reachability(self.mesh, world.projection, LoopClock(), port=lambda: PORT, answers=answers)
         self.calling = Calling(
-            identity=identity,
-            cluster=world.chain.cluster,
-            mesh=self.mesh,
-            projection=world.projection,
-            clock=LoopClock(),
-            doors=self.doors,
+            LocalMember(self.identity, world.chain.cluster, self.mesh, world.projection, LoopClock()),
+            reachability=self.reachability,
             running=self.running,
         )
         world.register(identity, name=f"node{number}", addresses=(f"/ip4/10.0.0.{number}/tcp/4001",))
@@ -83,7 +80,7 @@ async def three(tmp_path: Path) -> Three:
 
 
 async def found(site: Site, other: Site) -> ServiceAddress:
-    (door,) = await site.doors.find([other.identity.peer_id])
+    (door,) = await site.reachability.find([other.identity.peer_id])
     return door
 
 
@@ -103,7 +100,7 @@ async def test_who_cannot_waits_at_the_door_of_who_seeks_it(three: Three) -> Non
     assert waiter.meetings() == [(seeker.identity.peer_id, ("10.0.0.0",), PORT, door.token)]
     pair = read_token(seeker.identity, three.world.chain.cluster, door.token, LoopClock().now_s())
     assert pair == (seeker.identity.peer_id, waiter.identity.peer_id)
-    assert seeker.doors.closed == []
+    assert seeker.reachability.closed == []
 
 
 async def test_two_that_cannot_meet_at_a_third(three: Three) -> None:
@@ -134,7 +131,7 @@ async def test_a_place_is_kept_until_its_token_grows_old_and_left_when_its_door_
     three.open.clear()
     await asyncio.sleep(DOOR_S + 1)
     await found(seeker, waiter)
-    assert seeker.doors.closed == ["node1 (10.0.0.1:4002)"]
+    assert seeker.reachability.closed == ["node1 (10.0.0.1:4002)"]
 
 
 async def test_nobody_waits_for_ever_and_a_restart_is_no_reason_to_leave(three: Three) -> None:

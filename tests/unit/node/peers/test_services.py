@@ -12,6 +12,7 @@ from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.instances.reports import InstanceReports
+from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
 from veil.services.policies import policies_of
@@ -36,7 +37,7 @@ class Scene:
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
-        self.doors: dict[str, Reachability] = {}
+        self.reachability: dict[str, Reachability] = {}
         self.shut: set[tuple[str, int]] = set()
         self.world = world = World()
         self.reports = world.reports
@@ -54,18 +55,16 @@ class Scene:
         async def answers(host: str, port: int) -> bool:
             return (host, port) not in self.shut
 
-        self.doors[name] = Reachability(mesh, self.world.projection, LoopClock(), port=lambda: running.port, answers=answers)
+        self.reachability[name] = Reachability(
+            mesh, self.world.projection, LoopClock(), port=lambda: running.port, answers=answers
+        )
         return ServiceDirectory(
-            identity=identity,
-            cluster=self.world.chain.cluster,
-            mesh=mesh,
-            projection=self.world.projection,
+            LocalMember(identity, self.world.chain.cluster, mesh, self.world.projection, LoopClock()),
             access=self.world.view.access,
             store=store,
             reports=reports,
-            clock=LoopClock(),
             running=running,
-            doors=self.doors[name],
+            reachability=self.reachability[name],
         )
 
     async def start(self) -> "Scene":
@@ -142,10 +141,10 @@ async def test_a_node_that_lets_nobody_in_is_named_until_it_does(scene: Scene) -
     assert scene.far._running is not None
     scene.far._running.tell([WEB])
     await scene.far.sync()
-    assert scene.doors["far"].closed == ["home (10.0.0.1:4002)"]
+    assert scene.reachability["far"].closed == ["home (10.0.0.1:4002)"]
     scene.shut.clear()
     await scene.far.sync()
-    assert scene.doors["far"].closed == []
+    assert scene.reachability["far"].closed == []
 
 
 async def test_a_service_for_programs_that_find_each_other_before_they_serve(scene: Scene) -> None:

@@ -12,7 +12,7 @@ from tests.unit.node.sites.ingresses import OBJECTS, a_certificate, an_ingress
 from tests.unit.node.world import World
 from veil.errors import Refused
 from veil.node.sites.certificates import AGAIN_S, SETTLED_S, SiteCertificates
-from veil.node.sites.directory import SiteDirectory
+from veil.node.sites.directory import SiteDirectory, SiteHost
 from veil.node.sites.issuing import Issued, Order
 from veil.objects.canonical import Admitted
 from veil.services import proxy
@@ -80,16 +80,12 @@ class Home:
         """What the Ingress says then, and why."""
         await asyncio.sleep(seconds)
         sites = SiteDirectory(
+            SiteHost(peer=ME, name="home", ports=(80, 443), addresses=lambda: ["192.0.2.1", "home.test"], certificate=lambda: ""),
             store=self.store,
             running=self.running,
-            ports=(80, 443),
-            me=ME,
             entrances=lambda namespace: self.entrances,
-            hosts=lambda: ["192.0.2.1", "home.test"],
             certificates=self.certificates,
-            own=lambda: "",
             clock=self.clock,
-            node="home",
             note=lambda of, reason, message, node, *, usual: self.notes.append(reason),
         )
         for _ in range(2):
