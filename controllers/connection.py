@@ -1,4 +1,4 @@
-"""How the controllers reach their node: the unix socket named by ``VEIL_CONTROLLERS_SOCKET``, with kopf's settings for it.
+"""The controllers reach their node over the unix socket that ``VEIL_CONTROLLERS_SOCKET`` names; kopf is set up for it here.
 
 A node starts them as a child (``launch.py``). By hand, against a running node, the same files work with kopf's own command:
 
@@ -21,14 +21,14 @@ from veil.errors import ConfigInvalid
 
 SOCKET_VARIABLE = "VEIL_CONTROLLERS_SOCKET"
 EVERYBODY_VARIABLE = "VEIL_EVERYBODY_SOCKET"
-"""The socket that shows all objects, not only those that this node is in charge of; without it the other one is taken."""
+"""This socket shows all objects, not only those that this node is in charge of; without it the other one is taken."""
 
 ERROR_BACKOFFS_S = (0.1, 0.2, 0.5, 1.0, 2.0, 5.0)
-"""kopf's own start at a second: too slow for a socket on the same machine."""
+"""kopf's own pauses start at a second: too slow for a socket on the same machine."""
 
 
 def config(variable: str = SOCKET_VARIABLE) -> KubeConfig:
-    """For a client that the handlers use. Raises ConfigInvalid without a socket."""
+    """Returns the configuration of a client that the handlers use. Raises ConfigInvalid without a socket."""
     path = os.environ.get(variable) or os.environ.get(SOCKET_VARIABLE, "")
     if not path:
         raise ConfigInvalid(f"{SOCKET_VARIABLE} is not set", hint="give it the node's controllers.sock")
@@ -45,10 +45,10 @@ async def login(**_: Any) -> kopf.AiohttpSession:
 
 @kopf.on.startup()
 async def configure(settings: kopf.OperatorSettings, memo: kopf.Memo, **_: Any) -> None:
-    """One operator, its own process, no traces on the objects.
+    """Makes the clients, and has kopf run alone and leave no traces on the objects.
 
     ``memo.client`` is the handlers' way to what this node is in charge of, ``memo.everybody`` to all objects; ``memo.folder`` is
-    for files that nobody misses.
+    for files that may be lost.
     """
     memo.client, memo.everybody = ApiClient(config()), ApiClient(config(EVERYBODY_VARIABLE))
     memo.folder = Path(config().server.removeprefix("unix://")).parent / "git"

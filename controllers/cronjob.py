@@ -1,11 +1,10 @@
-"""CronJob → Workloads: begins a run whenever one is due, and forgets old ones.
+"""The CronJob controller begins a run, which is a Workload, whenever one is due, and deletes old ones.
 
 What is to be done is decided by :func:`veil.rollout.runs.step`; here are only the times to look, and what a look does. Only the
 first home node that is alive is shown the CronJobs of a namespace, so it alone begins runs. Should two think so for a moment,
 both make the same run, and the second one is told AlreadyExists.
 """
 
-import asyncio
 import contextlib
 import logging
 import time
@@ -16,31 +15,35 @@ from typing import Any, NamedTuple, Protocol
 import kopf
 
 from veil.client.kinds import CRONJOBS, GROUP, VERSION, WORKLOADS, Obj, Resource
-from veil.errors import AlreadyExists, Conflict, NotFound, VeilError
+from veil.errors import AlreadyExists, Conflict, NotFound
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.values.cron import CronSchedule
 from veil.manifest.withheld import withheld_from
 from veil.rollout.runs import LABEL_CRONJOB, Run, run_name, run_of, step
 from veil.types import rfc3339
+from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)
 
 LOOK_S = 10.0
-"""How often each CronJob is looked at without a reason: for runs that have ended, and what failed the last time."""
+"""How often each CronJob is looked at without an event: for runs that have ended, and for a clock that was set."""
 
-TURN_S = 1.0
-"""How late a run may begin because nobody looked."""
+RETRY = RetryPauses(1.0, 8.0)
+"""With their jitter the pauses stay below LOOK_S."""
 
 
 class CronJobName(NamedTuple):
-    """A CronJob by name."""
+    """Names a CronJob."""
 
     namespace: str
     name: str
 
+    def __str__(self) -> str:
+        return f"{self.namespace}/{self.name}"
+
 
 class CronJobApi(Protocol):
-    """What is asked of the node's API (:class:`veil.client.api.ApiClient`)."""
+    """The controller asks this of the node's API (:class:`veil.client.api.ApiClient`)."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
 
@@ -53,58 +56,38 @@ class CronJobApi(Protocol):
     async def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "") -> Obj: ...
 
 
-class _Followed(NamedTuple):
-    since_s: float
-    """What was due before this node followed it is nobody's affair, unless something tells of its runs."""
-    look_s: float
-    """When to look next."""
-
-
-class Runs:
-    """``mine`` is the API's door for those that this node acts for, ``everybody`` the one for all objects."""
+class CronJobController:
+    """Looks at each CronJob when a run is due. ``mine`` shows the CronJobs that this node acts for, ``everybody`` all objects."""
 
     def __init__(self, mine: CronJobApi, everybody: CronJobApi, *, now_s: Callable[[], float] = time.time) -> None:
+        self.queue = WorkQueue("CronJob", self._look, retry=RETRY)
         self._mine = mine
         self._everybody = everybody
         self._now_s = now_s
-        self._followed: dict[CronJobName, _Followed] = {}
+        self._since_s: dict[CronJobName, float] = {}
+        """Since when this node acts for each. What was due before is left out, unless its status or its runs tell of it."""
 
     def seen(self, cronjob: Obj) -> None:
-        """It is there, maybe changed."""
-        key, now_s = _key_of(cronjob), self._now_s()
-        known = self._followed.get(key)
-        self._followed[key] = _Followed(known.since_s if known else now_s, now_s)
+        """Takes the event that a CronJob is there, and may have changed."""
+        self._since_s.setdefault(_key_of(cronjob), self._now_s())
+        self.queue.add(_key_of(cronjob))
 
     def gone(self, cronjob: Obj) -> None:
-        """It is deleted, and its runs are by the node (:mod:`veil.node.instances.endings`); or another node acts for it."""
-        self._followed.pop(_key_of(cronjob), None)
+        """Takes the event that another node acts for it, or that it is deleted: then the node deletes its runs."""
+        self._since_s.pop(_key_of(cronjob), None)
+        self.queue.cancel(_key_of(cronjob))
 
-    async def run(self) -> None:
-        """Look at each when it is time. Never ends by itself."""
-        while True:
-            for key, followed in list(self._followed.items()):
-                if followed.look_s <= self._now_s():
-                    await self._look(key, followed.since_s)
-            await asyncio.sleep(TURN_S)
-
-    async def _look(self, key: CronJobName, since_s: float) -> None:
-        look_s = self._now_s() + LOOK_S
-        try:
-            cronjob = await self._mine.find(CRONJOBS, key.name, key.namespace)
-            if cronjob is None:
-                self._followed.pop(key, None)
-                return
-            if not withheld_from(cronjob):
-                await self._act(key, cronjob, since_s)
-                spec = cronjob["spec"]
-                due_s = CronSchedule(spec["schedule"], spec.get("timeZone", "")).after(self._now_s())
-                look_s = min(look_s, due_s or look_s)
-        except VeilError as error:
-            log.warning("CronJob %s/%s: %s: %s", *key, error.reason, error.message)
-        except Exception:
-            log.exception("CronJob %s/%s: it is looked at again", *key)
-        if key in self._followed:
-            self._followed[key] = _Followed(since_s, look_s)
+    async def _look(self, key: CronJobName) -> float | None:
+        """Does what is due, and returns when to look again."""
+        cronjob, now_s = await self._mine.find(CRONJOBS, key.name, key.namespace), self._now_s()
+        if cronjob is None:
+            self._since_s.pop(key, None)
+            return None
+        if withheld_from(cronjob):
+            return LOOK_S
+        await self._act(key, cronjob, self._since_s.setdefault(key, now_s))
+        due_s = CronSchedule(cronjob["spec"]["schedule"], cronjob["spec"].get("timeZone", "")).after(now_s)
+        return LOOK_S if due_s is None else min(LOOK_S, due_s - self._now_s())
 
     async def _act(self, key: CronJobName, cronjob: Obj, since_s: float) -> None:
         runs, now_s = await self._runs(key), self._now_s()
@@ -117,7 +100,7 @@ class Runs:
         name = run_name(key.name, found.begin_s)
         with contextlib.suppress(AlreadyExists):
             await self._everybody.create(WORKLOADS, workload_for(cronjob, name), key.namespace)
-        log.info("CronJob %s/%s: %s has begun", *key, name)
+        log.info("CronJob %s: %s has begun", key, name)
         change = {"status": {"lastScheduleTime": rfc3339(found.begin_s)}}
         await self._mine.patch(CRONJOBS, key.name, change, key.namespace, subresource="status")
 
@@ -126,7 +109,7 @@ class Runs:
         return [run_of(one) for one in found["items"]]
 
     async def _remove(self, key: CronJobName, run: Run) -> None:
-        """Gone already, or another one under the same name by now: nothing to remove."""
+        """Removes a run, unless it is gone already or another one has its name by now."""
         with contextlib.suppress(NotFound, Conflict):
             await self._everybody.delete(WORKLOADS, run.name, key.namespace, uid=run.uid)
 
@@ -139,25 +122,20 @@ def _seconds(text: str) -> float:
     return datetime.fromisoformat(text).timestamp() if text else 0.0
 
 
-def _runs_of(memo: kopf.Memo) -> Runs:
-    """Made with the first CronJob: many nodes have none."""
-    if "cron_runs" not in memo:
-        memo.cron_runs = Runs(memo.client, memo.everybody)
-        memo.cron_turns = asyncio.create_task(memo.cron_runs.run(), name="runs of CronJobs")
-    runs: Runs = memo.cron_runs
-    return runs
+@kopf.on.startup()
+async def begin(memo: kopf.Memo, **_: Any) -> None:
+    memo.cronjobs = CronJobController(memo.client, memo.everybody)
+    memo.cronjobs.queue.start()
 
 
 @kopf.on.cleanup()
 async def end(memo: kopf.Memo, **_: Any) -> None:
-    if "cron_turns" in memo:
-        memo.cron_turns.cancel()
+    await memo.cronjobs.queue.close()
 
 
 @kopf.on.event(GROUP, VERSION, CRONJOBS.plural)
 async def cronjob_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
-    cronjob: Any = event["object"]
     if event["type"] == "DELETED":
-        _runs_of(memo).gone(cronjob)
+        memo.cronjobs.gone(event["object"])
     else:
-        _runs_of(memo).seen(cronjob)
+        memo.cronjobs.seen(event["object"])

@@ -1,4 +1,4 @@
-"""GitSource → objects: follows repositories, so that what the newest commit describes is what runs.
+"""The GitSource controller follows repositories, so that what the newest commit describes is what runs.
 
 What a sync does is in :mod:`veil.gitops.sync`; here is when: at once for a source that is new or was changed, then at its
 interval, later after failures. Each source is followed by itself, so that a slow server holds up no other. A sync can be cut off
@@ -12,13 +12,11 @@ Repositories of this machine (file://) are read below the folders that ``VEIL_GI
 ``VEIL_GIT_HOSTS`` allows.
 """
 
-import asyncio
 import logging
 import os
-import random
+import sys
 import tempfile
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -32,123 +30,96 @@ from veil.gitops.cluster import Cluster, SyncApi, owned_by
 from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
 from veil.gitops.unforeseen import foreseen
+from veil.loops import Backoff, jittered
 from veil.manifest.values.duration import parse_duration
 from veil.manifest.withheld import withheld_from
 from veil.setting_values import hosts, paths
-from veil.types import rfc3339
+from veil.types import Random, SystemRandom, rfc3339
+from veil.work_queue import WorkQueue
 
 log = logging.getLogger(__name__)
 
 INTERVAL_DEFAULT_S = 60.0
-EARLIER_MAX = 0.1
-"""The part of an interval by which a sync may come earlier, so that many sources do not ask one server at once."""
+SPREAD = (0.9, 1.0)
+"""A sync comes up to a tenth earlier and never later, so that many sources do not ask one server at once."""
 
 RETRY_FIRST_S = 2.0
 RETRY_MAX_S = 300.0
-"""After failures that may be over soon; with a longer interval that is the longest."""
+"""These pauses follow failures that may be over soon. An interval that is longer than RETRY_MAX_S takes its place."""
 
 
 class GitSourceName(NamedTuple):
-    """A GitSource by name."""
+    """Names a GitSource."""
 
     namespace: str
     name: str
 
 
 class Followed(NamedTuple):
-    """``facts``: what of the source makes it another one to follow."""
+    """A source is followed anew when its ``facts`` change."""
 
     facts: object
-    task: asyncio.Task[None]
+    backoff: Backoff
 
 
-class Turn(NamedTuple):
-    """What decides when a source is looked at next."""
+class GitSourceController:
+    """Syncs each source that is not suspended. ``sources`` shows the GitSources that this node acts for."""
 
-    interval_s: float
-    retry_soon: bool
-
-
-class Followers:
-    """One task for each source that is not suspended. ``sources`` is the API's door for those that this node acts for."""
-
-    def __init__(
-        self, sources: SyncApi, syncer: Syncer[Any], ending: SourceDeletion, *, chance: Callable[[], float] = random.random
-    ) -> None:
+    def __init__(self, sources: SyncApi, syncer: Syncer[Any], deletion: SourceDeletion, *, random: Random | None = None) -> None:
+        self.queue = WorkQueue("GitSource", self._look, parallel=sys.maxsize)
         self._sources = sources
         self._syncer = syncer
-        self._ending = ending
-        self._chance = chance
+        self._deletion = deletion
+        self._random = random or SystemRandom()
         self._followed: dict[GitSourceName, Followed] = {}
 
     def seen(self, source: Obj) -> None:
-        """The source is there, maybe changed: what is under way for another spec ends."""
+        """Takes the event that a source is there, and may have changed: what is under way for another spec ends."""
         key, metadata = _key_of(source), source["metadata"]
         facts = (metadata.get("uid"), metadata.get("deletionTimestamp"), source.get("spec"))
-        known = self._followed.get(key)
-        if known is not None and known.facts == facts and not known.task.done():
+        if key in self._followed and self._followed[key].facts == facts:
             return
-        ended = self._end(key)
-        if _is_at_rest(source):
-            return
-        self._start(key, facts, ended)
+        self._end(key)
+        if not _is_at_rest(source):
+            backoff = Backoff(RETRY_FIRST_S, max(_interval_s(source), RETRY_MAX_S), spread=SPREAD, random=self._random)
+            self._followed[key] = Followed(facts, backoff)
+            self.queue.add(key)
 
     def gone(self, source: Obj) -> None:
-        """There is nothing left of the source, or another node acts for it from now on."""
+        """Takes the event that nothing is left of a source, or that another node acts for it from now on."""
         self._end(_key_of(source))
         self._syncer.forget(source["metadata"]["uid"])
 
-    async def close(self) -> None:
-        """Whatever is under way is cut off."""
-        tasks = [one.task for one in self._followed.values()]
-        self._followed.clear()
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    def _end(self, key: GitSourceName) -> None:
+        self._followed.pop(key, None)
+        self.queue.cancel(key)
 
-    def _start(self, key: GitSourceName, facts: object, ended: asyncio.Task[None] | None) -> None:
-        task = asyncio.create_task(self._follow(key, ended), name=f"follow {key.namespace}/{key.name}")
-        self._followed[key] = Followed(facts, task)
-
-    def _end(self, key: GitSourceName) -> asyncio.Task[None] | None:
-        known = self._followed.pop(key, None)
-        if known is None:
-            return None
-        known.task.cancel()
-        return known.task
-
-    async def _follow(self, key: GitSourceName, ended: asyncio.Task[None] | None) -> None:
-        """Sync, wait, and so on, until the source is not this node's any more."""
-        if ended is not None:
-            await asyncio.wait([ended])
-        failures = 0
-        while (turn := await self._turn(key)) is not None:
-            failures = failures + 1 if turn.retry_soon else 0
-            await asyncio.sleep(self._pause_s(turn.interval_s, failures))
-
-    async def _turn(self, key: GitSourceName) -> Turn | None:
-        """Sync the source once, or end it when it is being deleted; None when nothing is left to do for it here."""
-        interval_s = INTERVAL_DEFAULT_S
+    async def _look(self, key: GitSourceName) -> float | None:
+        """Returns when to look again. Errors are not left to the queue, which would log words that may hold credentials."""
+        followed, pause_s = self._followed[key], None
         try:
-            source = await self._sources.find(GITSOURCES, key.name, key.namespace)
-            if source is None or _is_at_rest(source):
-                return None
-            interval_s = _interval_s(source)
-            if source["metadata"].get("deletionTimestamp"):
-                return None if await self._ending.finish(source) else Turn(interval_s, retry_soon=True)
-            await self._ending.prepare(source)
-            outcome = await self._syncer.sync(source)
-            return Turn(interval_s, outcome.retry_soon)
-        except Exception as error:  # noqa: BLE001 - told and logged; the source is followed on
+            pause_s = await self._sync(key, followed.backoff)
+        except Exception as error:  # noqa: BLE001 - logged; the source is followed on
             known = foreseen(error)
             log.warning("GitSource %s/%s: %s: %s", key.namespace, key.name, known.reason, known.message)
-        return Turn(interval_s, retry_soon=True)
+            pause_s = followed.backoff.failed()
+        finally:
+            if pause_s is None and self._followed.get(key) is followed:
+                del self._followed[key]  # its next event has it followed anew
+        return pause_s
 
-    def _pause_s(self, interval_s: float, failures: int) -> float:
-        pause_s = interval_s
-        if failures:
-            pause_s = min(RETRY_FIRST_S * 2 ** min(failures - 1, 16), max(interval_s, RETRY_MAX_S))
-        return pause_s * (1 - EARLIER_MAX * self._chance())
+    async def _sync(self, key: GitSourceName, backoff: Backoff) -> float | None:
+        """Syncs the source once, or ends it when it is being deleted. Returns None when nothing is left to do for it here."""
+        source = await self._sources.find(GITSOURCES, key.name, key.namespace)
+        if source is None or _is_at_rest(source):
+            return None
+        if source["metadata"].get("deletionTimestamp"):
+            return None if await self._deletion.finish(source) else backoff.failed()
+        await self._deletion.prepare(source)
+        if (await self._syncer.sync(source)).retry_soon:
+            return backoff.failed()
+        backoff.worked()
+        return jittered(_interval_s(source), SPREAD, self._random)
 
 
 def _key_of(source: Obj) -> GitSourceName:
@@ -156,13 +127,13 @@ def _key_of(source: Obj) -> GitSourceName:
 
 
 def _is_at_rest(source: Obj) -> bool:
-    """Whether nothing is to be done for it: also as long as this node has not got the keys to read it."""
+    """True if nothing is to be done for it: also as long as this node has not got the keys to read it."""
     suspended = (source.get("spec") or {}).get("suspend") and not source["metadata"].get("deletionTimestamp")
     return bool(suspended or "spec" in withheld_from(source))
 
 
 def _interval_s(source: Obj) -> float:
-    """Of a source whose interval cannot be read the status says so; it is looked at again all the same."""
+    """Returns the source's interval, or the default for one that cannot be read: its status says so."""
     try:
         return parse_duration((source.get("spec") or {}).get("interval", "1m"))
     except InvalidInput:
@@ -174,17 +145,17 @@ def _now() -> str:
 
 
 def _own_client() -> ApiClient:
-    """Without ``connection.py``: by the kubeconfig that kopf reads as well."""
+    """Returns a client for use without ``connection.py``, by the kubeconfig that kopf reads as well."""
     path = os.environ.get("KUBECONFIG")
     return ApiClient(kubeconfig.load(Path(path) if path else None))
 
 
-def _followers(memo: kopf.Memo) -> Followers:
-    """Made with the first source: what reads repositories takes memory, and many nodes have no source.
+def _controller(memo: kopf.Memo) -> GitSourceController:
+    """Returns the controller, which is made with the first source: reading repositories takes memory, and many nodes have none.
 
     ``memo.client``, ``memo.everybody`` and ``memo.folder`` come from ``connection.py`` where a node has started the controllers.
     """
-    if "git_followers" not in memo:
+    if "gitsources" not in memo:
         from veil.gitops.fetch.repositories import Repositories
 
         sources = memo.get("client") or _own_client()
@@ -194,15 +165,16 @@ def _followers(memo: kopf.Memo) -> Followers:
         owns = owned_by(os.environ.get("VEIL_CONTROLLERS_OPERATOR", ""), everybody)
         memo.git_repositories = Repositories(folder, local=local, hosts=servers, owns=owns)
         syncer = Syncer(sources, Cluster(everybody), memo.git_repositories, _now)
-        memo.git_followers = Followers(sources, syncer, SourceDeletion(sources, syncer, _now))
-    followers: Followers = memo.git_followers
-    return followers
+        memo.gitsources = GitSourceController(sources, syncer, SourceDeletion(sources, syncer, _now))
+        memo.gitsources.queue.start()
+    controller: GitSourceController = memo.gitsources
+    return controller
 
 
 @kopf.on.cleanup()
 async def end(memo: kopf.Memo, **_: Any) -> None:
-    if "git_followers" in memo:
-        await memo.git_followers.close()
+    if "gitsources" in memo:
+        await memo.gitsources.queue.close()
         await memo.git_repositories.close()
 
 
@@ -210,6 +182,6 @@ async def end(memo: kopf.Memo, **_: Any) -> None:
 async def source_event(event: kopf.RawEvent, memo: kopf.Memo, **_: Any) -> None:
     source: Any = event["object"]
     if event["type"] == "DELETED":
-        _followers(memo).gone(source)
+        _controller(memo).gone(source)
     else:
-        _followers(memo).seen(source)
+        _controller(memo).seen(source)

@@ -1,4 +1,4 @@
-"""``veil-controllers``: kopf with all controllers in a process of its own, as a child of a node.
+"""``veil-controllers`` runs kopf with all controllers in a process of its own, as a child of a node.
 
     python controllers/launch.py --socket controllers.sock [--everybody api.sock] [--heartbeat FILE]
 
@@ -30,7 +30,7 @@ log = logging.getLogger("veil.controllers")
 
 
 def load_handlers(folder: Path) -> None:
-    """Run the handlers' files, which register themselves with kopf."""
+    """Runs the handlers' files, which register themselves with kopf."""
     for file in HANDLERS:
         name = f"veil_controllers_{Path(file).stem}"
         spec = importlib.util.spec_from_file_location(name, folder / file)
@@ -56,7 +56,7 @@ async def _until_stdin_closes(stop: asyncio.Event) -> None:
 
 
 async def _take_signals(stop: asyncio.Event, ready: asyncio.Event) -> None:
-    """Once kopf has set its own handlers, replace them: theirs know no deadline."""
+    """Replaces kopf's signal handlers once it has set them: theirs know no deadline."""
     await ready.wait()
     for number in (signal.SIGTERM, signal.SIGINT):
         asyncio.get_running_loop().add_signal_handler(number, _end, stop, f"signal {number}")
@@ -69,7 +69,7 @@ async def _beat(path: Path) -> None:
 
 
 async def run(heartbeat: Path | None) -> None:
-    """Until standard input closes or a signal ends kopf."""
+    """Runs until standard input closes or a signal ends kopf."""
     stop, ready = asyncio.Event(), asyncio.Event()
     tasks = [asyncio.create_task(_until_stdin_closes(stop)), asyncio.create_task(_take_signals(stop, ready))]
     if heartbeat is not None:
@@ -82,7 +82,7 @@ async def run(heartbeat: Path | None) -> None:
 
 
 def main() -> None:
-    """Read the command line and run."""
+    """Reads the command line and runs."""
     parser = argparse.ArgumentParser(prog="veil-controllers", description="The controllers of one Veil node.")
     parser.add_argument("--socket", required=True, type=Path, help="the node's API socket for its controllers")
     parser.add_argument("--everybody", type=Path, help="the node's API socket that shows all objects")

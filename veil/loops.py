@@ -1,43 +1,61 @@
-"""Loops that outlive their errors: what fails, expected or not, is tried again after a pause that grows.
+"""What fails is tried again after a pause that grows: :class:`Backoff` says how long, :func:`kept_up` restarts a task.
 
-A loop that ends by an error nobody foresaw leaves a node that looks alive and does not do its work; one that begins again at once
-fills the disk with tracebacks. Who logs such an error passes it on (``exc_info``): the node makes a condition of it
-(:mod:`veil.node.log_lines`).
+:func:`kept_up` is for work that runs without end, such as reading a stream. Work that looks at a state, does what is missing and
+returns belongs in a :class:`veil.work_queue.WorkQueue`.
+
+A task that ends by an unforeseen error leaves a node that looks alive and does not do its work; one that restarts at once fills
+the disk with tracebacks. Both log such an error with ``exc_info``, and the node makes a condition of it
+(:mod:`veil.node.conditions.faults`).
 """
 
 import asyncio
 import logging
-import random
 from collections.abc import Awaitable, Callable
+
+from veil.types import Random, SystemRandom
 
 log = logging.getLogger(__name__)
 
 RETRY_FIRST_S = 0.2
 RETRY_MAX_S = 10.0
-JITTER = 0.2
-"""Pauses are this fraction longer or shorter, so that what failed together does not come back together."""
+SPREAD = (0.8, 1.2)
+"""A pause is multiplied by a factor between these, so that what failed together does not come back together."""
+
+
+def jittered(pause_s: float, spread: tuple[float, float], random: Random) -> float:
+    """Returns ``pause_s`` times a random factor within ``spread``."""
+    least, most = spread
+    return pause_s * (least + (most - least) * int.from_bytes(random.bytes(2), "big") / 0xFFFF)
 
 
 class Backoff:
-    """Pauses that double from ``first_s`` to ``most_s`` for as long as nothing works."""
+    """Pauses double from ``first_s`` to ``most_s`` for as long as nothing works."""
 
-    def __init__(self, first_s: float = RETRY_FIRST_S, most_s: float = RETRY_MAX_S) -> None:
+    def __init__(
+        self,
+        first_s: float = RETRY_FIRST_S,
+        most_s: float = RETRY_MAX_S,
+        *,
+        spread: tuple[float, float] = SPREAD,
+        random: Random | None = None,
+    ) -> None:
         self.failures = 0
         self._first_s = first_s
         self._most_s = most_s
+        self._spread = spread
+        self._random = random or SystemRandom()
 
     def worked(self) -> None:
         self.failures = 0
 
     def failed(self) -> float:
-        """How long to wait now."""
+        """Counts a failure and returns how long to wait now."""
         self.failures += 1
-        pause_s = min(self._most_s, self._first_s * 2.0 ** min(self.failures - 1, 16))
-        return pause_s * random.uniform(1 - JITTER, 1 + JITTER)  # noqa: S311 - jitter, no secret
+        return jittered(min(self._most_s, self._first_s * 2.0 ** min(self.failures - 1, 16)), self._spread, self._random)
 
 
 async def kept_up(name: str, work: Callable[[], Awaitable[None]]) -> None:
-    """``work()``, begun again whenever it raises. Returns when it returns."""
+    """Runs ``work()``, and again whenever it raises. Returns when it returns."""
     backoff, loop = Backoff(), asyncio.get_running_loop()
     while True:
         began_s = loop.time()

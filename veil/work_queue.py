@@ -1,4 +1,4 @@
-"""A level-triggered work queue, as in Kubernetes' controllers.
+"""A level-triggered work queue, as in Kubernetes, drives the controllers, the agent and the node's loops.
 
 What is queued is a key, never an event: however many things happen to a key while it waits, it is handled once; what happens
 while it is handled has it handled once more afterwards; it is never handled twice at once. Handlers look at the whole state of
@@ -8,12 +8,15 @@ Time is the event loop's (``call_later``): a test runs it in virtual time with a
 """
 
 import asyncio
+import contextvars
 import logging
-from collections import Counter, deque
+from collections import deque
 from collections.abc import Awaitable, Callable, Hashable
-from typing import Generic, TypeVar
+from functools import partial
+from typing import Generic, NamedTuple, TypeVar
 
 from veil.errors import VeilError
+from veil.loops import Backoff
 from veil.types import Random
 
 log = logging.getLogger(__name__)
@@ -22,41 +25,58 @@ K = TypeVar("K", bound=Hashable)
 
 RETRY_FIRST_S = 0.1
 RETRY_MAX_S = 30.0
-RETRY_JITTER = 0.2
-"""Pauses are this fraction longer or shorter, so that what failed together does not come back together."""
 
 PARALLEL = 256
-"""Keys handled at once. Most of a handler's time is waiting: for a grace period, for the runtime."""
+"""How many keys are handled at once. Most of a handler's time is waiting: for a grace period, for the runtime."""
+
+
+class RetryPauses(NamedTuple):
+    """A key that fails comes back after a pause that doubles from ``first_s`` to ``most_s``."""
+
+    first_s: float = RETRY_FIRST_S
+    most_s: float = RETRY_MAX_S
+    firm: bool = False
+    """True if the pause is waited out even when the key is added again; otherwise that ends it."""
 
 
 class WorkQueue(Generic[K]):
     """Calls ``handle(key)`` for every key added. What it returns is when to look again (seconds), or None.
 
-    An exception is a failed attempt: the key comes back after a pause that doubles up to RETRY_MAX_S until an attempt succeeds,
-    or at once when it is added again. Whatever the exception, other keys are not disturbed.
+    An exception is a failed attempt: it is logged, and the key comes back as ``retry`` says until an attempt succeeds. Whatever
+    the exception, other keys are not disturbed.
     """
 
     def __init__(
-        self, name: str, handle: Callable[[K], Awaitable[float | None]], *, random: Random, parallel: int = PARALLEL
+        self,
+        name: str,
+        handle: Callable[[K], Awaitable[float | None]],
+        *,
+        retry: RetryPauses = RetryPauses(),  # noqa: B008 - immutable
+        parallel: int = PARALLEL,
+        random: Random | None = None,
     ) -> None:
         self.name = name
         self._handle = handle
-        self._random = random
+        self._retry = retry
         self._parallel = parallel
+        self._random = random
         self._waiting: deque[K] = deque()
         self._dirty: set[K] = set()
         self._running: dict[K, asyncio.Task[None]] = {}
+        self._cancelled: set[K] = set()
         self._timers: dict[K, asyncio.TimerHandle] = {}
-        self._failures: Counter[K] = Counter()
+        self._failing: dict[K, Backoff] = {}
+        self._context = contextvars.Context()
         self._open = False
 
     def start(self) -> None:
-        """Begin handling; keys may have been added before."""
+        """Begins handling; keys may have been added before. Handlers get this caller's context variables, not an adder's."""
+        self._context = contextvars.copy_context()
         self._open = True
         self._dispatch()
 
     async def close(self) -> None:
-        """Stop handling: running handlers are cancelled and waited for; nothing is handled afterwards."""
+        """Stops handling: running handlers are cancelled and waited for; nothing is handled afterwards."""
         self._open = False
         for timer in self._timers.values():
             timer.cancel()
@@ -67,59 +87,76 @@ class WorkQueue(Generic[K]):
         await asyncio.gather(*running, return_exceptions=True)
 
     def add(self, key: K) -> None:
-        """Look at ``key`` now, or right after the look that is going on."""
-        if (timer := self._timers.pop(key, None)) is not None:
-            timer.cancel()
-        if key in self._dirty:
+        """Has ``key`` handled now, or right after the look that is going on."""
+        if key in self._dirty or (self._retry.firm and key in self._failing and key in self._timers):
             return
+        self._stop_timer(key)
         self._dirty.add(key)
         if key not in self._running:
             self._waiting.append(key)
             self._dispatch()
 
     def add_after(self, key: K, delay_s: float) -> None:
-        """Look at ``key`` in ``delay_s`` unless it is looked at before; a later call replaces an earlier one."""
-        if (timer := self._timers.pop(key, None)) is not None:
-            timer.cancel()
+        """Has ``key`` handled in ``delay_s`` unless it is handled before; a later call replaces an earlier one."""
+        self._stop_timer(key)
         if key not in self._dirty:
             self._timers[key] = asyncio.get_running_loop().call_later(max(0.0, delay_s), self._fire, key)
 
+    def cancel(self, key: K) -> None:
+        """Forgets ``key`` and cuts its handler off. If it is added again, the next look waits until that handler has ended."""
+        self._stop_timer(key)
+        self._failing.pop(key, None)
+        self._dirty.discard(key)
+        if key in self._waiting:
+            self._waiting.remove(key)
+        if key in self._running and key not in self._cancelled:
+            self._cancelled.add(key)
+            self._running[key].cancel()
+
     @property
     def idle(self) -> bool:
-        """Nothing waits and nothing runs (timers may be set)."""
+        """True if nothing waits and nothing runs (timers may be set)."""
         return not self._waiting and not self._running
 
+    def _stop_timer(self, key: K) -> None:
+        if (timer := self._timers.pop(key, None)) is not None:
+            timer.cancel()
+
     def _fire(self, key: K) -> None:
-        self._timers.pop(key, None)
+        self._stop_timer(key)
         self.add(key)
 
     def _dispatch(self) -> None:
         while self._open and self._waiting and len(self._running) < self._parallel:
             key = self._waiting.popleft()
-            self._dirty.discard(key)
-            self._running[key] = asyncio.get_running_loop().create_task(self._work(key), name=f"{self.name} {key}")
+            task = asyncio.create_task(self._work(key), name=f"{self.name} {key}", context=self._context.copy())
+            task.add_done_callback(partial(self._ended, key))  # runs also for a task that is cancelled before its first step
+            self._running[key] = task
 
     async def _work(self, key: K) -> None:
-        pause_s: float | None = None
+        self._dirty.discard(key)
         try:
             pause_s = await self._handle(key)
-            self._failures.pop(key, None)
-        except VeilError as error:
-            pause_s = self._failed(key, f"{error.reason}: {error.message}")
+            self._failing.pop(key, None)
         except Exception as error:  # noqa: BLE001 - one key's fault must not stop the others; logged, and tried again
-            pause_s = self._failed(key, type(error).__name__, error)
-        finally:
-            del self._running[key]
-            if key in self._dirty:
-                self._waiting.append(key)
-            elif pause_s is not None and self._open:
-                self.add_after(key, pause_s)
-            self._dispatch()
+            pause_s = self._failed(key, error)
+        if pause_s is not None and self._open and key not in self._cancelled:
+            self.add_after(key, pause_s)
 
-    def _failed(self, key: K, why: str, unexpected: Exception | None = None) -> float:
-        self._failures[key] += 1
-        count = self._failures[key]
-        level = logging.WARNING if unexpected is None else logging.ERROR
-        log.log(level, "%s: %s failed %d times: %s", self.name, getattr(key, "text", key), count, why, exc_info=unexpected)
-        spread = int.from_bytes(self._random.bytes(2), "big") / 0xFFFF * 2 - 1
-        return min(RETRY_MAX_S, RETRY_FIRST_S * 2.0 ** min(count - 1, 16)) * (1 + RETRY_JITTER * spread)
+    def _ended(self, key: K, _: asyncio.Task[None]) -> None:
+        del self._running[key]
+        self._cancelled.discard(key)
+        if key in self._dirty:
+            self._waiting.append(key)
+        self._dispatch()
+
+    def _failed(self, key: K, error: Exception) -> float:
+        backoff = self._failing.setdefault(key, Backoff(self._retry.first_s, self._retry.most_s, random=self._random))
+        pause_s, line = backoff.failed(), "%s: %s failed %d times: %s"
+        if isinstance(error, VeilError):
+            log.warning(line, self.name, getattr(key, "text", key), backoff.failures, f"{error.reason}: {error.message}")
+        else:
+            log.error(line, self.name, getattr(key, "text", key), backoff.failures, type(error).__name__, exc_info=error)
+        if self._retry.firm:
+            self._dirty.discard(key)
+        return pause_s

@@ -4,12 +4,13 @@ import asyncio
 import itertools
 from collections import Counter, deque
 from collections.abc import Awaitable, Callable
+from contextvars import ContextVar
 from typing import Any
 
 import pytest
 
 from veil.errors import RuntimeUnavailable
-from veil.work_queue import RETRY_FIRST_S, RETRY_JITTER, RETRY_MAX_S, WorkQueue
+from veil.work_queue import RETRY_FIRST_S, RETRY_MAX_S, RetryPauses, WorkQueue
 
 pytestmark = pytest.mark.looptime
 
@@ -125,7 +126,7 @@ async def run_handler(handle: Handle, during_s: float, random: Any) -> WorkQueue
     return queue
 
 
-@pytest.mark.parametrize(("value", "factor"), [(0, 1 - RETRY_JITTER), (255, 1 + RETRY_JITTER)])
+@pytest.mark.parametrize(("value", "factor"), [(0, 0.8), (255, 1.2)])
 @pytest.mark.parametrize("error", [RuntimeUnavailable("away"), KeyError("a bug"), OSError("disk")])
 async def test_failures_come_back_later_and_later(value: int, factor: float, error: Exception) -> None:
     times: list[float] = []
@@ -198,3 +199,103 @@ async def test_close_cancels_and_handles_nothing_more() -> None:
     await asyncio.sleep(10)
     assert [key for _, key in record.runs] == ["a"]
     assert not queue._running
+
+
+async def test_adds_before_the_handler_has_begun_are_one_look() -> None:
+    record = Record()
+    queue = WorkQueue("test", record)
+    queue.start()
+    queue.add("a")
+    queue.add("a")
+    await asyncio.sleep(1)
+    assert len(record.runs) == 1
+
+
+@pytest.mark.parametrize(("firm", "expected"), [(True, [0, 9, 26]), (False, [0, 1, 3, 36])])
+async def test_a_firm_pause_is_waited_out_and_loses_no_add(firm: bool, expected: list[int]) -> None:
+    times: list[int] = []
+
+    async def fails(key: str) -> None:
+        times.append(round(asyncio.get_running_loop().time()))
+        await asyncio.sleep(1)
+        if times[-1] < 5 or len(times) == 2:
+            raise RuntimeUnavailable("away")
+
+    queue = WorkQueue("test", fails, retry=RetryPauses(10, 100, firm=firm), random=FixedRandom())
+    queue.start()
+    for wait_s in (0.5, 2.5, 100):
+        queue.add("a")
+        await asyncio.sleep(wait_s)
+    assert times == expected
+
+
+async def test_an_add_during_the_attempt_after_a_firm_pause_is_not_lost() -> None:
+    times: list[int] = []
+
+    async def fails_once(key: str) -> float:
+        times.append(round(asyncio.get_running_loop().time()))
+        if len(times) == 1:
+            raise RuntimeUnavailable("away")
+        await asyncio.sleep(2)
+        return 1000
+
+    queue = WorkQueue("test", fails_once, retry=RetryPauses(10, 100, firm=True), random=FixedRandom())
+    queue.start()
+    for wait_s in (9, 11, 5):
+        queue.add("a")
+        await asyncio.sleep(wait_s)
+    await queue.close()
+    assert times == [0, 8, 10, 20]
+
+
+async def test_cancel_forgets_a_key_wherever_it_is() -> None:
+    record = Record(takes_s=100)
+    queue = WorkQueue("test", record, parallel=2)
+    queue.start()
+    queue.add("runs")
+    await asyncio.sleep(1)
+    for key in ("runs", "not begun", "waits"):
+        queue.add(key)
+    queue.add_after("later", 5)
+    for key in ("runs", "not begun", "waits", "later", "unknown"):
+        queue.cancel(key)
+    await asyncio.sleep(10)
+    assert ([key for _, key in record.runs], queue.idle) == (["runs"], True)
+
+
+async def test_a_key_that_was_cancelled_begins_again_once_its_handler_has_cleaned_up() -> None:
+    times: list[int] = []
+
+    async def cleans_up(key: str) -> float | None:
+        times.append(round(asyncio.get_running_loop().time()))
+        try:
+            await asyncio.sleep(100)
+        except asyncio.CancelledError:
+            await asyncio.sleep(5)
+        return 1
+
+    queue = WorkQueue("test", cleans_up)
+    queue.start()
+    for _ in range(3):
+        queue.cancel("a")
+        queue.add("a")
+        await asyncio.sleep(1)
+    await asyncio.sleep(10)
+    queue.cancel("a")
+    await asyncio.sleep(200)
+    assert times == [0, 6]
+
+
+async def test_a_handler_has_the_context_of_the_start_and_not_of_an_adder() -> None:
+    whose, seen = ContextVar("whose", default=""), []
+
+    async def handle(key: str) -> None:
+        seen.append(whose.get())
+
+    queue = WorkQueue("test", handle)
+    whose.set("the node's")
+    queue.start()
+    whose.set("a request's")
+    queue.add("a")
+    await asyncio.sleep(1)
+    assert seen == ["the node's"]

@@ -1,9 +1,8 @@
-"""The child process with the kopf controllers: started, watched, started again."""
+"""The node starts the process of its controllers (``controllers/launch.py``), and starts it again when it ends."""
 
 import asyncio
 import contextlib
 import logging
-import random
 import sys
 from collections.abc import Sequence
 from importlib import resources
@@ -11,6 +10,7 @@ from pathlib import Path
 
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
+from veil.loops import Backoff
 from veil.types import Address
 
 log = logging.getLogger(__name__)
@@ -22,7 +22,7 @@ STOP_GRACE_S = 5.0
 
 
 def launcher_path() -> Path:
-    """``controllers/launch.py``: inside the wheel, or in the checkout."""
+    """Returns where ``controllers/launch.py`` is: inside the wheel, or in the checkout."""
     package = Path(str(resources.files("veil")))
     for folder in (package / "controllers", package.parent / "controllers"):
         if (folder / "launch.py").exists():
@@ -43,7 +43,7 @@ class ControllersChild:
         git_paths: Sequence[Path] = (),
         git_hosts: Sequence[str] = (),
     ) -> None:
-        """``everybody``: the socket that shows all objects, and not only those that this node is in charge of."""
+        """``everybody`` is the socket that shows all objects, and not only those that this node is in charge of."""
         own = {
             "VEIL_CONTROLLERS_OPERATOR": operator,
             "VEIL_GIT_PATHS": ",".join(map(str, git_paths)),
@@ -57,13 +57,12 @@ class ControllersChild:
 
     @property
     def pid(self) -> int:
-        """0 while it is not running."""
+        """Returns the child's process ID, 0 while it is not running."""
         return self._process.pid if self._process and self._process.returncode is None else 0
 
     async def run(self) -> None:
-        """Supervise: restart with exponential back-off, from the start again once it ran for STABLE_S."""
-        loop = asyncio.get_running_loop()
-        delay_s = RESTART_FIRST_S
+        """Restarts the child after pauses that grow, and are short again once it has run for STABLE_S."""
+        backoff, loop = Backoff(RESTART_FIRST_S, RESTART_MAX_S), asyncio.get_running_loop()
         while True:
             began_s = loop.time()
             try:
@@ -71,10 +70,10 @@ class ControllersChild:
             except OSError as error:
                 why = f"cannot be started: {error.strerror}"
             if loop.time() - began_s > STABLE_S:
-                delay_s = RESTART_FIRST_S
-            log.warning("controllers %s; starting again in %.1f s", why, delay_s)
-            await asyncio.sleep(delay_s * random.uniform(0.8, 1.2))  # noqa: S311 - jitter, no secret
-            delay_s = min(RESTART_MAX_S, delay_s * 2)
+                backoff.worked()
+            pause_s = backoff.failed()
+            log.warning("controllers %s; starting again in %.1f s", why, pause_s)
+            await asyncio.sleep(pause_s)
 
     async def _run_once(self) -> int:
         with self._log_file.open("ab") as output:

@@ -1,36 +1,20 @@
-"""The GitSource controller as kopf loads it, with an API and repositories in memory."""
+"""The GitSource controller runs with an API and repositories in memory."""
 
 import asyncio
-import importlib.util
-import sys
 from copy import deepcopy
-from pathlib import Path
-from types import ModuleType
 from typing import Any
 
+from controllers.gitsource import GitSourceController
 from tests.unit.controllers.gitsource_doubles import MemoryApi, MemoryGit, OwnDoor, PeoplesDoor
 from veil.client.kinds import GITSOURCES
 from veil.gitops.cluster import Cluster
 from veil.gitops.deletion import SourceDeletion
 from veil.gitops.sync import Syncer
+from veil.types import SystemRandom
 
 INTERVAL_S = 60.0
 LONG_S = 3000.0
-
-
-def load() -> ModuleType:
-    """By path, as kopf does."""
-    path = Path(__file__).parents[3] / "controllers" / "gitsource.py"
-    spec = importlib.util.spec_from_file_location("gitsource_under_test", path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[spec.name] = module
-    spec.loader.exec_module(module)
-    return module
-
-
-controller = load()
+NO_JITTER = SystemRandom(lambda count: b"\xff" * count)
 
 
 class Killed(BaseException):
@@ -43,7 +27,7 @@ class World:
     def __init__(self) -> None:
         self.api, self.git = MemoryApi(), MemoryGit()
         self.api.watcher = self._changed
-        self.followers: Any = None
+        self.controller: Any = None
 
     def start(self) -> None:
         """A new controller, which knows nothing but what the API has."""
@@ -52,21 +36,22 @@ class World:
             return f"{asyncio.get_running_loop().time():012.3f}"
 
         syncer = Syncer(OwnDoor(self.api), Cluster(PeoplesDoor(self.api)), self.git, now)
-        self.followers = controller.Followers(self.api, syncer, SourceDeletion(self.api, syncer, now), chance=lambda: 0.0)
+        self.controller = GitSourceController(self.api, syncer, SourceDeletion(self.api, syncer, now), random=NO_JITTER)
+        self.controller.queue.start()
         for (kind, _, _), obj in self.api.objects.copy().items():
             if kind == "GitSource":
-                self.followers.seen(deepcopy(obj))
+                self.controller.seen(deepcopy(obj))
 
     def _changed(self, source: Any, gone: bool) -> None:
-        if self.followers is not None:
-            (self.followers.gone if gone else self.followers.seen)(source)
+        if self.controller is not None:
+            (self.controller.gone if gone else self.controller.seen)(source)
 
     async def stop(self) -> None:
         """Nobody acts any more."""
         self.api.before = lambda request: None
-        followers, self.followers = self.followers, None
-        if followers is not None:
-            await followers.close()
+        controller, self.controller = self.controller, None
+        if controller is not None:
+            await controller.queue.close()
 
     async def restart(self) -> None:
         await self.stop()

@@ -1,15 +1,12 @@
 """The CronJob controller against an API in memory, in virtual time."""
 
 import asyncio
-import importlib.util
-import sys
 from copy import deepcopy
-from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import pytest
 
+from controllers.cronjob import LOOK_S, CronJobController
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, ChainUnavailable, NotFound
 from veil.types import Obj
@@ -19,26 +16,13 @@ pytestmark = pytest.mark.looptime
 NOON_S = 1_767_268_800
 
 
-def load() -> ModuleType:
-    """By path, as kopf does."""
-    path = Path(__file__).parents[3] / "controllers" / "cronjob.py"
-    spec = importlib.util.spec_from_file_location("cronjob_under_test", path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[spec.name] = module
-    spec.loader.exec_module(module)
-    return module
-
-
-controller = load()
-
-
 class MemoryApi:
     def __init__(self) -> None:
         self.objects: dict[tuple[str, str], Obj] = {}
         self.begun: list[str] = []
         self.away = False
+        self.finds = 0
+        self.slow_s = 0.0
 
     def put(self, kind: str, obj: Obj) -> Obj:
         self.objects[kind, obj["metadata"]["name"]] = deepcopy({"metadata": {}, **obj})
@@ -48,7 +32,10 @@ class MemoryApi:
         self.objects["Workload", name]["status"] = {"active": 0, "conditions": [{"type": "Complete", "status": "True"}]}
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None:
-        return deepcopy(self.objects.get((resource.kind, name)))
+        self.finds += 1
+        found = deepcopy(self.objects.get((resource.kind, name)))
+        await asyncio.sleep(self.slow_s)
+        return found
 
     async def list(self, resource: Resource, namespace: str = "", *, labels: str = "", fields: str = "") -> Obj:
         key, _, value = labels.partition("=")
@@ -78,14 +65,13 @@ class MemoryApi:
 class Scene:
     def __init__(self) -> None:
         self.api = MemoryApi()
-        self.task: asyncio.Task[None] | None = None
+        self.runs = CronJobController(self.api, self.api, now_s=lambda: NOON_S + asyncio.get_running_loop().time())
 
-    def begin(self) -> None:
-        """As a new process does. Not in a fixture, whose time is another."""
-        if self.task is not None:
-            self.task.cancel()
-        self.runs = controller.Runs(self.api, self.api, now_s=lambda: NOON_S + asyncio.get_running_loop().time())
-        self.task = asyncio.create_task(self.runs.run())
+    async def begin(self) -> None:
+        """Starts a controller as a new process does. Not in a fixture, whose time is another."""
+        await self.runs.queue.close()
+        self.runs = CronJobController(self.api, self.api, now_s=lambda: NOON_S + asyncio.get_running_loop().time())
+        self.runs.queue.start()
 
     def cronjob(self, **spec: Any) -> Obj:
         job = {"spec": {"template": {"restartPolicy": "Never", "containers": []}}}
@@ -97,12 +83,11 @@ class Scene:
 async def scene() -> Any:
     made = Scene()
     yield made
-    if made.task is not None:
-        made.task.cancel()
+    await made.runs.queue.close()
 
 
 async def test_a_run_begins_on_time_and_once(scene: Scene) -> None:
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(scene.cronjob())
     await asyncio.sleep(599)
     assert scene.api.begun == []
@@ -114,20 +99,20 @@ async def test_a_run_begins_on_time_and_once(scene: Scene) -> None:
 
 async def test_a_run_that_is_gone_does_not_begin_again(scene: Scene) -> None:
     """Its time to live was over, or its CronJob keeps none."""
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(scene.cronjob(successfulJobsHistoryLimit=0))
     await asyncio.sleep(605)
     scene.api.end(scene.api.begun[0])
     await asyncio.sleep(30)
     assert ("Workload", scene.api.begun[0]) not in scene.api.objects
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(scene.api.objects["CronJob", "backup"])
     await asyncio.sleep(300)
     assert len(scene.api.begun) == 1
 
 
 async def test_what_was_missed_begins_late(scene: Scene) -> None:
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(scene.cronjob())
     scene.api.away = True
     await asyncio.sleep(1300)
@@ -137,11 +122,11 @@ async def test_what_was_missed_begins_late(scene: Scene) -> None:
 
 
 async def test_a_node_that_takes_over_knows_of_the_runs(scene: Scene) -> None:
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(scene.cronjob())
     await asyncio.sleep(605)
     scene.api.objects["CronJob", "backup"].pop("status")
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(scene.api.objects["CronJob", "backup"])
     await asyncio.sleep(60)
     assert len(scene.api.begun) == 1
@@ -149,9 +134,28 @@ async def test_a_node_that_takes_over_knows_of_the_runs(scene: Scene) -> None:
 
 async def test_nothing_begins_once_it_is_gone_or_another_node_acts(scene: Scene) -> None:
     cronjob = scene.cronjob()
-    scene.begin()
+    await scene.begin()
     scene.runs.seen(cronjob)
     await asyncio.sleep(605)
     scene.runs.gone(cronjob)
     await asyncio.sleep(1200)
+    assert len(scene.api.begun) == 1
+
+
+async def test_a_run_begins_at_its_second_and_looks_are_few(scene: Scene) -> None:
+    await scene.begin()
+    await asyncio.sleep(3.7)
+    scene.runs.seen(scene.cronjob())
+    await asyncio.sleep(600.05 - 3.7)
+    assert len(scene.api.begun) == 1
+    assert scene.api.finds <= 600 / LOOK_S + 2
+
+
+async def test_one_that_appears_while_it_is_not_found_is_followed(scene: Scene) -> None:
+    await scene.begin()
+    scene.api.slow_s = 1.0
+    scene.runs.seen({"metadata": {"name": "backup", "namespace": "shop"}})
+    await asyncio.sleep(0.5)
+    scene.runs.seen(scene.cronjob())
+    await asyncio.sleep(605)
     assert len(scene.api.begun) == 1

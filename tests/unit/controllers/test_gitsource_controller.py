@@ -409,7 +409,7 @@ async def test_a_source_that_cannot_be_read_yet_is_waited_for(world: World) -> N
     await world.pass_by()
     assert world.api.status() == {}
     world.api.objects["GitSource", "shop", "site"] = whole
-    world.followers.seen(deepcopy(whole))
+    world.controller.seen(deepcopy(whole))
     await world.pass_by(5)
     assert world.api.workloads() == {"a"}
 
@@ -503,7 +503,7 @@ async def test_a_source_that_another_node_acts_for_now_was_not_deleted(world: Wo
     """Its watch says DELETED to this node's controller in both cases."""
     world.api.source(deletionPolicy="Delete")
     await running(world, workload("a"))
-    world.followers.gone(deepcopy(world.api.objects["GitSource", "shop", "site"]))
+    world.controller.gone(deepcopy(world.api.objects["GitSource", "shop", "site"]))
     await world.pass_by()
     assert world.api.workloads() == {"a"}
 

@@ -18,8 +18,8 @@ async def world() -> AsyncIterator[World]:
     made = World()
     made.api.source()
     yield made
-    if made.followers is not None:
-        await made.followers.close()
+    if made.controller is not None:
+        await made.controller.queue.close()
 
 
 async def test_the_ref_that_was_applied_is_noted(world: World) -> None:

@@ -1,16 +1,14 @@
 """The Workload controller against an API in memory: it comes to rest, alone per Workload, whatever fails on the way."""
 
 import asyncio
-import importlib.util
 import random
-import sys
+from collections.abc import AsyncIterator
 from copy import deepcopy
-from pathlib import Path
-from types import ModuleType
 from typing import Any
 
 import pytest
 
+from controllers.workload import ORPHAN_GRACE_S, SWEEP_S, WorkloadController, WorkloadName
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, Conflict, NodeUnavailable, NotFound
 from veil.types import Obj, rfc3339
@@ -18,20 +16,7 @@ from veil.types import Obj, rfc3339
 pytestmark = pytest.mark.looptime
 
 
-def load() -> ModuleType:
-    """By path, as kopf does."""
-    path = Path(__file__).parents[3] / "controllers" / "workload.py"
-    spec = importlib.util.spec_from_file_location("workload_under_test", path)
-    assert spec is not None
-    assert spec.loader is not None
-    module = importlib.util.module_from_spec(spec)
-    sys.modules[spec.name] = module
-    spec.loader.exec_module(module)
-    return module
-
-
-controller = load()
-KEY = controller.WorkloadName("shop", "web")
+KEY = WorkloadName("shop", "web")
 
 
 class MemoryApi:
@@ -119,178 +104,228 @@ def api() -> MemoryApi:
     return MemoryApi()
 
 
+def wall_s() -> float:
+    return 1_700_000_000.0 + asyncio.get_running_loop().time()
+
+
 @pytest.fixture
-def reconciler(api: MemoryApi) -> Any:
-    return controller.Reconciler(api, now_s=lambda: asyncio.get_running_loop().time())
+async def controller(api: MemoryApi) -> AsyncIterator[WorkloadController]:
+    made = WorkloadController(api, now_s=wall_s, wall_s=wall_s)
+    made.queue.start()
+    yield made
+    await made.queue.close()
 
 
-async def test_created_scaled_and_deleted(api: MemoryApi, reconciler: Any) -> None:
+async def rest(controller: WorkloadController) -> None:
+    while not controller.queue.idle:
+        await asyncio.sleep(0.001)
+
+
+async def look(controller: WorkloadController, key: WorkloadName = KEY) -> None:
+    controller.queue.add(key)
+    await rest(controller)
+
+
+async def sweep(controller: WorkloadController) -> None:
+    await controller.sweep()
+    await rest(controller)
+
+
+async def test_created_scaled_and_deleted(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(2)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     assert api.instances() == {"web-1-0", "web-1-1"}
     api.ready()
     api.workload(1)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     assert api.instances() == {"web-1-0"}
-    del api.objects["Workload", "shop", "web"]
-    reconciler.deleted(KEY)
-    await reconciler.reconcile(KEY)
+    controller.workload_changed(api.objects.pop(("Workload", "shop", "web")), gone=True)
+    await rest(controller)
     assert api.instances() == set()
 
 
 async def test_an_old_instance_stays_until_the_new_one_was_ready_for_long_enough(api: MemoryApi) -> None:
     clock = [1_700_000_000.0]
-    reconciler = controller.Reconciler(api, wall_s=lambda: clock[0])
+    controller = WorkloadController(api, wall_s=lambda: clock[0])
+    controller.queue.start()
     api.workload(1)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     api.ready()
     api.workload(1, 2)
     api.objects["Workload", "shop", "web"]["spec"]["minReadySeconds"] = 30
-    await reconciler.reconcile(KEY)
+    await look(controller)
     api.ready()
     since = {"type": "Ready", "status": "True", "lastTransitionTime": rfc3339(clock[0])}
     api.objects["Instance", "shop", "web-2-0"]["status"]["conditions"] = [since]
     for later_s, there in ((0, {"web-1-0", "web-2-0"}), (29, {"web-1-0", "web-2-0"}), (1, {"web-2-0"})):
         clock[0] += later_s
-        await reconciler.sweep()
+        await sweep(controller)
         assert api.instances() == there
+    await controller.queue.close()
 
 
-async def test_nobody_waits_for_the_next_sweep_once_it_was_ready_for_long_enough(api: MemoryApi) -> None:
-    reconciler = controller.Reconciler(api, wall_s=lambda: 1_700_000_000.0 + asyncio.get_running_loop().time())
+async def test_nobody_waits_for_the_next_sweep_once_it_was_ready_for_long_enough(
+    api: MemoryApi, controller: WorkloadController
+) -> None:
     api.workload(1)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     api.workload(1, 2)
     api.objects["Workload", "shop", "web"]["spec"]["minReadySeconds"] = 5
-    await reconciler.reconcile(KEY)
+    await look(controller)
     api.ready()
-    since = {"type": "Ready", "status": "True", "lastTransitionTime": rfc3339(reconciler._wall_s())}
+    since = {"type": "Ready", "status": "True", "lastTransitionTime": rfc3339(wall_s())}
     api.objects["Instance", "shop", "web-2-0"]["status"]["conditions"] = [since]
-    await reconciler.reconcile(KEY)
+    await look(controller)
     await asyncio.sleep(4)
     assert api.instances() == {"web-1-0", "web-2-0"}
     await asyncio.sleep(1.5)
     assert api.instances() == {"web-2-0"}
 
 
-async def test_a_new_generation_rolls(api: MemoryApi, reconciler: Any) -> None:
+async def test_a_new_generation_rolls(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(1)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     api.ready()
     api.workload(1, 2)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     assert api.instances() == {"web-1-0", "web-2-0"}
     api.ready()
-    await reconciler.reconcile(KEY)
+    await look(controller)
     assert api.instances() == {"web-2-0"}
 
 
-async def test_scaling_leaves_the_instances_of_the_template(api: MemoryApi, reconciler: Any) -> None:
-    watcher = controller.Watcher(reconciler)
+async def test_scaling_leaves_the_instances_of_the_template(api: MemoryApi, controller: WorkloadController) -> None:
     uids = set()
     for generation, replicas in enumerate((1, 3, 2, 1), start=4):
         api.workload(replicas, generation, annotations={"veil.dev/template-generation": "4"})
-        await watcher.workload(api.objects["Workload", "shop", "web"], gone=False)
+        controller.workload_changed(api.objects["Workload", "shop", "web"], gone=False)
+        await rest(controller)
         api.ready()
         assert api.instances() == {f"web-4-{replica}" for replica in range(replicas)}
         uids.add(api.objects["Instance", "shop", "web-4-0"]["metadata"]["uid"])
     assert len(uids) == 1
     api.workload(1, 7, annotations={"veil.dev/template-generation": "7"})
-    await watcher.workload(api.objects["Workload", "shop", "web"], gone=False)
+    controller.workload_changed(api.objects["Workload", "shop", "web"], gone=False)
+    await rest(controller)
     assert api.instances() == {"web-4-0", "web-7-0"}
 
 
-async def test_a_workload_that_is_being_deleted_loses_its_instances(api: MemoryApi, reconciler: Any) -> None:
+async def test_a_workload_that_is_being_deleted_loses_its_instances(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(2)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     api.workload(2, deletionTimestamp="2026-01-01T00:00:00Z")
-    await reconciler.reconcile(KEY)
+    await look(controller)
     assert api.instances() == set()
 
 
-async def test_instances_of_a_workload_not_read_yet_are_kept_for_a_while(api: MemoryApi, reconciler: Any) -> None:
+async def test_instances_of_a_workload_not_read_yet_are_kept_for_a_while(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(1)
-    await reconciler.reconcile(KEY)
+    await look(controller)
     workload = api.objects.pop(("Workload", "shop", "web"))
-    await reconciler.sweep()
+    await sweep(controller)
     api.objects["Workload", "shop", "web"] = workload
-    await asyncio.sleep(controller.ORPHAN_GRACE_S + 1)
-    await reconciler.sweep()
-    await reconciler.reconcile(KEY)
+    await asyncio.sleep(ORPHAN_GRACE_S + 1)
+    await sweep(controller)
+    await look(controller)
     assert api.instances() == {"web-1-0"}
     del api.objects["Workload", "shop", "web"]
-    await reconciler.sweep()
+    await sweep(controller)
     assert api.instances() == {"web-1-0"}
-    await asyncio.sleep(controller.ORPHAN_GRACE_S)
-    await reconciler.sweep()
+    await asyncio.sleep(ORPHAN_GRACE_S)
+    await sweep(controller)
     assert api.instances() == set()
 
 
-async def test_the_sweep_repairs_what_no_event_told(api: MemoryApi, reconciler: Any) -> None:
+async def test_the_sweep_repairs_what_no_event_told(api: MemoryApi, controller: WorkloadController) -> None:
     for number in range(5):
         api.workload(2, name=f"w{number}")
-    await reconciler.sweep()
+    await sweep(controller)
     assert all(len(api.instances(f"w{number}")) == 2 for number in range(5))
     api.calls.clear()
-    await reconciler.sweep()
+    await sweep(controller)
     assert api.calls == ["list Workload", "list Instance"]
 
 
-async def test_failures_are_tried_again(api: MemoryApi, reconciler: Any) -> None:
+async def test_failures_are_tried_again(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(3)
     api.failures = 4
-    await reconciler.reconcile(KEY)
+    await look(controller)
+    await asyncio.sleep(0.6)
     assert len(api.instances()) == 3
 
 
-async def test_failures_are_given_up_after_a_while_and_left_to_the_sweep(api: MemoryApi, reconciler: Any) -> None:
+async def test_failures_are_tried_ever_more_rarely_and_the_sweep_waits_for_no_pause(
+    api: MemoryApi, controller: WorkloadController
+) -> None:
     api.workload(3)
     api.failures = 1000
-    await reconciler.reconcile(KEY)
-    assert api.calls.count("find") == controller.ATTEMPTS_MAX
+    await look(controller)
+    await asyncio.sleep(10 * SWEEP_S)
+    assert 15 <= api.calls.count("find") <= 21
     api.failures = 0
-    await reconciler.sweep()
+    await sweep(controller)
     assert len(api.instances()) == 3
 
 
-async def test_one_workload_is_never_changed_twice_at_once_and_bursts_collapse(api: MemoryApi, reconciler: Any) -> None:
+async def test_the_sweep_comes_again_whatever_fails(api: MemoryApi, controller: WorkloadController) -> None:
+    api.failures = 3
+    controller.queue.add(None)
+    await asyncio.sleep(1)
+    api.workload(1)
+    await asyncio.sleep(SWEEP_S - 2)
+    assert api.instances() == set()
+    await asyncio.sleep(2)
+    assert api.instances() == {"web-1-0"}
+
+
+async def test_one_workload_is_never_changed_twice_at_once_and_bursts_collapse(
+    api: MemoryApi, controller: WorkloadController
+) -> None:
     api.workload(5)
-    await asyncio.gather(*(reconciler.reconcile(KEY) for _ in range(50)))
+    for _ in range(50):
+        controller.queue.add(KEY)
+        await asyncio.sleep(0.001)
+    await rest(controller)
     assert (len(api.instances()), api.overlaps) == (5, 0)
-    assert api.calls.count("find") <= 2
-    assert reconciler._locks == {}
+    assert api.calls.count("find") == 2
 
 
-async def test_a_twin_without_the_lock_is_caught(api: MemoryApi, reconciler: Any) -> None:
+async def test_a_twin_without_the_queue_is_caught(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(5)
-    await asyncio.gather(*(reconciler._look(KEY) for _ in range(3)))
+    await asyncio.gather(*(controller._look(KEY) for _ in range(3)))
     assert api.overlaps > 0
 
 
-async def test_only_changes_that_matter_are_a_reason_to_look(api: MemoryApi, reconciler: Any) -> None:
-    watcher = controller.Watcher(reconciler)
+async def test_only_changes_that_matter_are_a_reason_to_look(api: MemoryApi, controller: WorkloadController) -> None:
     api.workload(1)
     workload = api.objects["Workload", "shop", "web"]
-    await watcher.workload(workload, gone=False)
+    controller.workload_changed(workload, gone=False)
+    await rest(controller)
     made = api.objects["Instance", "shop", "web-1-0"]
-    await watcher.instance(made, gone=False)
+    controller.instance_changed(made, gone=False)
+    await rest(controller)
     api.calls.clear()
     for second in range(20):
-        await watcher.instance({**made, "status": {"observedAt": str(second)}}, gone=False)
-        await watcher.workload({**workload, "status": {"readyReplicas": second}}, gone=False)
+        controller.instance_changed({**made, "status": {"observedAt": str(second)}}, gone=False)
+        await rest(controller)
+        controller.workload_changed({**workload, "status": {"readyReplicas": second}}, gone=False)
+        await rest(controller)
     assert api.calls == []
-    await watcher.instance({**made, "status": {"phase": "Running", "ready": True}}, gone=False)
+    controller.instance_changed({**made, "status": {"phase": "Running", "ready": True}}, gone=False)
+    await rest(controller)
     assert api.calls.count("find") == 1
     del api.objects["Instance", "shop", "web-1-0"]
-    await watcher.instance(made, gone=True)
+    controller.instance_changed(made, gone=True)
+    await rest(controller)
     assert api.instances() == {"web-1-0"}
     del api.objects["Workload", "shop", "web"]
-    await watcher.workload(workload, gone=True)
+    controller.workload_changed(workload, gone=True)
+    await rest(controller)
     assert api.instances() == set()
 
 
 @pytest.mark.parametrize("seed", range(5))
-async def test_random_changes_come_to_rest(api: MemoryApi, reconciler: Any, seed: int) -> None:
+async def test_random_changes_come_to_rest(api: MemoryApi, controller: WorkloadController, seed: int) -> None:
     chance = random.Random(seed)
     generations = dict.fromkeys(["a", "b", "c"], 0)
     for _ in range(40):
@@ -301,13 +336,13 @@ async def test_random_changes_come_to_rest(api: MemoryApi, reconciler: Any, seed
         else:
             api.workload(chance.randrange(5), generations[name], name)
         api.failures = chance.choice([0, 0, 0, 2, 9])
-        await reconciler.reconcile(controller.WorkloadName("shop", name))
+        await look(controller, WorkloadName("shop", name))
         if chance.random() < 0.5:
             api.ready()
     api.failures = 0
     for _ in range(30):
         api.ready()
-        await reconciler.sweep()
+        await sweep(controller)
         await asyncio.sleep(1)
     for name in generations:
         workload = api.objects.get(("Workload", "shop", name))

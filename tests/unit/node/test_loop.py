@@ -106,3 +106,19 @@ async def test_an_error_nobody_foresaw_is_tried_again_with_the_same_pauses(caplo
     await running(work, lambda loop: asyncio.sleep(100))
     assert len(starts) < 25
     assert caplog.records[0].exc_info is not None
+
+
+async def test_pokes_do_not_shorten_the_pauses_after_a_failure() -> None:
+    starts: list[float] = []
+
+    async def work() -> None:
+        starts.append(now())
+        raise MeshUnavailable("away")
+
+    async def drive(loop: LevelLoop) -> None:
+        for _ in range(1000):
+            loop.poke()
+            await asyncio.sleep(0.1)
+
+    await running(work, drive)
+    assert 12 < len(starts) < 25
