@@ -196,7 +196,7 @@ e2e: e2e-tools ## a whole cluster, and machines that become members by the manua
 	@$(SUITE) e2e
 
 # Helm comes from conda-forge, where micromamba is; Debian has none.
-.setup/clients: tests/e2e/clients.txt | .setup
+.setup/clients: tests/e2e/clients/requirements.txt | .setup
 	@echo "==> Helm, and Kubernetes' client for Python, in $@"
 	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --no-deps --no-compile --upgrade --target $@ -r $<
 	@command -v helm >/dev/null || micromamba create --quiet --yes --prefix $@/helm --channel conda-forge kubernetes-helm=4.2.0

@@ -36,7 +36,7 @@ def test_a_chart_is_installed_upgraded_and_taken_back(cluster: Cluster, tmp_path
     def says() -> str:
         return cluster.veil("logs", "workload/shop", "--no-prefix").stdout
 
-    chart, waiting = str(Path(__file__).with_name("chart")), ("--wait", "--timeout", "60s")
+    chart, waiting = str(Path(__file__).with_name("clients") / "chart"), ("--wait", "--timeout", "60s")
     helm("install", "shop", chart, *waiting)
     assert says() == "one and hunter2\n"
     helm("upgrade", "shop", chart, "--set", "word=two", *waiting)

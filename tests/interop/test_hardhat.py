@@ -12,7 +12,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.chain_conformance import CASES
+from tests.integration.chain.conformance import CASES
 from tests.integration.chain.deployed import Deployed, deployed_on
 from tests.integration.chain.liar import Answer, liar
 from veil.chain.endpoints.rpc import Rpc

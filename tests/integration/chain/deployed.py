@@ -1,4 +1,4 @@
-"""A fresh registry on a chain that obeys its tests: what :mod:`chain_conformance` and the tests of this folder run on."""
+"""A fresh registry on a chain that obeys its tests: the conformance suite and the tests of this folder run on it."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager

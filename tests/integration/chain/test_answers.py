@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from aiohttp import web
 
-from tests.integration.chain.chain_clients import PROFILES, Profile, answering
+from tests.integration.chain.clients import PROFILES, Profile, answering
 from veil.chain.endpoints import refusals
 from veil.chain.endpoints import rpc as module
 from veil.chain.endpoints.rpc import AskedTooOften, Rpc, RpcRefused

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.chain_clients import PROFILES, Endpoint, Profile, answering
+from tests.integration.chain.clients import PROFILES, Endpoint, Profile, answering
 from tests.integration.chain.reader_time import ReaderTime
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints import finality

@@ -4,7 +4,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.chain_conformance.setting import join
+from tests.integration.chain.conformance.setting import join
 from veil.channel.contract import Anchor, ChannelContract, channel_creation, check_channel
 from veil.channel.forks import UpdateReceipt
 from veil.channel.signatures import ChannelSignatures

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.chain_clients import PROFILES, Profile, answering
-from tests.integration.chain.chain_conformance import CASES
+from tests.integration.chain.clients import PROFILES, Profile, answering
+from tests.integration.chain.conformance import CASES
 
 pytestmark = pytest.mark.chain
 

@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.chain_clients import PROFILES, Endpoint, answering
+from tests.integration.chain.clients import PROFILES, Endpoint, answering
 from veil.chain.client import RegistryChain
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.types import Generation

@@ -11,7 +11,7 @@ from aiohttp import web
 from eth_account.typed_transactions.typed_transaction import TypedTransaction
 from hexbytes import HexBytes
 
-from tests.integration.chain.chain_clients import PROFILES, Profile, Refusal, answering
+from tests.integration.chain.clients import PROFILES, Profile, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints

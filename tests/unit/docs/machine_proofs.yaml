@@ -1,33 +1,76 @@
 # Which test shows each row of docs/concepts/your-machine.md. A unit test checks that rows and tests exist.
 The kernel:
-  - test_gvisor.py::test_a_container_has_a_kernel_of_its_own
-  - test_runtime_classes.py::test_a_higher_floor_counts_for_what_runs_but_no_job_runs_twice
-Root inside: [test_containerd_isolation.py::test_root_is_nobody_outside]
-Root's rights (capabilities): [test_containerd_isolation.py::test_privileges_are_dropped]
-All rights at once (`privileged`): [test_validate.py::test_no_container_is_privileged]
-More rights by setuid programs: [test_containerd_isolation.py::test_privileges_are_dropped]
-System calls: [test_spec.py::test_dangerous_calls_are_not_allowed, test_spec.py::test_families_of_sockets]
-AppArmor: [test_apparmor.py::test_containers_get_it, test_apparmor.py::test_the_one_that_is_loaded]
-"The kernel's settings (`/proc/sys`, `/sys`)": [test_containerd_isolation.py::test_what_is_refused]
-The machine's files: [test_directories.py::test_a_path_that_the_node_does_not_allow]
-The machine's processes and their shared memory: [test_consent.py::test_the_machines_processes_are_the_operators_to_show, test_containerd_isolation.py::test_what_it_shares_of_the_machine]
-The machine's network and ports: [test_consent.py::test_strangers_have_what_the_operator_gives]
-Others on its network: [test_isolation.py::test_an_instance_reaches_its_namespace_and_the_internet_and_nothing_else]
-Devices: [test_containerd_isolation.py::test_devices_that_are_given, test_containerd_isolation.py::test_what_is_refused]
-Memory: [test_containerd_isolation.py::test_limits_are_the_kernels, test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine]
-Processor: [test_containerd_isolation.py::test_limits_are_the_kernels, test_spec.py::test_who_names_no_processor_has_what_others_leave, test_runtimes.py::test_who_gives_a_part_of_the_processors_keeps_the_others, test_runtimes.py::test_containers_weigh_what_was_promised_to_them]
-Processes: [test_containerd_isolation.py::test_a_fork_bomb_stays_inside, test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine]
-Disk: [test_evictions.py::test_who_holds_too_much_is_ended_and_begins_anew]
-Empty files: [test_unpacked_size.py::test_empty_files_count_as_written]
-Its image: [test_unpacked_size.py::test_an_image_that_grows_too_large_is_given_up_and_leaves_nothing, test_evictions.py::test_who_brought_a_large_image_goes_before_who_wrote_less]
-Output: [test_container_logs.py::test_a_writer_goes_on_through_rotations_and_five_files_are_kept, test_container_logs.py::test_a_flood_leaves_its_end_alone]
-Open files: [test_containerd_isolation.py::test_where_the_daemon_may_open_very_many_files_containers_may_not]
-Core dumps: [test_containerd_isolation.py::test_the_memory_killer_takes_containers_first]
-Time to end: [test_grace.py::test_a_deleted_instance_runs_on_no_longer_than_the_operator_allows, test_evicted_at_once.py::test_a_program_that_ignores_its_signal_ends_when_it_is_evicted]
-How many there are: [test_capacity.py::test_no_more_promises_than_instances_may_be_here]
-When the machine's memory runs out: [test_containerd_isolation.py::test_the_memory_killer_takes_containers_first, test_spec.py::test_who_stays_within_its_memory_is_ended_after_who_was_given_none]
-"Memory, load and processors, as files tell them (`/proc/meminfo`, `/proc/loadavg`, `/proc/cpuinfo`, `/proc/stat`)": [test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own, test_proc_files.py]
-"What others wait for (`/proc/pressure`)": [test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own]
-What system calls tell: [test_containerd_disclosure.py::test_a_container_learns_the_size_of_the_machine]
-What other files tell: [test_containerd_disclosure.py::test_a_container_sees_how_long_the_machine_has_rested]
-How fast it reads and writes: [test_spec.py::test_nothing_limits_how_fast_it_reads_and_writes]
+  - tests/integration/runtime/test_gvisor.py::test_a_container_has_a_kernel_of_its_own
+  - tests/unit/agent/plan/test_runtime_classes.py::test_a_higher_floor_counts_for_what_runs_but_no_job_runs_twice
+Root inside:
+  - tests/integration/runtime/test_containerd_isolation.py::test_root_is_nobody_outside
+Root's rights (capabilities):
+  - tests/integration/runtime/test_containerd_isolation.py::test_privileges_are_dropped
+All rights at once (`privileged`):
+  - tests/unit/manifest/validation/test_validate.py::test_no_container_is_privileged
+More rights by setuid programs:
+  - tests/integration/runtime/test_containerd_isolation.py::test_privileges_are_dropped
+System calls:
+  - tests/unit/runtime/containerd/test_spec.py::test_dangerous_calls_are_not_allowed
+  - tests/unit/runtime/containerd/test_spec.py::test_families_of_sockets
+AppArmor:
+  - tests/unit/runtime/containerd/isolation/test_apparmor.py::test_containers_get_it
+  - tests/unit/runtime/containerd/isolation/test_apparmor.py::test_the_one_that_is_loaded
+"The kernel's settings (`/proc/sys`, `/sys`)":
+  - tests/integration/runtime/test_containerd_isolation.py::test_what_is_refused
+The machine's files:
+  - tests/unit/agent/volumes/test_directories.py::test_a_path_that_the_node_does_not_allow
+The machine's processes and their shared memory:
+  - tests/unit/agent/machine/test_consent.py::test_the_machines_processes_are_the_operators_to_show
+  - tests/integration/runtime/test_containerd_isolation.py::test_what_it_shares_of_the_machine
+The machine's network and ports:
+  - tests/unit/agent/machine/test_consent.py::test_strangers_have_what_the_operator_gives
+Others on its network:
+  - tests/integration/agent/test_isolation.py::test_an_instance_reaches_its_namespace_and_the_internet_and_nothing_else
+Devices:
+  - tests/integration/runtime/test_containerd_isolation.py::test_devices_that_are_given
+  - tests/integration/runtime/test_containerd_isolation.py::test_what_is_refused
+Memory:
+  - tests/integration/runtime/test_containerd_isolation.py::test_limits_are_the_kernels
+  - tests/integration/runtime/test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine
+Processor:
+  - tests/integration/runtime/test_containerd_isolation.py::test_limits_are_the_kernels
+  - tests/unit/runtime/containerd/test_spec.py::test_who_names_no_processor_has_what_others_leave
+  - tests/unit/node/test_runtimes.py::test_who_gives_a_part_of_the_processors_keeps_the_others
+  - tests/unit/node/test_runtimes.py::test_containers_weigh_what_was_promised_to_them
+Processes:
+  - tests/integration/runtime/test_containerd_isolation.py::test_a_fork_bomb_stays_inside
+  - tests/integration/runtime/test_containerd_isolation.py::test_all_containers_together_leave_something_to_the_machine
+Disk:
+  - tests/unit/agent/machine/test_evictions.py::test_who_holds_too_much_is_ended_and_begins_anew
+Empty files:
+  - tests/integration/runtime/test_unpacked_size.py::test_empty_files_count_as_written
+Its image:
+  - tests/integration/runtime/test_unpacked_size.py::test_an_image_that_grows_too_large_is_given_up_and_leaves_nothing
+  - tests/unit/agent/machine/test_evictions.py::test_who_brought_a_large_image_goes_before_who_wrote_less
+Output:
+  - tests/unit/agent/logs/test_container_logs.py::test_a_writer_goes_on_through_rotations_and_five_files_are_kept
+  - tests/unit/agent/logs/test_container_logs.py::test_a_flood_leaves_its_end_alone
+Open files:
+  - tests/integration/runtime/test_containerd_isolation.py::test_where_the_daemon_may_open_very_many_files_containers_may_not
+Core dumps:
+  - tests/integration/runtime/test_containerd_isolation.py::test_the_memory_killer_takes_containers_first
+Time to end:
+  - tests/unit/agent/test_grace.py::test_a_deleted_instance_runs_on_no_longer_than_the_operator_allows
+  - tests/integration/agent/test_evicted_at_once.py::test_a_program_that_ignores_its_signal_ends_when_it_is_evicted
+How many there are:
+  - tests/unit/agent/machine/test_capacity.py::test_no_more_promises_than_instances_may_be_here
+When the machine's memory runs out:
+  - tests/integration/runtime/test_containerd_isolation.py::test_the_memory_killer_takes_containers_first
+  - tests/unit/runtime/containerd/test_spec.py::test_who_stays_within_its_memory_is_ended_after_who_was_given_none
+"Memory, load and processors, as files tell them (`/proc/meminfo`, `/proc/loadavg`, `/proc/cpuinfo`, `/proc/stat`)":
+  - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
+  - tests/unit/runtime/containerd/isolation/test_proc_files.py
+"What others wait for (`/proc/pressure`)":
+  - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
+What system calls tell:
+  - tests/integration/runtime/test_containerd_disclosure.py::test_a_container_learns_the_size_of_the_machine
+What other files tell:
+  - tests/integration/runtime/test_containerd_disclosure.py::test_a_container_sees_how_long_the_machine_has_rested
+How fast it reads and writes:
+  - tests/unit/runtime/containerd/test_spec.py::test_nothing_limits_how_fast_it_reads_and_writes

@@ -1,22 +1,18 @@
-"""Tests that stand somewhere as a proof: ``test_file.py::test_name``, or a file alone."""
+"""Checks that proofs exist. A proof names a test as pytest does: ``tests/…/test_file.py[::test_name]``."""
 
+import re
 from collections.abc import Iterable
-from functools import cache
 from pathlib import Path
 
 ROOT = Path(__file__).parents[3]
 
 
 def missing(proofs: Iterable[str]) -> list[str]:
-    """Those that are not among the tests."""
-    named = {proof: proof.partition("::") for proof in proofs}
-    return [proof for proof, (file, _, name) in named.items() if f"def {name or 'test_'}" not in _sources().get(file, "")]
+    """Returns the proofs that name no test."""
+    return [proof for proof in proofs if not _exists(proof)]
 
 
-@cache
-def _sources() -> dict[str, str]:
-    """By the file's name; two of one name are one."""
-    found: dict[str, str] = {}
-    for path in (ROOT / "tests").rglob("test_*.py"):
-        found[path.name] = found.get(path.name, "") + path.read_text()
-    return found
+def _exists(proof: str) -> bool:
+    file, _, name = proof.partition("::")
+    path = ROOT / file
+    return path.is_file() and re.search(rf"def {re.escape(name) or 'test_[^(]+'}\(", path.read_text()) is not None

@@ -66,10 +66,10 @@ def test_every_test_that_is_named_exists() -> None:
 
 
 def _source(file: str, name: str) -> str:
-    """Of one test, with its decorators."""
-    for text in (path.read_text() for path in (ROOT / "tests").rglob(file)):
-        for node in ast.walk(ast.parse(text)):
-            if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == name:
-                first = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
-                return "\n".join(text.splitlines()[first - 1 : node.end_lineno])
+    """Returns the source of one test, with its decorators."""
+    text = (ROOT / file).read_text()
+    for node in ast.walk(ast.parse(text)):
+        if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == name:
+            first = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
+            return "\n".join(text.splitlines()[first - 1 : node.end_lineno])
     return ""

@@ -7,7 +7,7 @@ import pytest
 
 from tests.doubles.chain.ledger import REORG_MAX_BLOCKS, Ledger
 from tests.doubles.chain.registry import FakeChain
-from tests.integration.chain.chain_conformance import CASES
+from tests.integration.chain.conformance import CASES
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.errors import ChainUnavailable, HeadMismatch, Refused
 from veil.types import Address, Generation

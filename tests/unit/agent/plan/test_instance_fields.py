@@ -4,6 +4,7 @@ A field that the schema gets has to be in ``FULL``, or in ``ELSEWHERE`` with whe
 """
 
 import copy
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -13,11 +14,12 @@ from tests.unit.agent.plan.full_template import (
     FULL,
     asked,
 )
+from tests.unit.docs.proofs import missing
 from veil.errors import InvalidInput
 from veil.manifest.schemas import schema
 
-_IN_PLACE = "contents stand in its place before the agent is asked: test_references.py"
-_SECURITY = "test_security.py"
+_IN_PLACE = "contents stand in its place before the agent is asked: tests/unit/manifest/test_references.py"
+_SECURITY = "tests/unit/agent/plan/test_security.py"
 _ALWAYS = "what it can ask for is always so"
 ELSEWHERE = {
     "runtimeClassName": "another name of runtimeClass",
@@ -31,16 +33,19 @@ ELSEWHERE = {
     **{f"volumes.secret.{name}": _IN_PLACE for name in ("secretName", "items", "optional")},
     **{f"volumes.{name}.": _IN_PLACE for name in ("configMap", "projected", "persistentVolumeClaim", "downwardAPI")},
     **{f"{kind}.{name}.": _IN_PLACE for kind in ("containers", "initContainers") for name in ("env.valueFrom", "envFrom")},
-    "metadata.labels": "for tools, as the labels of its pods: test_kubectl.py",
+    "metadata.labels": "for tools, as the labels of its pods: tests/integration/api/test_kubectl.py",
     **{f"{kind}.ports.name": "for people" for kind in ("containers", "initContainers")},
-    **{f"{kind}.lifecycle.": "test_after_start.py, test_before_stop.py" for kind in ("containers", "initContainers")},
-    "initContainers.restartPolicy": "always so, where it is: test_sidecars.py",
-    "podFailurePolicy.": "test_job_policies.py, test_tries.py",
-    "successPolicy.": "about all replicas together: test_work.py",
-    "fencing": "decided before the agent is asked: test_fencing.py",
+    **{
+        f"{kind}.lifecycle.": "tests/unit/agent/probing/test_after_start.py, tests/unit/agent/probing/test_before_stop.py"
+        for kind in ("containers", "initContainers")
+    },
+    "initContainers.restartPolicy": "always so, where it is: tests/unit/agent/test_sidecars.py",
+    "podFailurePolicy.": "tests/unit/manifest/test_job_policies.py, tests/unit/agent/test_tries.py",
+    "successPolicy.": "about all replicas together: tests/unit/rollout/test_work.py",
+    "fencing": "decided before the agent is asked: tests/unit/placement/histories/test_fencing.py",
     "metadata.annotations": "for people: another one is another generation",
     **{
-        f"{kind}.resources.": "come beside the template, as Resources: test_decisions.py"
+        f"{kind}.resources.": "come beside the template, as Resources: tests/unit/agent/test_decisions.py"
         for kind in ("containers", "initContainers")
     },
 }
@@ -101,3 +106,9 @@ def test_every_field_of_the_template_counts(path: str) -> None:
             asked(template)
         return
     assert asked(template) != before, f"{path} is taken and changes nothing"
+
+
+def test_the_tests_that_are_named_for_the_other_fields_exist() -> None:
+    named = re.findall(r"\S*test_\w+\.py", " ".join(ELSEWHERE.values()))
+    assert named
+    assert missing(named) == []

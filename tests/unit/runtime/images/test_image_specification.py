@@ -285,14 +285,14 @@ MANIFEST = [
 ]
 
 LAYER = {
-    "tar, +gzip, +zstd": "test_containerd_layers.py::test_layers_of_every_kind_on_one_another",
-    "non-distributable": "test_containerd_layers.py::test_layers_of_every_kind_on_one_another",
-    "file types": "test_containerd_layers.py::test_attributes_and_kinds_of_files",
-    "file attributes": "test_containerd_layers.py::test_attributes_and_kinds_of_files",
-    "hardlinks": "test_containerd_layers.py::test_attributes_and_kinds_of_files",
-    "changes over existing files": "test_containerd_layers.py::test_what_is_there_is_replaced",
-    "whiteouts": "test_containerd_layers.py::test_whiteouts",
-    "opaque whiteouts": "test_containerd_layers.py::test_whiteouts",
+    "tar, +gzip, +zstd": "tests/integration/runtime/test_containerd_layers.py::test_layers_of_every_kind_on_one_another",
+    "non-distributable": "tests/integration/runtime/test_containerd_layers.py::test_layers_of_every_kind_on_one_another",
+    "file types": "tests/integration/runtime/test_containerd_layers.py::test_attributes_and_kinds_of_files",
+    "file attributes": "tests/integration/runtime/test_containerd_layers.py::test_attributes_and_kinds_of_files",
+    "hardlinks": "tests/integration/runtime/test_containerd_layers.py::test_attributes_and_kinds_of_files",
+    "changes over existing files": "tests/integration/runtime/test_containerd_layers.py::test_what_is_there_is_replaced",
+    "whiteouts": "tests/integration/runtime/test_containerd_layers.py::test_whiteouts",
+    "opaque whiteouts": "tests/integration/runtime/test_containerd_layers.py::test_whiteouts",
 }
 
 DOCUMENTS = {"config": CONFIG, "index": INDEX, "descriptor": DESCRIPTOR, "manifest": MANIFEST}

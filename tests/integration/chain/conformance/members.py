@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from tests.integration.chain.chain_conformance.setting import PROOF, Bench, digest, join, peer, replay
+from tests.integration.chain.conformance.setting import PROOF, Bench, digest, join, peer, replay
 from veil.chain.administration import TURN_S
 from veil.chain.ports import (
     NodeMarkedDown,

@@ -10,7 +10,7 @@ from veil.errors import ConfigInvalid
 from veil.identity import Identity
 from veil.mesh.meshd import host, muxer
 
-PYPROJECT = Path(__file__).parents[3] / "pyproject.toml"
+PYPROJECT = Path(__file__).parents[4] / "pyproject.toml"
 
 
 def test_the_version_that_is_pinned_is_the_one_that_is_replaced():

@@ -6,7 +6,7 @@ A bench gives clients of one fresh registry: ``client(i)`` is account i, account
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from tests.integration.chain.chain_conformance import following, members, money, objects, rights
+from tests.integration.chain.conformance import following, members, money, objects, rights
 
 CASES: list[Callable[[Any], Awaitable[None]]] = [
     objects.object_lifecycle,
@@ -40,4 +40,4 @@ CASES: list[Callable[[Any], Awaitable[None]]] = [
     following.reorg_while_away,
     following.a_cursor_of_another_history,
 ]
-"""Each takes a :class:`chain_conformance.setting.Bench`."""
+"""Each takes a :class:`tests.integration.chain.conformance.setting.Bench`."""

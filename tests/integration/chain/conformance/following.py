@@ -1,6 +1,6 @@
 """Following the events: finality, cursors and reorganisations."""
 
-from tests.integration.chain.chain_conformance.setting import WEB, WORKLOAD, Bench, View, caught_up, fill, replay, until
+from tests.integration.chain.conformance.setting import WEB, WORKLOAD, Bench, View, caught_up, fill, replay, until
 from veil.chain.ports import EMPTY_HEAD, Finality, ObjectApplied, RegistryHead
 from veil.types import Generation
 

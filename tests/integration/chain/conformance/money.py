@@ -5,7 +5,7 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.chain_conformance.setting import PROOF, TERMS, Bench, digest, join, peer, replay
+from tests.integration.chain.conformance.setting import PROOF, TERMS, Bench, digest, join, peer, replay
 from veil.chain.governance.disputes import read_disputes
 from veil.chain.ports import (
     DisputeClosed,

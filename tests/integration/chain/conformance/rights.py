@@ -4,7 +4,7 @@ from dataclasses import replace
 
 import pytest
 
-from tests.integration.chain.chain_conformance.setting import NAMESPACE, SPACE, WEB, WORKLOAD, Bench, join, peer, replay
+from tests.integration.chain.conformance.setting import NAMESPACE, SPACE, WEB, WORKLOAD, Bench, join, peer, replay
 from veil.chain.administration import PAUSE_MAX_S
 from veil.chain.ports import (
     AccessChanged,

@@ -7,7 +7,7 @@ import pytest
 from eth_hash.auto import keccak
 
 from tests.doubles.chain.registry import FAKE_PARTS
-from tests.integration.chain.chain_conformance.setting import DEMAND, NAMESPACE, SPACE, WEB, WORKLOAD, Bench, digest, join, replay
+from tests.integration.chain.conformance.setting import DEMAND, NAMESPACE, SPACE, WEB, WORKLOAD, Bench, digest, join, replay
 from veil.chain.ports import (
     EpochPublished,
     EpochRetired,
