@@ -329,7 +329,7 @@ class NodeSettings:
         0,
     )
     labels: tuple[tuple[str, str], ...] = _setting(
-        "VEIL_NODE_LABELS", "labels that workloads select nodes by: name=value, comma separated", value.labels, ()
+        "VEIL_NODE_LABELS", "up to 16 labels that workloads select nodes by: name=value, comma separated", value.labels, ()
     )
     taints: tuple[tuple[str, str], ...] = _setting(
         "VEIL_NODE_TAINTS",

@@ -12,11 +12,11 @@ _HOST = re.compile(r"(?:\*\.)?[\w.-]+|[0-9A-Fa-f:]+(?:\.[0-9.]+)?")
 
 _EXPORT = re.compile(r"[^:/=]+:/[^=]*")
 
-HOST_PORTS_MAX = 6
-"""Each is a label of the node, and a node has 16."""
+HOST_PORTS_MAX = 32
+"""Ports or ranges. Each takes up to 7 of the 1,024 bytes that the registry takes of a node's info."""
 
-RUNTIMES_MAX = 4
-"""The same."""
+RUNTIMES_MAX = 16
+"""Each takes its name's length of those bytes."""
 
 _RUNTIME_CLASS = re.compile(r"[a-z0-9]([-a-z0-9.]{0,53}[a-z0-9])?")
 

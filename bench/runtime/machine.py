@@ -16,7 +16,8 @@ from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.store.journal import Journal
 from veil.types import Generation, ObjectId, ReplicaKey, SystemClock
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 from veil.wire.placement.rounds import InstanceStatus
 
 SLEEP = ("sleep", "100000")

@@ -5,6 +5,7 @@ back with the present code and one with the old, work together, and then the thi
 machine's processes, rights by who is refused.
 """
 
+import json
 import os
 import shutil
 import signal
@@ -185,6 +186,38 @@ def a_node_is_updated_under_its_containers(new: Cluster, name: str) -> None:
     eventually(lambda: all_replicas(new) == replicas, timeout_s=60, what=f"each of {replicas} once, not {all_replicas(new)}")
 
 
+def the_extensible_form_replaces_no_container(new: Cluster) -> None:
+    """Sixteen long labels need that form and an annex. The workloads keep the sealed parts and demands of the release."""
+    labels = {f"example.org/label-{number}": "v" * 63 for number in range(16)}
+    both = [workload("steady", replicas=3, placement=APART, minReadySeconds=0), workload("closed", confidential=True)]
+    for one in both:
+        one["metadata"]["labels"] = labels
+    refused = apply(new, both[0], check=False)
+    assert (refused.returncode, "--least-version 0.4.0" in refused.stderr) == (1, True), refused.stderr
+    there, templates = running(new.directory), template_generations(new)
+    least = (
+        "policy",
+        "set",
+        "--least-version",
+        "0.4.0",
+        "--keystore",
+        str(new.directory / "admin.key"),
+        *node_dir(new, "node-1"),
+    )
+    eventually(lambda: new.veil(*least, check=False).returncode == 0, timeout_s=60, what="all members say their version")
+    eventually(lambda: apply(new, *both, check=False).returncode == 0, timeout_s=60, what="the node follows the policy")
+    for name in NODES:
+        selected = ("get", "workloads", "-l", f"example.org/label-15={'v' * 63}", "-o", "name")
+        eventually(lambda: len(new.veil(*selected, at=name).stdout.split()) == 2, what=f"{name} selects by the labels")  # noqa: B023
+        assert template_generations(new, name) == templates
+    assert running(new.directory) == there, "the first write in the extensible form replaced a container"
+
+
+def template_generations(cluster: Cluster, node: str = "") -> dict[str, str]:
+    listed = json.loads(cluster.veil("get", "workloads", "-o", "json", at=node).stdout)["items"]
+    return {one["metadata"]["name"]: one["metadata"]["annotations"]["veil.dev/template-generation"] for one in listed}
+
+
 def all_can_be_changed_and_deleted(new: Cluster, kept: Kept) -> None:
     apply(new, workload("steady", replicas=2, placement=APART), workload("closed", replicas=2, confidential=True, says="two"))
     assert "is rolled out" in new.veil("rollout", "status", "workload/closed", "--timeout", "90s").stdout
@@ -212,6 +245,7 @@ def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
     assert watched.looks
     assert not watched.twins, f"ran twice, in so many looks: {watched.twins}"
     a_node_is_updated_under_its_containers(new, "node-3")
+    the_extensible_form_replaces_no_container(new)
     all_can_be_changed_and_deleted(new, kept)
 
 

@@ -25,10 +25,9 @@ from veil.errors import ConfigInvalid
 from veil.identity import Identity, peer_id_text
 from veil.runtime.images.busybox import build_busybox
 from veil.types import Address, Secret
-from veil.wire.codec import encode
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id
-from veil.wire.policy import LeastVersionPolicy
+from veil.wire.policy import NEW_CLUSTER, write_policy
 
 FUNDS_ETHER = 1000
 SUBNETS_FROM = 64
@@ -148,7 +147,7 @@ async def _chain(layout: Layout, record: ClusterRecord, members: list[_Member]) 
     layout.save(record)
     admin = RegistryChain(chain.rpc_url, contract, signer)
     await admin.start()
-    await admin.set_policy(encode(LeastVersionPolicy(terms="hours")))
+    await admin.set_policy(write_policy(NEW_CLUSTER))
     return admin
 
 

@@ -5,7 +5,7 @@ They take part in placement as all others do: whom a round asks follows from the
 
 from collections.abc import Iterable, Iterator
 
-from veil.manifest.marks import has_data
+from veil.manifest.steering import has_data
 from veil.types import Obj
 
 _WITHOUT = {

@@ -1,8 +1,8 @@
 """What of an object's status is anchored with it, for the node that acts next."""
 
-from veil.manifest import git_sources, marks
+from veil.manifest import git_sources, steering
 from veil.manifest.ending import RECORD
-from veil.manifest.marks import PLACES
+from veil.manifest.steering import PLACES
 from veil.types import Obj
 
 RECORDED = {"GitSource": git_sources.RECORDED, "Workload": (RECORD, PLACES), "PersistentVolumeClaim": (PLACES,)}
@@ -12,6 +12,6 @@ RECORDED = {"GitSource": git_sources.RECORDED, "Workload": (RECORD, PLACES), "Pe
 def record_of(obj: Obj) -> Obj:
     """Empty for other kinds, and as long as there is nothing to record."""
     if obj.get("kind") in ("Workload", "PersistentVolumeClaim"):
-        return marks.record_of(obj)
+        return steering.record_of(obj)
     status = obj.get("status") if obj.get("kind") in RECORDED else None
     return {name: status[name] for name in RECORDED["GitSource"] if name in status} if status else {}

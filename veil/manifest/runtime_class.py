@@ -1,15 +1,9 @@
-"""The runtime class that a template asks for, and the label by which nodes that offer it are selected.
-
-A template can be sealed, and who may run it cannot: so the class is in the envelope too, as one more label of its node selector.
-"""
+"""The runtime class that a template asks for, and the label by which nodes that offer it are selected."""
 
 from collections.abc import Mapping
 from typing import Any
 
-from veil.types import GIVEN
-
-LABEL = "veil.dev/runtime."
-"""Before a class's name."""
+from veil.wire.offers import runtime_labels
 
 
 def class_of(template: Mapping[str, Any]) -> str:
@@ -18,6 +12,5 @@ def class_of(template: Mapping[str, Any]) -> str:
 
 
 def selecting(template: Mapping[str, Any]) -> dict[str, str]:
-    """What it adds to the node selector."""
-    name = class_of(template)
-    return {LABEL + name: GIVEN} if name else {}
+    """Returns the label that a node needs for the template's class; none where it asks for no class."""
+    return runtime_labels(class_of(template))

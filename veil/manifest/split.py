@@ -8,17 +8,19 @@ from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
 from veil.manifest.ending import ended
-from veil.manifest.machine_needs import with_needs
-from veil.manifest.marks import mark_of, marked_spec, marks_of, places_of
+from veil.manifest.machine_needs import needs_of
 from veil.manifest.records import record_of
-from veil.manifest.runtime_class import selecting
+from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS
 from veil.manifest.sidecars import lasting
+from veil.manifest.steering import places_of, steered_spec, steering_of
 from veil.manifest.validation.rules import PARSERS, asked
 from veil.manifest.validation.validate import default, identity_of
 from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes
 from veil.types import Obj, ObjectId
-from veil.wire.objects import Body, ContainerResources, Envelope, ObjectKind, Resources, object_id
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Body, Envelope, ObjectKind, Resources, object_id
+from veil.wire.steering import Steering
 
 _FIELDS = {
     "cpu": "cpu_milli",
@@ -26,9 +28,6 @@ _FIELDS = {
     "ephemeral-storage": "disk_bytes",
     "nvidia.com/gpu": "gpu_count",
 }
-
-_DATA = ""
-"""Among the containers' figures the room for a replica's data. No container has that name."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -41,11 +40,11 @@ class ObjectParts:
     name: str
     object_id: ObjectId
     labels: dict[str, str] = field(default_factory=dict)
-    marks: dict[str, str] = field(default_factory=dict)
-    """What stands among the labels of the envelope, and is none (:mod:`veil.manifest.marks`)."""
+    steering: Steering = field(default_factory=Steering)
     replicas: int = 0
     policy: str = ""
     node_selector: dict[str, str] = field(default_factory=dict)
+    runtime_class: str = ""
     tolerations: dict[str, str] = field(default_factory=dict)
     region: str = ""
     anti_affinity: bool = False
@@ -74,7 +73,7 @@ def split(obj: Obj) -> ObjectParts:
             kind=kind, namespace=namespace, name=name, object_id=object_id(namespace, name), labels=labels, template=spec
         )
         if kind == "PersistentVolumeClaim":
-            return replace(parts, marks=mark_of(places_of(obj)))
+            return replace(parts, steering=Steering(places=places_of(obj) or ("",)))
         return replace(parts, record=record_of(obj) or None)
     if "template" not in spec:
         where = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
@@ -90,10 +89,11 @@ def split(obj: Obj) -> ObjectParts:
         name=name,
         object_id=object_id(namespace, name),
         labels=labels,
-        marks=marks_of(spec, ended(obj), places_of(obj)),
+        steering=steering_of(spec, ended(obj), places_of(obj)),
         replicas=spec["replicas"],
         policy=spec["placement"]["policy"],
-        node_selector={**spec["placement"].get("nodeSelector", {}), **selecting(template)},
+        node_selector=spec["placement"].get("nodeSelector", {}),
+        runtime_class=class_of(template),
         tolerations=spec["placement"].get("tolerations", {}),
         region=spec["placement"].get("region", ""),
         anti_affinity=spec["placement"]["antiAffinity"] or spec.get("everyNode", False),
@@ -108,13 +108,7 @@ def _without_figures(template: Obj) -> tuple[Obj, Resources]:
     public: Obj = deepcopy(template)
     figures = {c["name"]: _figures(c.pop("resources", {})) for c in lasting(public)}
     data_bytes = sum(parse_bytes(volume["claim"]["size"]) for volume in template.get("volumes", ()) if "claim" in volume)
-    return public, with_room(with_needs(Resources(containers=figures), template), data_bytes)
-
-
-def with_room(resources: Resources, data_bytes: int) -> Resources:
-    """``resources`` with room for data that stays. Without any memory it would count as a container that says none."""
-    data = {_DATA: ContainerResources(disk_bytes=data_bytes, memory_bytes=1)} if data_bytes else {}
-    return Resources(containers=resources.containers | data)
+    return public, Resources(containers=figures, needs=needs_of(template), data_bytes=data_bytes)
 
 
 def _figures(resources: Obj) -> ContainerResources:
@@ -132,12 +126,11 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
     public = deepcopy(body.spec) if body else {}
     if envelope.kind != "Workload":
         return public
-    marked = marked_spec(envelope.labels)
-    placement: Obj = {"policy": envelope.policy, "antiAffinity": envelope.anti_affinity and not marked.get("everyNode")}
+    placement: Obj = {"policy": envelope.policy, "antiAffinity": envelope.anti_affinity and not envelope.steering.every_node}
     if envelope.region:
         placement["region"] = envelope.region
     known = public.get("template") if template is None else deepcopy(template)
-    selector = {name: value for name, value in envelope.node_selector.items() if name not in selecting(known or {})}
+    selector = {name: value for name, value in envelope.selected_labels.items() if name not in selecting(known or {})}
     if selector:
         placement["nodeSelector"] = selector
     if envelope.vouched_labels:
@@ -146,7 +139,7 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
         placement["tolerations"] = dict(envelope.tolerations)
     spec: Obj = {
         "replicas": envelope.replicas,
-        **marked,
+        **steered_spec(envelope.steering),
         "confidential": bool(envelope.template),
         "placement": placement,
         "strategy": public.get("strategy", dict(DEFAULT_STRATEGY)),

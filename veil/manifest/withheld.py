@@ -6,7 +6,9 @@ from veil.manifest.sidecars import lasting
 from veil.types import Obj
 
 WITHHELD = "veil.dev/withheld"
-"""The annotation that names the parts of an object (template, resources, spec) that this node is not allowed to read."""
+"""The annotation that names the parts of an object (template, resources, spec) that this node is not allowed to read.
+
+``labels`` is there while the node lacks the annex of the object's envelope."""
 
 
 def withheld_from(obj: Obj | None) -> frozenset[str]:

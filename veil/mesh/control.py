@@ -15,7 +15,7 @@ from veil.errors import WireInvalid
 from veil.mesh.messages import SEALED_MAX_BYTES, ProtocolName
 from veil.mesh.ports import METADATA_MAX_BYTES
 from veil.wire.codec import Message, decode, encode
-from veil.wire.objects import Bytes32, UInt
+from veil.wire.scalars import Bytes32, UInt
 
 HEAD_MAX_BYTES = 4 * 1024 * 1024
 """The list of all registered peers and their addresses."""

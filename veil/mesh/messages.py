@@ -12,7 +12,7 @@ from msgspec import Meta
 from veil.mesh.addresses import ADDRESSES_MAX
 from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32, UInt
+from veil.wire.scalars import Bytes32, UInt
 from veil.wire.signed import Signed
 
 SWIM_PROTOCOL = "/veil/swim/1"

@@ -15,7 +15,7 @@ from veil.channel.channel import Channel
 from veil.node.loop import LevelLoop
 from veil.store.projection import Projection
 from veil.types import Address, Generation, ObjectId
-from veil.wire.policy import channel_of, names_channel, read_policy
+from veil.wire.policy import names_channel, read_policy
 
 log = logging.getLogger(__name__)
 
@@ -31,7 +31,7 @@ SETTLE_S = 15.0
 
 @lru_cache(maxsize=2)  # asked for at every change of the chain
 def _channel_named(policy: bytes) -> str:
-    return channel_of(read_policy(policy)) if names_channel(policy) else ""
+    return read_policy(policy).channel_address if names_channel(policy) else ""
 
 
 class ChannelSwitch:

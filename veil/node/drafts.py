@@ -6,7 +6,7 @@ from veil.api.drafts import ImageChange, SettingsChange
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.governance.unsigned import CallToMake, safe_batch
-from veil.errors import InvalidInput, NotFound, Unavailable, WireInvalid
+from veil.errors import InvalidInput, NotFound, Unavailable
 from veil.mesh.ports import Mesh
 from veil.objects.agreed import images_shown
 from veil.objects.assemble import API_VERSION
@@ -14,7 +14,7 @@ from veil.store.projection import Projection
 from veil.types import Address, Obj
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.images import ImageList, manifest_of
-from veil.wire.policy import changed, read_policy, shown
+from veil.wire.policy import changed, read_policy, shown, write_policy
 
 FETCH_TIMEOUT_S = 5.0
 
@@ -60,11 +60,8 @@ class PolicyDrafts:
     def _settings(self, change: SettingsChange) -> tuple[Obj, bytes, bytes]:
         if not change.given:
             raise InvalidInput("nothing to change", hint="name at least one setting")
-        content = encode(changed(read_policy(self._projection.policy()), change.given))
-        try:
-            return shown(read_policy(content)), self._chain.encode("setClusterPolicy", content), b""
-        except WireInvalid as error:
-            raise InvalidInput("a setting is out of its bounds", hint="`veil policy set --help` has them") from error
+        wanted = changed(read_policy(self._projection.policy()), change.given)
+        return shown(wanted), self._chain.encode("setClusterPolicy", write_policy(wanted)), b""
 
     async def _listed(self) -> ImageList:
         """What the registry allows now; nothing for every image."""

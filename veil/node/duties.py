@@ -11,7 +11,6 @@ from veil.agent.machine.own_use import PERIOD_S as OWN_USE_S
 from veil.agent.machine.own_use import OwnUse
 from veil.agent.machine.pressure import PERIOD_S as PRESSURE_S
 from veil.agent.volumes.directories import claims_name
-from veil.manifest.marks import place_of
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
@@ -34,6 +33,7 @@ from veil.placement.rules.eligibility import WORKLOAD
 from veil.services.supervisor import PERIOD_S as SERVICES_S
 from veil.store.envelopes import envelope_of
 from veil.wire.objects import KINDS
+from veil.wire.steering import place_of
 
 log = logging.getLogger(__name__)
 

@@ -5,8 +5,8 @@ from pathlib import Path
 
 from veil.agent.machine.consent import Consent
 from veil.agent.volumes.nfs import NfsMounts
-from veil.manifest.machine_needs import NFS, port_of
 from veil.types import ObjectId
+from veil.wire.needs import MachineNeeds
 
 
 class Grants:
@@ -18,11 +18,12 @@ class Grants:
         self._nfs = nfs
         self._owns = owns
 
-    def has(self, workload: ObjectId, need: str) -> bool:
-        """Whether the workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
-        if need.startswith("/"):
-            return Path(need) in self._paths
-        if need.startswith(NFS):
-            return self._nfs.find(need.removeprefix(NFS)) is not None and self._owns(workload)
+    def has(self, workload: ObjectId, needs: MachineNeeds) -> bool:
+        """True if the workload would have here all that it asks of the machine."""
+        if not all(Path(path) in self._paths for path in needs.directories):
+            return False
+        if any(self._nfs.find(export) is None for export in needs.nfs):
+            return False
         shared = {"hostNetwork": self._consent.network, "hostPID": self._consent.pid, "hostIPC": self._consent.ipc}
-        return self._owns(workload) or shared.get(need, False) or self._consent.gives(port_of(need))
+        is_given = all(shared[name] for name in needs.shared) and all(self._consent.gives(port) for port, _ in needs.ports)
+        return (is_given and not needs.nfs) or self._owns(workload)

@@ -11,6 +11,7 @@ from msgspec import structs
 
 from veil import __version__
 from veil.chain.ports import Registry
+from veil.errors import ConfigInvalid, LimitExceeded
 from veil.identity import Identity, cluster_id, peer_id_text
 from veil.mesh.addresses import ADDRESSES_MAX, leads_away
 from veil.mesh.ports import Mesh
@@ -20,9 +21,13 @@ from veil.store.journal import Journal
 from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES, NodeRow
 from veil.types import Address, ClusterId, PeerId
-from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo
+from veil.wire.codec import Message, decode, encode
+from veil.wire.forms import RAISE_LEAST_VERSION
+from veil.wire.nodes import NodeInfo, node_info_form
+from veil.wire.offers import NodeOffers
+from veil.wire.policy import reads_extensible
 from veil.wire.presence import Dialled, PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees
+from veil.wire.scalars import LABELS_MAX
 from veil.wire.signed import sign
 
 log = logging.getLogger(__name__)
@@ -50,6 +55,7 @@ class Introduction:
     name: str
     labels: dict[str, str] = field(default_factory=dict)
     taints: dict[str, str] = field(default_factory=dict)
+    offers: NodeOffers = field(default_factory=NodeOffers)
     agreed: Callable[[], bytes] = bytes
     """Returns which policy the node applies."""
     abstains: Callable[[], int] = int
@@ -82,6 +88,12 @@ class Membership:
         introduction: Introduction,
         where: MeshAddresses,
     ) -> None:
+        """Raises ConfigInvalid for more labels than other nodes read."""
+        if len(labels := introduction.labels) > LABELS_MAX:
+            raise ConfigInvalid(
+                f"this node has {len(labels)} labels, LABELS_MAX is {LABELS_MAX}: {', '.join(labels)}",
+                hint="take some out of VEIL_NODE_LABELS",
+            )
         self._identity = identity
         self._name = introduction.name
         self._chain = chain
@@ -90,6 +102,7 @@ class Membership:
         self._journal = journal
         self._addresses = where.addresses
         self._labels = introduction.labels
+        self._offers = introduction.offers
         self._taints = introduction.taints
         self._claims = claims
         self._bootstrap = where.bootstrap
@@ -127,7 +140,7 @@ class Membership:
         row = self._projection.node(self._identity.peer_id)
         if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable:
             return
-        info = self._info(row.info.sequence if row.info else 0)
+        info = decode(encode(self._form(self._info(row.info.sequence if row.info else 0))), NodeInfo)
         if row.info is not None and _content(row.info) == _content(info):
             return
         last, at_s = self._published
@@ -136,9 +149,20 @@ class Membership:
             return
         self._journal.counters.raise_to(SEQUENCE, info.sequence - 1)
         info = structs.replace(info, sequence=self._journal.counters.next(SEQUENCE))
-        await self._chain.publish_node_info(self._identity.peer_id, encode(sign(self._identity, self._chain.cluster, info)))
+        signed = sign(self._identity, self._chain.cluster, self._form(info))
+        await self._chain.publish_node_info(self._identity.peer_id, encode(signed))
         self._published = (info, now_s)
         log.info("published addresses and journals, sequence %d", info.sequence)
+
+    def _form(self, info: NodeInfo) -> Message:
+        """Returns ``info`` in the form that the cluster reads. Raises ConfigInvalid, with the remedy in its message."""
+        extensible = reads_extensible(self._projection.policy())
+        try:
+            return node_info_form(info, extensible=extensible)
+        except LimitExceeded as error:
+            less = "take some out of VEIL_NODE_LABELS, VEIL_HOST_PORTS or VEIL_RUNTIMES"
+            remedy = less if extensible else f"{less}, or {RAISE_LEAST_VERSION}"
+            raise ConfigInvalid(f"this node cannot publish its addresses: {error.message}: {remedy}") from error
 
     def _info(self, last_sequence: int) -> NodeInfo:
         """What the registry should say now."""
@@ -150,6 +174,8 @@ class Membership:
             labels=self._labels,
             taints=self._taints,
             journals=self._claims.wanted(),
+            hostname=self._name,
+            offers=self._offers,
         )
 
 

@@ -12,21 +12,10 @@ from veil.placement.ports import Asker
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
-from veil.store.transcripts import TRANSCRIPT_RETENTION_S
 from veil.types import ObjectId, PeerId, Term
-from veil.wire.nodes import KeyEpoch, Profile
-from veil.wire.objects import KINDS
-from veil.wire.policy import (
-    ClusterPolicy,
-    Release,
-    asking_of,
-    channel_of,
-    finality_of,
-    least_version_of,
-    read_policy,
-    release_of,
-    version_text,
-)
+from veil.wire.nodes import KeyEpoch
+from veil.wire.objects import KINDS, Envelope
+from veil.wire.policy import ClusterPolicy, least_version_in, read_policy, release_of, version_text
 
 log = logging.getLogger(__name__)
 
@@ -34,13 +23,20 @@ ASK_FREELY = "ASK_FREELY"
 """The registry's role of accounts whose workloads may ask any node alone, and as often as they like."""
 
 
+_DEFAULTS = ClusterPolicy()
+
+
 @lru_cache(maxsize=2)
-def _read_once(policy: bytes) -> ClusterPolicy:
-    """Placement asks again and again, and it hardly ever changes. Raises WireInvalid for one that is not for this version."""
-    found = read_policy(policy)
-    if (least := least_version_of(found)) > release_of(__version__):
-        raise WireInvalid(f"it is for nodes of veil {version_text(least)} and later, this one is {__version__}")
-    return found
+def _read_once(policy: bytes) -> ClusterPolicy | None:
+    """Returns the policy; None for one that is not for this version. Placement asks often, and it hardly ever changes."""
+    if (least := least_version_in(policy)) > release_of(__version__):
+        log.warning("the cluster is for veil %s and later, this node is %s: update it", version_text(least), __version__)
+        return None
+    try:
+        return read_policy(policy)
+    except WireInvalid as error:
+        log.warning("the cluster's policy cannot be read: %s", error)
+        return None
 
 
 class NodeView:
@@ -87,46 +83,21 @@ class NodeView:
     def key_epoch(self) -> KeyEpoch | None:
         return self._key_epoch()
 
-    def profile(self) -> Profile | None:
-        policy = self._policy()
-        return policy.profile if policy is not None else None
+    def policy(self) -> ClusterPolicy:
+        return _read_once(self._projection.policy()) or _DEFAULTS
 
-    def least_version(self) -> Release:
-        return least_version_of(self._policy() or ClusterPolicy())
+    def reads_policy(self) -> bool:
+        return _read_once(self._projection.policy()) is not None
 
-    def finality_agreed(self) -> str:
-        return finality_of(self._policy() or ClusterPolicy())
-
-    def has_channel(self) -> bool:
-        return bool(channel_of(self._policy() or ClusterPolicy()))
-
-    def decisions_per_candidate(self) -> int:
-        return (self._policy() or ClusterPolicy()).decisions_per_candidate
+    def with_annex(self, envelope: Envelope) -> Envelope:
+        return self._projection.with_annex(envelope)
 
     def decision_limit(self, object_id: ObjectId) -> int:
         return self._projection.decision_limit(object_id[:16])
 
-    def min_candidates(self) -> int:
-        return asking_of(self._policy() or ClusterPolicy()).min_candidates
-
-    def replicas_per_hour(self) -> int:
-        return asking_of(self._policy() or ClusterPolicy()).replicas_per_hour
-
     def asker(self, object_id: ObjectId) -> Asker:
         accounts = self.access.owners(object_id[:16])
         return Asker(accounts, free=not accounts.isdisjoint(self._projection.roles().get(role_id(ASK_FREELY), ())))
-
-    def transcript_retention_s(self) -> int:
-        """How long transcripts are kept, by the cluster's policy; the default while that cannot be read."""
-        policy = self._policy()
-        return policy.transcript_retention_s if policy is not None else TRANSCRIPT_RETENTION_S
-
-    def _policy(self) -> ClusterPolicy | None:
-        try:
-            return _read_once(self._projection.policy())
-        except WireInvalid as error:
-            log.warning("the cluster's policy cannot be read: %s", error)
-            return None
 
     def names(self, workload: ObjectId) -> tuple[str, str]:
         """Of its namespace, and its own; empty while the registry does not have it."""

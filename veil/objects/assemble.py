@@ -8,11 +8,10 @@ Kubernetes has no field for it.
 import uuid
 from collections.abc import Sequence
 
-from veil.manifest.ending import RECORD
-from veil.manifest.marks import PLACES, marked_places, marked_record, without_marks
 from veil.manifest.records import RECORDED
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.split import join
+from veil.manifest.steering import steered_status
 from veil.manifest.withheld import WITHHELD
 from veil.objects.canonical import plain_lists
 from veil.rollout.names import TEMPLATE_GENERATION
@@ -45,11 +44,12 @@ def assemble(
 ) -> Obj:
     """The object of a projection's row. ``template`` is the opened sealed one, ``record`` what was applied from a GitSource.
 
-    What is None is not known here.
+    What is None is not known here. ``envelope`` has the lists of its annex in it, and names an annex only while that is missing.
     """
     spec = plain_lists(envelope.kind, join(envelope, body, resources, (template.spec.get("template") if template else None)))
     applied = record.spec if record else None
-    return with_spec(row, envelope, spec, live, withheld=_withheld(envelope, spec, resources), record=applied)
+    withheld = _withheld(envelope, spec, resources) + (["labels"] if envelope.annex else [])
+    return with_spec(row, envelope, spec, live, withheld=withheld, record=applied)
 
 
 def with_spec(
@@ -66,8 +66,8 @@ def with_spec(
     metadata: Obj = local | {"name": envelope.name, "uid": uid, "generation": row.generation}
     if envelope.kind != "Namespace":
         metadata["namespace"] = envelope.namespace
-    if labels := without_marks(envelope.labels):
-        metadata["labels"] = labels
+    if envelope.labels:
+        metadata["labels"] = dict(envelope.labels)
     own = {}
     if withheld:
         own[WITHHELD] = ",".join(withheld)
@@ -79,8 +79,7 @@ def with_spec(
     if envelope.kind == "Namespace":
         status["owner"] = row.owner
     if envelope.kind in ("Workload", "PersistentVolumeClaim"):
-        ended, places = marked_record(envelope.labels), marked_places(envelope.labels)
-        record = ({RECORD: ended.shown()} if ended else {}) | ({PLACES: list(places)} if places and any(places) else {})
+        record = steered_status(envelope.steering)
     if record is not None:
         status = {key: value for key, value in status.items() if key not in RECORDED.get(envelope.kind, ())} | record
     return obj | ({"status": status} if status else {})

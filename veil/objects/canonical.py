@@ -58,7 +58,7 @@ def make_envelope(
         namespace=parts.namespace,
         name=parts.name,
         uid=uid,
-        labels=parts.labels | parts.marks,
+        labels=parts.labels,
         replicas=parts.replicas,
         policy=parts.policy,
         node_selector=parts.node_selector,
@@ -69,4 +69,6 @@ def make_envelope(
         body=body,
         resources=resources,
         template=template,
+        runtime_class=parts.runtime_class,
+        steering=parts.steering,
     )

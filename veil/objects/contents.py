@@ -3,12 +3,12 @@
 from collections.abc import Iterable, Mapping
 from typing import Any
 
-from veil.errors import Forbidden, MeshUnavailable, NotFound
+from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.types import Digest, PeerId, Secret
 from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, Body, Envelope, Resources, SealedPart
+from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedPart
 from veil.wire.sealed import home_key, open_part
 
 FETCH_TIMEOUT_S = 5.0
@@ -35,7 +35,7 @@ class Contents:
             return None
         digest = Digest(envelope.body)
         if digest not in self._bodies:
-            self._bodies[digest] = decode(await self._fetch(digest), Body, max_bytes=BODY_MAX_BYTES)
+            self._bodies[digest] = decode(await _fetch(self._mesh, digest), Body, max_bytes=BODY_MAX_BYTES)
             _bound(self._bodies)
         return self._bodies[digest]
 
@@ -98,13 +98,24 @@ class Contents:
         return self._parts[digest]
 
     async def _sealed(self, digest: Digest) -> SealedPart:
-        return decode(await self._fetch(digest), SealedPart, max_bytes=SEALED_MAX_BYTES)
+        return decode(await _fetch(self._mesh, digest), SealedPart, max_bytes=SEALED_MAX_BYTES)
 
-    async def _fetch(self, digest: Digest) -> bytes:
-        try:
-            return await self._mesh.get(digest, deadline_s=FETCH_TIMEOUT_S)
-        except NotFound as error:
-            raise MeshUnavailable(f"no reachable member has content {digest.hex()[:16]}") from error
+
+async def fetch_annex(mesh: Mesh, envelope: Envelope) -> Annex | None:
+    """Returns the annex that ``envelope`` names; None where it names none. Raises MeshUnavailable, Untrusted."""
+    if not envelope.annex:
+        return None
+    annex = decode(await _fetch(mesh, Digest(envelope.annex)), Annex, max_bytes=BODY_MAX_BYTES)
+    if annex.object_id != envelope.object_id:
+        raise Untrusted(f"the annex that {envelope.kind} {envelope.name} names is that of another object")
+    return annex
+
+
+async def _fetch(mesh: Mesh, digest: Digest) -> bytes:
+    try:
+        return await mesh.get(digest, deadline_s=FETCH_TIMEOUT_S)
+    except NotFound as error:
+        raise MeshUnavailable(f"no reachable member has content {digest.hex()[:16]}") from error
 
 
 def _bound(cache: dict[Digest, Any]) -> None:

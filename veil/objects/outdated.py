@@ -1,16 +1,18 @@
-"""What earlier versions of GitSources named: every applied commit anchors new sealed parts, and nobody reads the old ones.
+"""Contents that objects named before: sealed parts that only home nodes read, and annexes. No node reads the old ones.
 
 Each member forgets its own copies. It waits a while, for nodes that are behind the chain and for blocks that are taken back.
 """
 
-from veil.errors import NotFound, Unavailable, Untrusted
-from veil.manifest.schemas import HOMES_KINDS
+from contextlib import suppress
+
+from veil.errors import NotFound, Unavailable, Untrusted, WireInvalid
+from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
 from veil.mesh.ports import Mesh
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.types import Clock, Digest, ObjectId
 from veil.wire.codec import decode
-from veil.wire.objects import KINDS, SealedPart
+from veil.wire.objects import KINDS, Annex, SealedPart
 
 KEPT_S = 600.0
 
@@ -28,9 +30,10 @@ class Outdated:
 
     def _look(self) -> None:
         named: dict[Digest, ObjectId] = {}
-        for row in (row for kind in HOMES_KINDS for row in self._projection.objects(KINDS[kind])):
+        for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
             if envelope := envelope_of(row):
-                named |= {Digest(digest): row.object_id for digest in (envelope.resources, envelope.template) if digest}
+                sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
+                named |= {Digest(digest): row.object_id for digest in (*sealed, envelope.annex) if digest}
         now_s = self._clock.monotonic_s()
         self._since |= {digest: (of, now_s) for digest, of in self._named.items() if digest not in named}
         self._since = {digest: since for digest, since in self._since.items() if digest not in named}
@@ -48,7 +51,10 @@ class Outdated:
         if not await self._mesh.has(digest):
             return False
         try:
-            part = decode(await self._mesh.get(digest), SealedPart)
+            content = await self._mesh.get(digest)
+            with suppress(WireInvalid):
+                return decode(content, Annex).object_id == of
+            part = decode(content, SealedPart)
         except (NotFound, Unavailable, Untrusted):
             return False
         return part.object_id == of and not part.shares

@@ -19,7 +19,7 @@ from veil.mesh.ports import Member, Mesh
 from veil.objects import revisions, volume_claims
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.objects.assemble import assemble
-from veil.objects.contents import Contents
+from veil.objects.contents import Contents, fetch_annex
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
 from veil.store.envelopes import envelope_of
@@ -133,6 +133,8 @@ class ChainReader:
                     if kind == "Workload":
                         revisions.forget(self._store, *key)
                         volume_claims.forget(self._store, *key)
+        for digest in self._projection.annexes.keys() - {envelope.annex for _, envelope in rows}:
+            del self._projection.annexes[digest]
         known = {row.object_id for row, _ in rows}
         self._done = {of: done for of, done in self._done.items() if of in known}
 
@@ -154,7 +156,8 @@ class ChainReader:
 
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """What is shown of an object changes with this, and not otherwise."""
-        return (row.generation, row.template_generation, row.envelope, self._contents.is_lent(envelope), *self._homes(row))
+        lent, lacked = self._contents.is_lent(envelope), self._projection.with_annex(envelope).annex
+        return (row.generation, row.template_generation, row.envelope, lent, lacked, *self._homes(row))
 
     def _homes(self, row: ObjectRow) -> list[str]:
         """Of a Namespace, the home nodes that the registry names, which may be others than its object wishes."""
@@ -165,6 +168,9 @@ class ChainReader:
     async def _fetch(self, row: ObjectRow, envelope: Envelope) -> _Parts:
         body, resources, template, record, complete = None, None, None, None, True
         try:
+            if (annex := await fetch_annex(self._mesh, envelope)) is not None:
+                self._projection.annexes[envelope.annex] = annex
+                envelope = envelope.with_annex(annex)
             body = await self._contents.body(envelope)
             resources = await self._contents.resources(envelope)
             template = await self._contents.template(envelope)

@@ -1,4 +1,4 @@
-"""The copies of what the envelopes of workloads and GitSources name: bodies, sealed parts and demands.
+"""The copies of what envelopes name: bodies, annexes, sealed parts and demands.
 
 The writer makes them. When members were away, or went away with theirs, a home node makes others, the first that is alive; and
 while there are not enough members for them, the workload's condition ``UnderReplicated`` says so.
@@ -7,7 +7,7 @@ while there are not enough members for them, the workload's condition ``UnderRep
 from collections.abc import Iterable
 from typing import Any
 
-from veil.manifest.schemas import HOMES_KINDS
+from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.outdated import Outdated
@@ -45,9 +45,9 @@ class Replication:
         self._outdated = Outdated(mesh, projection, clock)
 
     async def sync(self) -> None:
-        """One look at every workload and GitSource whose turn it is here."""
+        """One look at every object whose turn it is here."""
         epochs = [one.epoch for one in self._projection.epochs()]
-        rows = [row for kind in ("Workload", *HOMES_KINDS) for row in self._projection.objects(KINDS[kind])]
+        rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
         mine: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
         for row in rows:
             envelope = envelope_of(row)
@@ -64,7 +64,10 @@ class Replication:
         await self._outdated.sync()
 
     def _digests(self, row: ObjectRow, envelope: Envelope, epochs: Iterable[Epoch]) -> set[Digest]:
-        found = [envelope.body, envelope.resources, envelope.template]
+        found = [
+            envelope.annex,
+            *((envelope.body, envelope.resources, envelope.template) if envelope.kind != "Namespace" else ()),
+        ]
         for epoch in epochs:
             demand = self._projection.object(KINDS["Demand"], demand_id(row.object_id, epoch))
             if demand is not None:

@@ -19,7 +19,8 @@ from veil.manifest.references import Objects
 from veil.manifest.split import ObjectParts
 from veil.objects.padded import DemandPads, make_padded
 from veil.types import Digest, Epoch, ObjectId, PeerId, Secret
-from veil.wire.codec import encode, sha256
+from veil.wire.codec import decode, encode, sha256
+from veil.wire.forms import write_resources
 from veil.wire.objects import BODY_MAX_BYTES, Body, Demand, Resources, SealedPart
 from veil.wire.sealed import PAD_BYTES, make_part, new_content_key
 
@@ -64,14 +65,18 @@ class Sealed:
         return sha256(self.template) if self.template is not None else Digest(b"")
 
 
-async def seal_parts(parts: ObjectParts, keys: EpochKeys, homes: Sequence[PeerId], objects: Objects | None = None) -> Sealed:
+async def seal_parts(
+    parts: ObjectParts, keys: EpochKeys, homes: Sequence[PeerId], objects: Objects | None = None, *, extensible: bool = False
+) -> Sealed:
     """Seal and encrypt a Workload's parts; ``objects`` are the contents that its template names.
+
+    ``extensible``: see :mod:`veil.wire.forms`. The demand is made of the figures as a winner will read them from that form.
 
     Raises LimitExceeded for what is too large or a demand that cannot be encoded, FheUnavailable.
     """
     assert parts.resources is not None
-    key = new_content_key()
-    resources = encode(seal_piece(encode(parts.resources), "resources", parts.object_id, keys, homes, key))
+    key, figures = new_content_key(), write_resources(parts.resources, extensible=extensible)
+    resources = encode(seal_piece(figures, "resources", parts.object_id, keys, homes, key))
     template = None
     if parts.template is not None:
         beside = {"objects": objects, "images": parts.images}
@@ -85,7 +90,7 @@ async def seal_parts(parts: ObjectParts, keys: EpochKeys, homes: Sequence[PeerId
         template = encode(seal_piece(plaintext, "template", parts.object_id, keys, homes, new_content_key()))
     demand = None
     try:
-        demand = await encrypt_demand(parts.resources, parts.object_id, keys, sha256(resources), key)
+        demand = await encrypt_demand(decode(figures, Resources), parts.object_id, keys, sha256(resources), key)
     except FheUnavailable as error:
         if not keys.encryptor.pads_demands:
             raise

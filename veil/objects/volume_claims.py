@@ -8,11 +8,12 @@ from functools import lru_cache
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.statefulsets import claim_name
 from veil.manifest.kubernetes.volume_claims import KIND, LOCAL, asked_of, named_claims, size_of
-from veil.manifest.marks import PLACES, common_place, place_of, places_of
 from veil.manifest.split import ObjectParts
+from veil.manifest.steering import PLACES, common_place, places_of
 from veil.manifest.values.quantity import parse_bytes
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
+from veil.wire.steering import place_of, same_place
 
 
 def belongs_to_a_workload(obj: Obj) -> bool:
@@ -81,7 +82,7 @@ def shown(claim: Obj, store: ObjectStore) -> Obj:
     place = next(iter(places_of(claim)), "")
     if not place or not claim["spec"]:
         return {**claim, "status": {"phase": "Bound" if place else "Pending"}}
-    node = next((node["metadata"]["name"] for node in store.list("Node") if _place(node) == place), "")
+    node = next((node["metadata"]["name"] for node in store.list("Node") if same_place(_place(node), place)), "")
     modes, size = claim["spec"].get("accessModes") or ["ReadWriteOnce"], size_of(claim["spec"])
     status = {"phase": "Bound", "accessModes": modes, "capacity": {"storage": size}, "veilNode": node}
     return {**claim, "status": status}

@@ -12,6 +12,8 @@ import uuid
 from collections.abc import Awaitable, Callable, Iterable, Sequence
 from dataclasses import replace
 
+from msgspec import structs
+
 from veil.chain.ports import NodeStatus, Objects, Registry
 from veil.channel.remarks import remark
 from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotFound, Refused, Unavailable, VeilError
@@ -22,7 +24,7 @@ from veil.manifest.references import Objects as Contents
 from veil.manifest.references import gathered
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.sidecars import lasting
-from veil.manifest.split import ObjectParts, with_room
+from veil.manifest.split import ObjectParts
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects import volume_claims
@@ -31,6 +33,7 @@ from veil.objects.assemble import with_spec
 from veil.objects.canonical import Admitted, make_envelope
 from veil.objects.copies import Copies
 from veil.objects.demands import Demands
+from veil.objects.enveloping import Enveloping
 from veil.objects.namespaces import Namespaces
 from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
@@ -40,7 +43,7 @@ from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, Random, SystemRandom
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, DemandEnvelope, Envelope, encode_envelope, object_id
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, object_id
 
 log = logging.getLogger(__name__)
 
@@ -85,6 +88,7 @@ class ChainWriter:
         self._random = random or SystemRandom()
         self._announcing = Announcing(mesh, chain, concerned=concerned)
         self._namespaces = Namespaces(chain, projection)
+        self._enveloping = Enveloping(projection, mesh, self._random)
         self.copies = Copies(mesh, self._random)
         """For the node's loop that completes them."""
         self._sight = Sight(chain, projection, silence_s=silence_max_s)
@@ -108,9 +112,9 @@ class ChainWriter:
             wanted = self._with_defaults(wanted, live)
             self._namespaces.check(wanted.spec)
         what = f"{wanted.parts.kind} {_named(wanted.parts.namespace, wanted.parts.name)}"
-        kind, row = KINDS[wanted.parts.kind], self._row(wanted.parts, live)
-        before = decode(row.envelope, Envelope) if row else None
+        kind, (row, before) = KINDS[wanted.parts.kind], self._before(wanted.parts, live)
         with unsent(what):
+            self._enveloping.check(wanted, live)
             wanted = await self._with_builds(wanted, live, before)
             parts, spec = wanted.parts, wanted.spec
             self._announcing.tell(parts.object_id)
@@ -119,9 +123,9 @@ class ChainWriter:
             sealed = await self._seal(wanted, live, before, homes)
             body = _encode_body(parts.body)
             private = seal_for_homes(parts, homes) if parts.kind in HOMES_KINDS else None
-            envelope = self._envelope(parts, before, sealed or private, body)
-            data = encode_envelope(envelope)
-            contents = [*([body] if body else []), *(sealed.contents if sealed else []), *(private.contents if private else [])]
+            secret = sealed or private
+            data, annex = await self._enveloping.write(self._envelope(parts, before, secret, body), before)
+            contents = [*filter(None, (body, annex)), *(secret.contents if secret else [])]
             await self.copies.keep(contents, homes)
         expected = row.generation if row else Generation(0)
         finalizers = finalizer.BIT if parts.kind == "GitSource" and finalizer.is_held(spec) else 0
@@ -134,6 +138,7 @@ class ChainWriter:
         seen = await self._await_generation(what, wanted, generation, sealed if demanded else None)
         log.info("anchored %s, generation %d", what, generation)
         withheld = ["resources"] if sealed is None and "resources" in withheld_from(live) else []
+        envelope = decode(data, Envelope).with_annex(decode(annex, Annex)) if annex else decode(data, Envelope)
         return with_spec(replace(seen, generation=generation), envelope, spec, live, withheld=withheld, record=parts.record)
 
     async def _anchor(
@@ -217,9 +222,13 @@ class ChainWriter:
         row = self._projection.node(peer)
         return row is not None and row.status == wanted
 
-    def _row(self, parts: ObjectParts, live: Obj | None) -> ObjectRow | None:
-        """The object as the chain has it. Raises Conflict when the caller decided on another state than that."""
+    def _before(self, parts: ObjectParts, live: Obj | None) -> tuple[ObjectRow | None, Envelope | None]:
+        """Returns the object as the chain has it.
+
+        Raises WireInvalid when this version cannot read it, Conflict when the caller decided on another state than that.
+        """
         row = self._projection.object(KINDS[parts.kind], parts.object_id)
+        envelope = decode(row.envelope, Envelope) if row else None
         what = f"{parts.kind} {_named(parts.namespace, parts.name)}"
         seen = live["metadata"].get("generation", 0) if live else 0
         if (row.generation if row else 0) != seen:
@@ -227,7 +236,7 @@ class ChainWriter:
                 f"{what} is at generation {row.generation if row else 0} on the chain, this node shows {seen}",
                 hint="somebody else changed it: try again in a moment",
             )
-        return row
+        return row, envelope
 
     async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Sequence[PeerId]) -> Sealed | None:
         """The secret parts sealed anew; None when there are none, or those of before still hold."""
@@ -241,10 +250,9 @@ class ChainWriter:
                 "there is no active key epoch, so the resources cannot be sealed: nothing was sent",
                 hint="an administrator publishes one with `veil key ceremony`; on a new cluster wait until it is ready",
             )
-        parts = replace(
-            wanted.parts, resources=with_room(wanted.parts.resources, volume_claims.room_bytes(wanted.parts, self._store))
-        )
-        return await seal_parts(parts, keys, homes, self._contents(parts))
+        data_bytes = volume_claims.room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
+        parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes))
+        return await seal_parts(parts, keys, homes, self._contents(parts), extensible=self._enveloping.extensible)
 
     def _contents(self, parts: ObjectParts) -> Contents:
         """Of the objects that a sealed template names."""

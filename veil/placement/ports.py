@@ -13,9 +13,10 @@ from veil.objects.padded import LatePads
 from veil.store.journal import Binding, SpentRound
 from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.types import Address, Digest, Epoch, Figures, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Term
-from veil.wire.nodes import KeyEpoch, Profile
+from veil.wire.nodes import KeyEpoch
+from veil.wire.objects import Envelope
 from veil.wire.placement.rounds import AnyBound, InstanceStatus
-from veil.wire.policy import Release
+from veil.wire.policy import ClusterPolicy
 
 
 @dataclass(frozen=True, slots=True)
@@ -74,37 +75,20 @@ class ClusterView(Protocol):
         """The epoch that this node works with; None while the chain has none or its material is not here."""
         ...
 
-    def profile(self) -> Profile | None:
-        """Of placement rounds, by the cluster's policy; None when that cannot be read."""
+    def policy(self) -> ClusterPolicy:
+        """Returns the cluster's policy; the defaults while this node cannot read it."""
         ...
 
-    def least_version(self) -> Release:
-        """The least version whose nodes take part in placement, by the cluster's policy; zeros for any."""
+    def reads_policy(self) -> bool:
+        """True unless the policy is for later versions, or unreadable: then this node takes no part in rounds."""
         ...
 
-    def finality_agreed(self) -> str:
-        """How deep a placement must be before its replica starts, by the cluster's policy; empty for this node's own setting."""
-        ...
-
-    def has_channel(self) -> bool:
-        """Whether the cluster's policy names a state channel: then two coordinators can bind a replica ahead of its append."""
-        ...
-
-    def decisions_per_candidate(self) -> int:
-        """What the cluster's policy allows of one key epoch; the default while it cannot be read."""
+    def with_annex(self, envelope: Envelope) -> Envelope:
+        """Returns ``envelope`` with the lists of its annex; unchanged while this node lacks that."""
         ...
 
     def decision_limit(self, object_id: ObjectId) -> int:
         """What the registry allows of one key epoch to all workloads of the object's namespace together; 0 for no limit."""
-        ...
-
-    def min_candidates(self) -> int:
-        """Strangers' nodes that a workload has to select, if it selects any and has no leave
-        (:mod:`veil.placement.rules.company`)."""
-        ...
-
-    def replicas_per_hour(self) -> int:
-        """Replicas of a namespace that strangers' nodes decide about in an hour; 0 for any number."""
         ...
 
     def asker(self, object_id: ObjectId) -> Asker:

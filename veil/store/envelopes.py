@@ -10,13 +10,10 @@ from functools import lru_cache
 from veil.errors import WireInvalid
 from veil.store.rows import ObjectRow
 from veil.types import ObjectId
-from veil.wire.codec import decode
 from veil.wire.names import is_label, is_name_of
-from veil.wire.objects import KINDS, Envelope, object_id
+from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, read_envelope
 
 log = logging.getLogger(__name__)
-
-ENVELOPES_REMEMBERED = 16384
 
 
 def envelope_of(row: ObjectRow) -> Envelope | None:
@@ -27,12 +24,11 @@ def envelope_of(row: ObjectRow) -> Envelope | None:
 @lru_cache(maxsize=ENVELOPES_REMEMBERED)
 def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
     try:
-        envelope = decode(data, Envelope)
+        envelope = read_envelope(data)
     except WireInvalid as error:
         log.warning("object %s is ignored: %s", of.hex()[:16], error.message)
         return None
-    named = object_id(envelope.name, "") if envelope.kind == "Namespace" else object_id(envelope.namespace, envelope.name)
-    if KINDS[envelope.kind] != kind or named != of or (envelope.kind == "Namespace" and envelope.namespace):
+    if KINDS[envelope.kind] != kind or envelope.object_id != of or (envelope.kind == "Namespace" and envelope.namespace):
         log.warning("object %s is ignored: its envelope is that of another object", of.hex()[:16])
         return None
     if not is_name_of(envelope.kind, envelope.name) or not (envelope.kind == "Namespace" or is_label(envelope.namespace)):

@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any, TypeVar
 
+from veil import __version__
 from veil.errors import DeadlineExceeded
 from veil.store.ahead import Ahead, Key
 from veil.store.collector import collector_paused
@@ -41,6 +42,8 @@ from veil.store.tables import (
 )
 from veil.store.writer import Writer, block_from, namespace_from, node_from, object_from
 from veil.types import Address, ClusterId, Digest, ObjectId, PeerId, Term
+from veil.wire.objects import Annex, Envelope
+from veil.wire.policy import STRICT_SINCE, least_version_in, release_of
 
 LATEST = "latest"
 
@@ -69,6 +72,8 @@ class Projection:
         self._subscribers: list[Callable[[], None]] = []
         self._objects: dict[Key, ObjectRow] = {}
         self._ahead = Ahead()
+        self.annexes: dict[bytes, Annex] = {}
+        """The annexes that envelopes name, by digest, as far as :class:`veil.objects.reader.ChainReader` has fetched them."""
         self._tip: BlockRow | None = None
         self._known: dict[str, dict[Any, Any]] = {}
         """What was read of each table since it last changed."""
@@ -76,15 +81,28 @@ class Projection:
         self._load()
 
     def _claim(self) -> None:
-        row = self._database.execute("SELECT value FROM meta WHERE name='cluster'").fetchone()
-        if row is not None and row[0] == self.cluster:
+        meta = dict(self._database.execute("SELECT name, value FROM meta WHERE name IN ('cluster', 'version')").fetchall())
+        if meta == {"cluster": self.cluster, "version": __version__}:
             return
         with transaction(self._database) as database:
-            if row is not None:
-                logger.warning("store.db belongs to another cluster: emptied")
+            if meta and (why := self._why_unusable(meta["cluster"], meta.get("version", ""))):
+                logger.warning("store.db %s: emptied", why)
                 for name in ("meta", "finality", "undo", "api_objects", *TABLES):
                     database.execute(f"DELETE FROM {name}")  # noqa: S608
-            database.execute("INSERT INTO meta VALUES ('cluster', ?)", (self.cluster,))
+            database.executemany(
+                "INSERT OR REPLACE INTO meta VALUES (?, ?)", (("cluster", self.cluster), ("version", __version__))
+            )
+
+    def _why_unusable(self, cluster: bytes, version: str) -> str:
+        """Returns why the rows that ``version`` wrote cannot be used; empty if they can. Versions up to 0.3.0 left no name.
+
+        A program that was too old for its cluster dropped node infos, and counted envelopes as templates that were none.
+        """
+        if cluster != self.cluster:
+            return "belongs to another cluster"
+        policy = self._tables.read(POLICY, 1)
+        is_too_old = policy is not None and least_version_in(policy[1]) > max(release_of(version), STRICT_SINCE)
+        return "was written by a version that was too old for the cluster" if is_too_old else ""
 
     def _load(self) -> None:
         self._objects = {(row[0], row[1]): object_from(row) for row in self._tables.scan(OBJECTS)}
@@ -170,6 +188,11 @@ class Projection:
             end()
 
     # objects
+
+    def with_annex(self, envelope: Envelope) -> Envelope:
+        """Returns ``envelope`` with the lists of its annex; unchanged while this node lacks that."""
+        annex = self.annexes.get(envelope.annex)
+        return envelope if annex is None else envelope.with_annex(annex)
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
         """As it counts now: as the chain has it, or ahead of that."""

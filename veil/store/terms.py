@@ -1,6 +1,6 @@
 """Which term a block is in: for one term a shard keeps its coordinators. Every reader of the chain has to find the same one.
 
-Where the cluster's policy says so (:class:`veil.wire.policy.HourlyPolicy`) a term is an hour of the chain's time. Elsewhere it is
+Where the cluster's policy says so (its field ``terms``) a term is an hour of the chain's time. Elsewhere it is
 TERM_BLOCKS blocks: a minute on a rollup, shorter than a round may take there, and an hour on Ethereum.
 
 The policy as it was before a block says how that block is counted, so that a cluster changes over between two blocks. Hours are

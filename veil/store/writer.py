@@ -35,7 +35,8 @@ from veil.store.terms import is_hour, term_of
 from veil.types import Address, Digest, ObjectId, PeerId, Term
 from veil.wire.codec import decode, encode
 from veil.wire.names import is_node_name
-from veil.wire.nodes import HOSTNAME_LABEL, NodeInfo, labels_digest
+from veil.wire.nodes import NodeInfo, labels_digest
+from veil.wire.offers import HOSTNAME_LABEL
 from veil.wire.policy import has_hourly_terms, names_channel
 
 ACTIVE = "Active"
@@ -289,5 +290,5 @@ def node_from(row: Row) -> NodeRow:
 
 def _labels(info: NodeInfo, vouched: bytes) -> dict[str, str]:
     """What counts of a node's own word: all of it, or where somebody vouches for labels by digest, exactly those."""
-    trusted = not vouched or labels_digest(info.labels) == vouched
-    return {name: value for name, value in info.labels.items() if trusted or name == HOSTNAME_LABEL}
+    trusted = not vouched or labels_digest(info.all_labels) == vouched
+    return {name: value for name, value in info.all_labels.items() if trusted or name == HOSTNAME_LABEL}

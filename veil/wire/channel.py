@@ -9,7 +9,8 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import ENVELOPE_MAX_BYTES, Bytes16, Bytes32, OptionalDigest, UInt
+from veil.wire.objects import ENVELOPE_MAX_BYTES
+from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 
 ROWS_MAX = 64
 """Objects in one update."""

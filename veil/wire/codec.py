@@ -1,27 +1,62 @@
 """Canonical bytes of every message that leaves a process.
 
-A message is a frozen struct, written as a CBOR array ``[tag, field, …]`` in deterministic encoding (RFC 8949, section 4.2).
-The tag names the type and its version (``veil/open.1``): a change of fields needs a new tag. Decoding refuses whatever
-would not be encoded to the same bytes again, so that one value has one digest.
+A message is a frozen struct, written as CBOR in deterministic encoding (RFC 8949, section 4.2). Its tag names the type and its
+version (``veil/open.1``). Decoding refuses whatever would not be encoded to the same bytes again: one value has one digest.
+
+* A :class:`Message` is an array ``[tag, field, …]``: a change of fields needs a new tag.
+* An :class:`ExtensibleMessage` is ``[tag, {name: value}]``: it takes new fields under the tag that it has.
 """
 
 import hashlib
 import io
+from functools import cache
 from ipaddress import IPv4Network
-from typing import Any, TypeVar
+from typing import Any, ClassVar, NamedTuple, TypeVar
 
 import cbor2
 import msgspec
 
+from veil import __version__
 from veil.errors import LimitExceeded, WireInvalid
 from veil.types import Digest
 
 MESSAGE_MAX_BYTES = 4 * 1024 * 1024
 """The largest message; what is larger travels as a blob."""
 
+MUST_UNDERSTAND = "!"
+"""The first character of the name of a field that no reader may ignore."""
+
+Fields = dict[str, Any]
+"""The fields of an :class:`ExtensibleMessage` by name, as CBOR has them."""
+
+_MALFORMED = (msgspec.ValidationError, cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError)
+
 
 class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, kw_only=True):
     """The base of all messages. Subclasses set ``tag="veil/<name>.<version>"``."""
+
+
+class ReleasedForm(Message, frozen=True):
+    """The form that an earlier release gave to what is an :class:`ExtensibleMessage` today (:mod:`veil.wire.released`)."""
+
+    def present_fields(self) -> Fields:
+        """Returns what this form says, by the names of today's fields."""
+        raise NotImplementedError
+
+
+class ExtensibleMessage(Message, frozen=True, array_like=False, kw_only=True):
+    """A message whose fields are written by name, so that a new field needs no new tag (docs/internals/add-a-field.md).
+
+    A field that has its default is left out: a default never changes. A reader keeps the fields that it does not know and writes
+    them again, but refuses the message if such a name begins with MUST_UNDERSTAND. A subclass without a tag is a group of fields
+    inside another message, with the same rules.
+    """
+
+    RELEASED: ClassVar[tuple[type[ReleasedForm], ...]] = ()
+    """The forms that :func:`decode` also reads as this message."""
+
+    unknown: dict[str, bytes] = {}
+    """The fields of later versions by name, each as its canonical bytes."""
 
 
 M = TypeVar("M", bound=Message)
@@ -29,25 +64,73 @@ M = TypeVar("M", bound=Message)
 
 def encode(message: Message) -> bytes:
     """The canonical bytes of ``message``. Raises LimitExceeded past MESSAGE_MAX_BYTES."""
-    data: bytes = cbor2.dumps(msgspec.to_builtins(message, builtin_types=(bytes,), enc_hook=_written), canonical=True)
+    extensible = isinstance(message, ExtensibleMessage)
+    data = canonical([message.__struct_config__.tag, _fields(message)] if extensible else _builtins(message))
     if len(data) > MESSAGE_MAX_BYTES:
         raise LimitExceeded(f"a {type(message).__name__} of {len(data)} bytes is over MESSAGE_MAX_BYTES={MESSAGE_MAX_BYTES}")
     return data
 
 
 def decode(data: bytes, kind: type[M], *, max_bytes: int = MESSAGE_MAX_BYTES) -> M:
-    """The ``kind`` that ``data`` encodes. Raises WireInvalid for anything that is not exactly its canonical bytes."""
+    """The ``kind`` that ``data`` encodes. Raises WireInvalid for anything that is not exactly its canonical bytes.
+
+    An :class:`ExtensibleMessage` is also read from the canonical bytes of each of its released forms.
+    """
     if len(data) > max_bytes:
         raise WireInvalid(f"{kind.__name__}: {len(data)} bytes, at most {max_bytes} are taken")
     try:
         value: Any = cbor2.load(io.BytesIO(data))
-        message = msgspec.convert(value, kind, builtin_types=(bytes,), strict=True, dec_hook=_read)
-        canonical = encode(message)
-    except (msgspec.ValidationError, cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError) as error:
+        if not issubclass(kind, ExtensibleMessage):
+            return _exactly(data, value, kind)
+        if (form := _released_form(value, kind)) is not None:
+            return _converted(_exactly(data, value, form).present_fields(), kind)
+        return _exactly(data, _sorted_out(_tagged_fields(data, value, kind), kind), kind)
+    except _MALFORMED as error:
         raise WireInvalid(f"{kind.__name__}: {error}") from error
-    if canonical != data:
-        raise WireInvalid(f"{kind.__name__}: not in canonical encoding")
+
+
+def fields_of(data: bytes, kind: type[ExtensibleMessage]) -> Fields:
+    """Returns the fields that ``data`` has by name, without checking what they hold. Raises WireInvalid.
+
+    Every version gets the same answer, also one that refuses the message for a field. So this is what readers go by where all
+    of them have to agree.
+    """
+    try:
+        value: Any = cbor2.load(io.BytesIO(data))
+        return _fields(decode(data, kind)) if _released_form(value, kind) else _tagged_fields(data, value, kind)
+    except _MALFORMED as error:
+        raise WireInvalid(f"{kind.__name__}: {error}") from error
+
+
+def canonical(value: Any) -> bytes:
+    """Returns the deterministic CBOR of plain values."""
+    data: bytes = cbor2.dumps(value, canonical=True)
+    return data
+
+
+def sha256(data: bytes) -> Digest:
+    """The digest of a content."""
+    return Digest(hashlib.sha256(data).digest())
+
+
+def digest(message: Message) -> Digest:
+    """SHA-256 of the canonical bytes."""
+    return sha256(encode(message))
+
+
+def _exactly(data: bytes, value: Any, kind: type[M]) -> M:
+    message = _converted(value, kind)
+    if encode(message) != data:
+        raise ValueError("not in canonical encoding")
     return message
+
+
+def _converted(value: Any, kind: type[M]) -> M:
+    return msgspec.convert(value, kind, builtin_types=(bytes,), strict=True, dec_hook=_read)
+
+
+def _builtins(value: object) -> Any:
+    return msgspec.to_builtins(value, builtin_types=(bytes,), enc_hook=_written)
 
 
 def _written(value: object) -> str:
@@ -64,11 +147,82 @@ def _read(kind: type, value: object) -> object:
     raise TypeError(f"{type(value).__name__} is no {kind.__name__}")
 
 
-def sha256(data: bytes) -> Digest:
-    """The digest of a content."""
-    return Digest(hashlib.sha256(data).digest())
+class _Field(NamedTuple):
+    attribute: str
+    default: object
 
 
-def digest(message: Message) -> Digest:
-    """SHA-256 of the canonical bytes."""
-    return sha256(encode(message))
+@cache
+def _known(kind: type[Message]) -> dict[str, _Field]:
+    """Returns the fields of an ExtensibleMessage by the names under which they are written."""
+    return {
+        field.encode_name: _Field(
+            field.name, field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
+        )
+        for field in msgspec.structs.fields(kind)
+        if field.name != "unknown"
+    }
+
+
+def _fields(message: Any) -> Fields:
+    fields = {name: cbor2.loads(value) for name, value in message.unknown.items()}
+    kind: type = type(message)
+    for name, field in _known(kind).items():
+        if (value := getattr(message, field.attribute)) != field.default:
+            fields[name] = _fields(value) if isinstance(value, ExtensibleMessage) else _builtins(value)
+    return fields
+
+
+def _released_form(value: Any, kind: type[ExtensibleMessage]) -> type[ReleasedForm] | None:
+    tag = value[0] if isinstance(value, list) and value else None
+    return next((form for form in kind.RELEASED if form.__struct_config__.tag == tag), None)
+
+
+def _tagged_fields(data: bytes, value: Any, kind: type[ExtensibleMessage]) -> Fields:
+    """Returns the map in ``value``, which ``data`` encodes. Raises ValueError unless that is canonical, and plain throughout."""
+    tag = kind.__struct_config__.tag
+    if not (isinstance(value, list) and len(value) == 2 and value[0] == tag and isinstance(value[1], dict)):
+        raise ValueError(f"not a {tag}")
+    _require_plain(value, most=len(data))
+    if canonical(value) != data:
+        raise ValueError("not in canonical encoding")
+    fields: Fields = value[1]
+    return fields
+
+
+def _require_plain(value: Any, *, most: int) -> None:
+    """Raises ValueError for anything but null, booleans, integers, texts, bytes, arrays, and maps with texts as keys.
+
+    No type checks the fields of later versions. CBOR's shared references let a few bytes stand for billions of values, so the
+    walk ends after ``most``: every value that is written out takes a byte.
+    """
+    waiting = [value]
+    for one in waiting:
+        if isinstance(one, dict) and all(isinstance(key, str) for key in one):
+            waiting += one.values()
+        elif isinstance(one, list):
+            waiting += one
+        elif not (one is None or isinstance(one, (int, str, bytes))):
+            raise ValueError(f"this {type(one).__name__} has no place in a message")
+        if len(waiting) > most:
+            raise ValueError("not in canonical encoding")
+
+
+def _sorted_out(fields: Fields, kind: type[ExtensibleMessage]) -> Fields:
+    """Returns ``fields`` with those that ``kind`` lacks under ``unknown``. Raises WireInvalid for one that must be understood."""
+    known = _known(kind)
+    found: Fields = {"unknown": {}}
+    for name, value in fields.items():
+        if name in known:
+            group = known[name].default
+            if isinstance(group, ExtensibleMessage) and isinstance(value, dict):
+                value = _sorted_out(value, type(group))
+            found[name] = value
+        elif name.startswith(MUST_UNDERSTAND):
+            raise WireInvalid(
+                f"{kind.__name__}: veil {__version__} must not ignore the unknown field {name[1:64]!r}: update Veil here",
+                hint="`veil policy get` on an updated node shows the least version that the cluster asks for",
+            )
+        else:
+            found["unknown"][name] = canonical(value)
+    return found

@@ -11,7 +11,7 @@ from veil.errors import InvalidInput
 from veil.types import Digest
 from veil.wire.codec import Message
 from veil.wire.merkle import proof_of, root_of
-from veil.wire.objects import Bytes32
+from veil.wire.scalars import Bytes32
 
 IMAGES_MAX = 4096
 """Manifests in one list."""

@@ -11,7 +11,8 @@ from msgspec import Meta
 
 from veil.wire.codec import Message
 from veil.wire.names import Label
-from veil.wire.objects import REPLICAS_MAX, Bytes32
+from veil.wire.objects import REPLICAS_MAX
+from veil.wire.scalars import Bytes32
 
 POLICIES_MAX = 1024
 """Of one namespace."""

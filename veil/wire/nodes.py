@@ -1,49 +1,92 @@
 """What a node says of itself in the registry, and what a key epoch publishes."""
 
 from collections.abc import Mapping
+from contextlib import suppress
 from typing import Annotated, Literal
 
 from msgspec import Meta
 
+from veil.errors import LimitExceeded
 from veil.identity import Identity
-from veil.types import TAINTS_MAX, Address, ClusterId, Digest, PeerId
-from veil.wire.codec import Message, digest
-from veil.wire.objects import LABELS_MAX, Bytes16, Bytes32, Name, UInt
-from veil.wire.signed import sign, verify_signature
+from veil.types import Address, ClusterId, Digest, PeerId
+from veil.wire.codec import ExtensibleMessage, Message, decode, digest, encode
+from veil.wire.forms import for_older_nodes, require_carried
+from veil.wire.objects import Name
+from veil.wire.offers import FLAG_LABELS, HOSTNAME_LABEL, LEAVE_LABEL, NodeOffers
+from veil.wire.released.node_info import NodeInfoV3
+from veil.wire.scalars import Bytes16, Bytes32, Labels, Taints, UInt
+from veil.wire.signed import Signed, sign, verify_signature
+
+INFO_MAX_BYTES = 1024
+"""What the registry takes of a node's info, with its signature."""
 
 JOURNALS_MAX = 8
 """Epochs for which a node's info can name a journal: those that are not retired."""
 
 
-class NodeInfo(Message, frozen=True, tag="veil/node-info.3"):
+class NodeInfo(ExtensibleMessage, frozen=True, tag="veil/node-info.4"):
     """Signed by the node's key and published with its registration; the newest ``sequence`` counts."""
+
+    RELEASED = (NodeInfoV3,)
 
     peer: Bytes32
     sequence: UInt
     name: Name
     addresses: Annotated[tuple[str, ...], Meta(max_length=8)]
     """libp2p multiaddrs without the /p2p part."""
-    labels: Annotated[dict[str, str], Meta(max_length=LABELS_MAX)] = {}
-    taints: Annotated[dict[str, str], Meta(max_length=TAINTS_MAX)] = {}
+    labels: Labels = {}
+    """The operator's own; workloads select by :attr:`all_labels`."""
+    taints: Taints = {}
     """What keeps new replicas off, unless their workload tolerates every one of them by name and value."""
     gateway: str = ""
     """Where the API is reached, for people of the node's own organisation; may be empty."""
     journals: Annotated[tuple[tuple[UInt, Bytes16], ...], Meta(max_length=JOURNALS_MAX)] = ()
     """Which of this node's journals took its key share of an epoch, by epoch: no other one may use that share."""
+    hostname: str = ""
+    """The value of HOSTNAME_LABEL; empty for a node without that label."""
+    offers: NodeOffers = NodeOffers()
+
+    @property
+    def all_labels(self) -> dict[str, str]:
+        """Returns the labels that the API shows and workloads select by: the host name, the offers, and the operator's."""
+        return ({HOSTNAME_LABEL: self.hostname} if self.hostname else {}) | self.offers.labels | self.labels
 
 
-HOSTNAME_LABEL = "kubernetes.io/hostname"
-"""The label that every node has of itself: its name."""
+def node_info_form(info: NodeInfo, *, extensible: bool) -> Message:
+    """Returns the message that a node signs and publishes for ``info``. Raises LimitExceeded.
+
+    ``extensible``: see :mod:`veil.wire.forms`.
+    """
+    if not extensible:
+        with for_older_nodes():
+            return _released_node_info(info)
+    if _signed_bytes(info) > INFO_MAX_BYTES:
+        with suppress(LimitExceeded):  # without the names of fields it is some bytes shorter: what fitted once goes on fitting
+            return _released_node_info(info)
+    return _within_info_max(info)
+
+
+def _released_node_info(info: NodeInfo) -> Message:
+    form = NodeInfoV3.of(info)
+    found = decode(encode(form), NodeInfo)
+    require_carried(info, found, rewritten={"labels", "hostname", *FLAG_LABELS.values(), "ports", "runtime_classes"})
+    return _within_info_max(form)
+
+
+def _within_info_max(form: Message) -> Message:
+    if (size := _signed_bytes(form)) > INFO_MAX_BYTES:
+        raise LimitExceeded(f"the node's info takes {size} bytes, INFO_MAX_BYTES is {INFO_MAX_BYTES}")
+    return form
+
+
+def _signed_bytes(form: Message) -> int:
+    return len(encode(Signed(signer=bytes(32), body=encode(form), signature=bytes(64))))
 
 
 class NodeLabels(Message, frozen=True, tag="veil/node-labels.1"):
     """What somebody vouches for with a digest in the registry: a node's labels, but for its name and the leave that it gives."""
 
-    labels: Annotated[dict[str, str], Meta(max_length=LABELS_MAX)] = {}
-
-
-LEAVE_LABEL = "veil.dev/ask-freely"
-"""Of a node that everybody may ask alone, and as often as they like; with a dot and an account after it: that account."""
+    labels: dict[str, str] = {}
 
 
 def labels_digest(labels: Mapping[str, str]) -> Digest:

@@ -5,6 +5,7 @@ ciphertexts under a fresh key: they say nothing about the content.
 """
 
 import hashlib
+from functools import lru_cache
 from math import isfinite
 from typing import Annotated, Any, Literal
 
@@ -12,25 +13,26 @@ from msgspec import Meta
 from msgspec.structs import replace
 
 from veil.errors import LimitExceeded, WireInvalid
-from veil.types import TAINTS_MAX, Figures, ObjectId
-from veil.wire.codec import Message, decode, encode
+from veil.types import Figures, ObjectId
+from veil.wire.codec import ExtensibleMessage, Message, canonical, decode, encode, fields_of
 from veil.wire.names import LONG_NAME_MAX_CHARS
+from veil.wire.needs import ContainerResources, MachineNeeds
+from veil.wire.offers import runtime_labels
+from veil.wire.released.envelope import EnvelopeV4
+from veil.wire.released.resources import ResourcesV1
+from veil.wire.scalars import Bytes16, Bytes32, Labels, OptionalDigest, Taints, UInt
+from veil.wire.steering import Places, Steering
 
 ENVELOPE_MAX_BYTES = 512
 """What the registry takes in an event."""
 
+ENVELOPES_REMEMBERED = 16384
+
 BODY_MAX_BYTES = 256 * 1024
 NAME_MAX_CHARS = 63
-LABELS_MAX = 16
 REPLICAS_MAX = 1000
 
-Bytes16 = Annotated[bytes, Meta(min_length=16, max_length=16)]
-Bytes32 = Annotated[bytes, Meta(min_length=32, max_length=32)]
-Bytes64 = Annotated[bytes, Meta(min_length=64, max_length=64)]
 Name = Annotated[str, Meta(min_length=1, max_length=NAME_MAX_CHARS)]
-UInt = Annotated[int, Meta(ge=0, le=2**63 - 1)]
-OptionalDigest = Annotated[bytes, Meta(max_length=32)]
-"""32 bytes, or empty for none."""
 
 KINDS: dict[str, int] = {
     "Namespace": 1,
@@ -75,22 +77,25 @@ def object_id(namespace: str, name: str) -> ObjectId:
     )
 
 
-class Envelope(Message, frozen=True, tag="veil/envelope.4"):
+class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     """The public part of an object, in the registry's event. Generation and owner are the registry's own fields.
 
-    A generation that changes more than ``replicas`` and ``labels`` is a new template generation (:func:`same_template`).
+    A generation that changes more than ``replicas``, ``labels`` and ``steering`` is a new template generation
+    (:func:`same_template`).
     """
+
+    RELEASED = (EnvelopeV4,)
 
     kind: ObjectKind
     namespace: str
     name: Annotated[str, Meta(min_length=1, max_length=LONG_NAME_MAX_CHARS)]
     """Releases before 0.3.0 read none of over NAME_MAX_CHARS."""
     uid: Bytes16
-    labels: Annotated[dict[str, str], Meta(max_length=LABELS_MAX)] = {}
+    labels: Labels = {}
     replicas: Annotated[int, Meta(ge=0, le=REPLICAS_MAX)] = 0
     policy: str = ""
-    node_selector: Annotated[dict[str, str], Meta(max_length=LABELS_MAX)] = {}
-    tolerations: Annotated[dict[str, str], Meta(max_length=TAINTS_MAX)] = {}
+    node_selector: Labels = {}
+    tolerations: Taints = {}
     """Taints, by name and value, of nodes that may take it all the same."""
     region: Annotated[str, Meta(max_length=NAME_MAX_CHARS)] = ""
     """Towards which the policy LowestLatency places; empty for other policies."""
@@ -104,21 +109,73 @@ class Envelope(Message, frozen=True, tag="veil/envelope.4"):
     """Digest of the SealedPart with the exact resources."""
     template: OptionalDigest = b""
     """Digest of the SealedPart with the whole template, when confidential."""
+    runtime_class: str = ""
+    """Is public also where the template is sealed, because it says which nodes may run it."""
+    steering: Steering = Steering()
+    annex: OptionalDigest = b""
+    """Digest of the Annex; empty where the envelope has room for its lists."""
+
+    @property
+    def object_id(self) -> ObjectId:
+        """Returns the id under which the registry must have this envelope."""
+        return object_id(self.name, "") if self.kind == "Namespace" else object_id(self.namespace, self.name)
+
+    @property
+    def selected_labels(self) -> dict[str, str]:
+        """Returns the labels that a node needs: those of the node selector, and that of the runtime class."""
+        return self.node_selector | runtime_labels(self.runtime_class)
+
+    def with_annex(self, annex: "Annex") -> "Envelope":
+        """Returns this envelope with the lists of its ``annex`` in their fields, in place of the digest."""
+        steering = self.steering
+        if steering.places_in_annex:
+            steering = replace(steering, places=annex.places or ("",), places_in_annex=False)
+        return replace(self, labels=annex.labels or self.labels, steering=steering, annex=b"")
+
+
+class Annex(ExtensibleMessage, frozen=True, tag="veil/annex.1"):
+    """The lists of an envelope for which the registry has no room: a public content that the envelope names by digest."""
+
+    object_id: Bytes32
+    """Says whose it is, so that a member drops it only when that object names it no longer."""
+    salt: Annotated[bytes, Meta(max_length=16)] = b""
+    """Is new with each change: a content that members are about to drop is never named again."""
+    labels: Labels = {}
+    places: Places = ()
+
+
+@lru_cache(maxsize=ENVELOPES_REMEMBERED)
+def read_envelope(data: bytes) -> Envelope:
+    """Returns the envelope in ``data``, of any form; placement asks for the same ones again and again. Raises WireInvalid."""
+    return decode(data, Envelope)
+
+
+_OUTSIDE_TEMPLATE = ("replicas", "labels", "steering", "annex")
+"""The fields of an envelope that change while replicas run on. Every version has to agree on them: the list never grows."""
 
 
 def same_template(before: bytes, after: bytes) -> bool:
-    """Whether a change from one encoded envelope to the other leaves running replicas alone.
+    """True if a change from one encoded envelope to the other leaves running replicas alone.
 
-    It does when replicas and labels are all that differs: what runs (body, resources, template) and where it may run (policy,
-    node selector, vouched labels, tolerations) is the same. An envelope that cannot be read is like no other.
+    It does when what runs (body, resources, template) and where it may run (policy, node selector, tolerations, …) is the same.
+    The answer depends neither on the forms of the two nor on the fields that this version knows. Bytes that are no envelope are
+    like no others.
     """
     if before == after:
         return True
     try:
-        first, second = decode(before, Envelope), decode(after, Envelope)
+        return _template(before) == _template(after)
     except WireInvalid:
         return False
-    return replace(first, replicas=0, labels={}) == replace(second, replicas=0, labels={})
+
+
+def _template(data: bytes) -> bytes:
+    """Returns the template's fields as bytes. The released form cannot tell a runtime class from its label, so this does not."""
+    fields = {name: value for name, value in fields_of(data, Envelope).items() if name not in _OUTSIDE_TEMPLATE}
+    selector, runtime_class = fields.get("node_selector", {}), fields.get("runtime_class", "")
+    if isinstance(selector, dict) and isinstance(runtime_class, str):
+        fields |= {"node_selector": selector | runtime_labels(runtime_class), "runtime_class": ""}
+    return canonical(fields)
 
 
 class Body(Message, frozen=True, tag="veil/body.1"):
@@ -168,10 +225,17 @@ MEMORY_DEFAULT_BYTES = 32 << 20
 have) on a machine of 4 GiB."""
 
 
-class Resources(Message, frozen=True, tag="veil/resources.1"):
+class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
     """The plaintext of a ``resources`` part, padded to a constant size before it is boxed. Units: see each field."""
 
-    containers: Annotated[dict[str, "ContainerResources"], Meta(max_length=32)]
+    RELEASED = (ResourcesV1,)
+
+    containers: Annotated[dict[str, ContainerResources], Meta(max_length=32)]
+    needs: MachineNeeds = MachineNeeds()
+    data_bytes: UInt = 0
+    """Room on the disk for the replica's claims."""
+    surplus_bytes: UInt = 0
+    """Memory that the released form counts and no container gets. The demand was encrypted with it, and winners check that."""
 
     def total(self, *, overhead_bytes: int = 0) -> Figures:
         """What one replica is promised in all: what it asks for, and MEMORY_DEFAULT_BYTES for a container that names no memory.
@@ -182,19 +246,10 @@ class Resources(Message, frozen=True, tag="veil/resources.1"):
         asked = self.containers.values()
         return Figures(
             cpu_milli=sum(one.cpu_milli for one in asked),
-            memory_bytes=sum((one.memory_bytes or MEMORY_DEFAULT_BYTES) + overhead_bytes for one in asked),
-            disk_bytes=sum(one.disk_bytes for one in asked),
+            memory_bytes=sum((one.memory_bytes or MEMORY_DEFAULT_BYTES) + overhead_bytes for one in asked) + self.surplus_bytes,
+            disk_bytes=sum(one.disk_bytes for one in asked) + self.data_bytes,
             gpu_count=sum(one.gpu_count for one in asked),
         )
-
-
-class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):
-    """One container's exact request (and limit: they are one thing here)."""
-
-    cpu_milli: UInt = 0
-    memory_bytes: UInt = 0
-    disk_bytes: UInt = 0
-    gpu_count: UInt = 0
 
 
 class Demand(Message, frozen=True, tag="veil/demand.1"):
@@ -233,12 +288,9 @@ def demand_id(of: ObjectId, epoch: int) -> ObjectId:
     return ObjectId(of[:16] + tail)
 
 
-def encode_envelope(envelope: Envelope | DemandEnvelope) -> bytes:
-    """Canonical bytes. Raises LimitExceeded past ENVELOPE_MAX_BYTES, naming what takes the room."""
+def encode_envelope(envelope: Envelope | EnvelopeV4 | DemandEnvelope) -> bytes:
+    """Returns the canonical bytes. Raises LimitExceeded past ENVELOPE_MAX_BYTES."""
     data = encode(envelope)
     if len(data) > ENVELOPE_MAX_BYTES:
-        raise LimitExceeded(
-            f"the public envelope takes {len(data)} bytes, ENVELOPE_MAX_BYTES is {ENVELOPE_MAX_BYTES}",
-            hint="shorten or drop labels and nodeSelector entries: they are the only parts that grow",
-        )
+        raise LimitExceeded(f"the public envelope takes {len(data)} bytes, ENVELOPE_MAX_BYTES is {ENVELOPE_MAX_BYTES}")
     return data

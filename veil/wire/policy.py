@@ -7,13 +7,15 @@ from typing import Annotated, Any, Literal
 
 from eth_utils.address import to_checksum_address
 from msgspec import Meta
-from msgspec.structs import asdict
+from msgspec.structs import replace
 
-from veil.errors import WireInvalid
-from veil.wire.codec import Message, decode
+from veil.errors import InvalidInput, WireInvalid
+from veil.wire.codec import ExtensibleMessage, Fields, decode, encode, fields_of
+from veil.wire.forms import EXTENSIBLE_SINCE
 from veil.wire.nodes import Profile
-from veil.wire.objects import UInt
 from veil.wire.placement.rounds import CANDIDATES_MAX
+from veil.wire.released.policy import POLICY_FORMS
+from veil.wire.scalars import UInt
 
 DAY_S = 24 * 3600
 ADDRESS_BYTES = 20
@@ -36,8 +38,19 @@ REPLICAS_PER_HOUR = 8
 """Of a namespace, that strangers' nodes are asked about. A rollout needs more at once: what is not used adds up."""
 
 
-class ClusterPolicy(Message, frozen=True, tag="veil/cluster-policy.2"):
-    """No bytes at all are this with its defaults."""
+Release = tuple[int, int, int]
+"""A version of Veil that can be compared."""
+
+ANY_VERSION: Release = (0, 0, 0)
+
+STRICT_SINCE: Release = (0, 3, 0)
+"""The first version with rules that bind only once a cluster's policy names it, or a later one, as its least version."""
+
+
+class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8"):
+    """No bytes at all are this with its defaults. :func:`write_policy` chooses the form for the registry."""
+
+    RELEASED = POLICY_FORMS
 
     profile: Profile = "default"
     """Of all placement rounds."""
@@ -45,96 +58,102 @@ class ClusterPolicy(Message, frozen=True, tag="veil/cluster-policy.2"):
     """How long coordinators and committee members keep what an auditor needs of a round."""
     decisions_per_candidate: Annotated[int, Meta(ge=1, le=DECISIONS_PER_CANDIDATE_MAX)] = DECISIONS_PER_CANDIDATE
     """Of one key epoch, that a committee member decrypts with any one node among the candidates."""
-
-
-class FinalPolicy(ClusterPolicy, frozen=True, tag="veil/cluster-policy.3"):
-    """With one finality for all nodes. Nodes of releases before it read no policy then, and place nothing."""
-
-    finality: Literal["latest", "safe", "finalized"] = "finalized"
-    """How deep a placement must be in the chain before its replica starts, in place of each node's own setting."""
-
-
-class AskingPolicy(ClusterPolicy, frozen=True, tag="veil/cluster-policy.4"):
-    """With bounds of its own for what placements may ask of strangers. Nodes of releases before it read no policy then."""
-
     finality: Literal["", "latest", "safe", "finalized"] = ""
-    """As in :class:`FinalPolicy`; empty for each node's own setting."""
+    """How deep a placement must be in the chain before its replica starts; empty for each node's own setting."""
     min_candidates: Annotated[int, Meta(ge=1, le=CANDIDATES_MAX)] = MIN_CANDIDATES
     """Others' nodes that a workload has to select, if it selects any and has no leave; all of them in a smaller cluster."""
     replicas_per_hour: Annotated[int, Meta(ge=0, le=REPLICAS_PER_HOUR_MAX)] = REPLICAS_PER_HOUR
     """Replicas of one namespace that such nodes are asked about; 0 for any number."""
-
-
-class ChannelPolicy(AskingPolicy, frozen=True, tag="veil/cluster-policy.5"):
-    """With a state channel. Nodes of releases before it read no policy then."""
-
     channel: Annotated[bytes, Meta(max_length=ADDRESS_BYTES)] = b""
-    """The address of its contract; empty for none."""
-
-
-class HourlyPolicy(ChannelPolicy, frozen=True, tag="veil/cluster-policy.6"):
-    """Terms are hours, not so many blocks (:mod:`veil.store.terms`). Nodes of releases before it read no policy then."""
-
-    terms: Literal["hours"] = "hours"
-
-
-Release = tuple[int, int, int]
-"""A version of Veil that can be compared."""
-
-STRICT_SINCE: Release = (0, 3, 0)
-"""The first version with rules that bind only once a cluster's policy names it, or a later one, as its least version."""
-
-
-class LeastVersionPolicy(ChannelPolicy, frozen=True, tag="veil/cluster-policy.7"):
-    """With the least version whose nodes take part in placement. What runs on others goes on, but they read no policy then."""
-
+    """The address of the state channel's contract; empty for none."""
     terms: Literal["", "hours"] = ""
-    """As in :class:`HourlyPolicy`; empty for so many blocks."""
-    least_version: tuple[UInt, UInt, UInt] = STRICT_SINCE
+    """What a term is counted in (:mod:`veil.store.terms`); empty for blocks."""
+    least_version: tuple[UInt, UInt, UInt] = ANY_VERSION
+    """The least version whose nodes take part in placement. Older nodes read no policy."""
+
+    @property
+    def has_channel(self) -> bool:
+        """True if the cluster has a state channel: then two coordinators can bind a replica ahead of its append."""
+        return len(self.channel) == ADDRESS_BYTES
+
+    @property
+    def channel_address(self) -> str:
+        """Returns the address of the state channel's contract; empty where the cluster has none."""
+        return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-FORMS = (ClusterPolicy, FinalPolicy, AskingPolicy, ChannelPolicy, HourlyPolicy, LeastVersionPolicy)
-"""From the oldest, which every node reads, to the newest."""
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=EXTENSIBLE_SINCE)
+"""The policy with which a registry begins."""
 
 
 def read_policy(content: bytes) -> ClusterPolicy:
     """The registry's policy bytes. Raises WireInvalid for what this version does not understand."""
-    if not content:
-        return ClusterPolicy()
-    for form in FORMS[:-1]:
+    return decode(content, ClusterPolicy) if content else ClusterPolicy()
+
+
+def write_policy(policy: ClusterPolicy) -> bytes:
+    """Returns the registry's bytes for ``policy``, in the oldest form that says all of it unless its least version reads today's.
+
+    Raises InvalidInput for a setting that is out of its bounds, or that the least version cannot be told.
+    """
+    try:
+        policy = decode(data := encode(policy), ClusterPolicy)
+    except WireInvalid as error:
+        raise InvalidInput("a setting is out of its bounds", hint="`veil policy set --help` has them") from error
+    if policy.least_version >= EXTENSIBLE_SINCE:
+        return data
+    for form in POLICY_FORMS:
+        data = encode(form(**{name: getattr(policy, name) for name in form.__struct_fields__}))
         with suppress(WireInvalid):
-            return decode(content, form)
-    return decode(content, FORMS[-1])
+            if decode(data, ClusterPolicy) == policy:
+                return data
+    least = version_text(EXTENSIBLE_SINCE)
+    raise InvalidInput(
+        f"the policy has a setting that nodes before {least} cannot read", hint=f"keep --least-version at {least} or later"
+    )
 
 
 def changed(policy: ClusterPolicy, changes: Mapping[str, Any]) -> ClusterPolicy:
-    """``policy`` with other values, in the oldest form that has them all."""
-    wanted = {name: value for name, value in (asdict(policy) | dict(changes)).items() if value not in ("", b"", ())}
-    form = next(form for form in FORMS if wanted.keys() <= set(form.__struct_fields__))
-    return form(**wanted)
-
-
-def finality_of(policy: ClusterPolicy) -> str:
-    """What all nodes wait for; empty where each has its own setting."""
-    return policy.finality if isinstance(policy, FinalPolicy | AskingPolicy) else ""
+    """Returns ``policy`` with other values; the fields of later versions stay."""
+    return replace(policy, **changes)
 
 
 def has_hourly_terms(content: bytes) -> bool:
-    """Whether the registry's policy bytes say so; those that cannot be read do not."""
+    """True if the registry's policy bytes say so, also for a node that is too old for the rest of them."""
+    return bool(_fields(content).get("terms") == "hours")
+
+
+def least_version_in(content: bytes) -> Release:
+    """Returns the least version in the registry's policy bytes, also for a node that is too old for the rest of them."""
+    match _fields(content).get("least_version"):
+        case [int(major), int(minor), int(patch)]:
+            return major, minor, patch
+    return ANY_VERSION
+
+
+def reads_extensible(content: bytes) -> bool:
+    """True if the registry's policy bytes allow no node that cannot read the extensible forms."""
+    return least_version_in(content) >= EXTENSIBLE_SINCE
+
+
+def _fields(content: bytes) -> Fields:
     with suppress(WireInvalid):
-        return terms_of(read_policy(content)) == "hours"
-    return False
+        return fields_of(content, ClusterPolicy)
+    return {}
 
 
-def terms_of(policy: ClusterPolicy) -> Literal["blocks", "hours"]:
-    """What a term is counted in."""
-    return "hours" if isinstance(policy, HourlyPolicy | LeastVersionPolicy) and policy.terms else "blocks"
+def names_channel(content: bytes) -> bool:
+    """Whether these policy bytes name a state channel."""
+    try:
+        return read_policy(content).has_channel
+    except WireInvalid:
+        return False
 
 
 def release_of(version: str) -> Release:
     """``version`` without what follows its three numbers; zeros for one that has none."""
     found = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
-    return (int(found[1]), int(found[2]), int(found[3])) if found else (0, 0, 0)
+    return (int(found[1]), int(found[2]), int(found[3])) if found else ANY_VERSION
 
 
 def version_text(release: Release) -> str:
@@ -142,45 +161,20 @@ def version_text(release: Release) -> str:
     return ".".join(map(str, release))
 
 
-def least_version_of(policy: ClusterPolicy) -> Release:
-    """The least version whose nodes take part in placement; zeros for any."""
-    return policy.least_version if isinstance(policy, LeastVersionPolicy) else (0, 0, 0)
-
-
-def asking_of(policy: ClusterPolicy) -> AskingPolicy:
-    """``policy`` with the bounds that count where it has none of its own."""
-    return policy if isinstance(policy, AskingPolicy) else AskingPolicy()
-
-
-def channel_of(policy: ClusterPolicy) -> str:
-    """The address of the state channel's contract; empty where the cluster has none."""
-    named = policy.channel if isinstance(policy, ChannelPolicy) else b""
-    return to_checksum_address(named) if len(named) == ADDRESS_BYTES else ""
-
-
 def shown(policy: ClusterPolicy) -> dict[str, Any]:
     """For people and programs, with what counts where it says nothing."""
-    asking = asking_of(policy)
     fields: dict[str, Any] = {
         "profile": policy.profile,
         "transcriptRetentionSeconds": policy.transcript_retention_s,
         "decisionsPerCandidate": policy.decisions_per_candidate,
-        "minCandidates": asking.min_candidates,
-        "replicasPerHour": asking.replicas_per_hour,
-        "terms": terms_of(policy),
+        "minCandidates": policy.min_candidates,
+        "replicasPerHour": policy.replicas_per_hour,
+        "terms": policy.terms or "blocks",
     }
-    if finality := finality_of(policy):
-        fields["finality"] = finality
-    if channel := channel_of(policy):
-        fields["channel"] = channel
-    if any(least := least_version_of(policy)):
-        fields["leastVersion"] = version_text(least)
+    if policy.finality:
+        fields["finality"] = policy.finality
+    if policy.has_channel:
+        fields["channel"] = policy.channel_address
+    if any(policy.least_version):
+        fields["leastVersion"] = version_text(policy.least_version)
     return fields
-
-
-def names_channel(content: bytes) -> bool:
-    """Whether these policy bytes name a state channel."""
-    try:
-        return bool(channel_of(read_policy(content)))
-    except WireInvalid:
-        return False

@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
-from veil.wire.objects import UInt
+from veil.wire.scalars import UInt
 
 VERSION_MAX = 64
 

@@ -21,7 +21,8 @@ from veil.runtime.images.registries import Registries
 from veil.runtime.ports import ContainerState
 from veil.store.journal import Journal
 from veil.types import Generation, LogOptions, ObjectId, ReplicaKey, SystemClock
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 PLUGINS = Path("/usr/lib/cni")
 

@@ -20,7 +20,8 @@ from veil.errors import NotFound, RuntimeUnavailable
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine.mounts import mounts as mounts_of_machine
 from veil.types import LogOptions
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.runtime
 

@@ -13,12 +13,12 @@ from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_inst
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
 from veil.identity import Identity, peer_id_text
 from veil.manifest.kubernetes.cronjobs import workload_for
-from veil.manifest.marks import place_of
 from veil.node.instances.events import InstanceEvents
 from veil.objects import revisions, volume_claims
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import new_instance
 from veil.types import SystemClock
+from veil.wire.steering import place_of
 
 Run = Callable[..., Awaitable[Any]]
 

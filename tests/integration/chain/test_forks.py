@@ -17,7 +17,7 @@ from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.types import Generation
 from veil.wire.objects import object_id
-from veil.wire.policy import finality_of, read_policy
+from veil.wire.policy import read_policy
 
 pytestmark = pytest.mark.chain
 
@@ -62,7 +62,7 @@ async def test_a_registry_on_a_chain_of_that_fork(tmp_path: Path, fork: str) -> 
         await chain.start()
         assert await chain.apply_object(1, object_id("default", ""), Generation(0), b"x") == 1
         assert (await status(chain)).timelock == made.timelock
-        assert finality_of(read_policy(await chain.get_policy())) == "latest"
+        assert read_policy(await chain.get_policy()).finality == "latest"
         await chain.close()
 
 

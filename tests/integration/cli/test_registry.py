@@ -21,8 +21,9 @@ from veil.store.journal import Binding, Journal
 from veil.types import Digest, Generation, ObjectId, Shard
 from veil.wire.codec import encode
 from veil.wire.merkle import root_of
-from veil.wire.nodes import HOSTNAME_LABEL, NodeInfo, labels_digest
+from veil.wire.nodes import NodeInfo, labels_digest
 from veil.wire.objects import object_id
+from veil.wire.offers import HOSTNAME_LABEL
 from veil.wire.placement.rounds import LeafBatch
 from veil.wire.signed import sign
 

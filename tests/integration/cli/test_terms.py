@@ -6,8 +6,7 @@ from tests.integration.cli.registry_place import Place
 from veil.chain.client import RegistryChain
 from veil.config import load_settings
 from veil.types import Address
-from veil.wire.codec import encode
-from veil.wire.policy import FinalPolicy
+from veil.wire.policy import ClusterPolicy, write_policy
 
 pytestmark = pytest.mark.chain
 
@@ -19,7 +18,7 @@ async def test_a_new_registry_counts_in_hours_and_an_older_one_is_changed(place:
         settings.rpc_urls, Address(settings.contract), place.admin_signer(), deploy_block=settings.contract_block
     )
     await chain.start()
-    await chain.set_policy(encode(FinalPolicy(finality="safe")))
+    await chain.set_policy(write_policy(ClusterPolicy(finality="safe")))
     await chain.close()
     before = await place.node("policy", "get")
     assert (before["terms"], before["finality"]) == ("blocks", "safe")
@@ -32,7 +31,7 @@ async def test_a_new_registry_counts_in_hours_and_an_older_one_is_changed(place:
 async def test_a_least_version_waits_for_members_unless_it_is_forced(place: Place) -> None:
     new = await place.node("policy", "get")
     before = await place.as_admin("policy", "set", "--least-version", "none")
-    assert new == {**before, "leastVersion": "0.3.0"}
+    assert new == {**before, "leastVersion": "0.4.0"}
     least = ("policy", "set", "--least-version", "0.3.0")
     await place.refused(2, "which versions members run is not known", *least)
     bound = await place.as_admin(*least, "--force")

@@ -27,7 +27,8 @@ from veil.runtime.ports import Container, ContainerSpec, ContainerState, PortMap
 from veil.services.policies import Policies
 from veil.store.journal import RestartRow
 from veil.types import Generation, ObjectId, ReplicaKey
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 from veil.wire.placement.rounds import InstanceStatus
 
 

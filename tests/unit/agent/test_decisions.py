@@ -17,7 +17,8 @@ from veil.manifest.validation.rules import CONTAINERS_MAX
 from veil.runtime.ids import check_id
 from veil.runtime.ports import Container, ContainerState
 from veil.types import Generation, ObjectId, ReplicaKey
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 from veil.wire.placement.rounds import REASON_MAX_CHARS
 
 NOW = 1_700_000_000.0

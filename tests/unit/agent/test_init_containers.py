@@ -7,7 +7,8 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour, FakeRuntime
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
 

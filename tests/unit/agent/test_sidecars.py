@@ -10,7 +10,8 @@ from tests.doubles.runtime import Behaviour
 from veil.errors import InvalidInput
 from veil.runtime.ports import ExecResult
 from veil.types import LogOptions
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
 

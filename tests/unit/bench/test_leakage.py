@@ -8,7 +8,7 @@ import pytest
 from bench.leakage.__main__ import PINNED
 from bench.leakage.bulk import bulk
 from bench.leakage.model import Cluster, Rounds, learn
-from veil.wire.policy import ClusterPolicy, asking_of
+from veil.wire.policy import ClusterPolicy
 
 ONE, EIGHT = 0.25, (1.20, 1.35)
 """Bits of free cpu and memory, of some 5, that a tenant learns among 16 nodes after one decision and after eight."""
@@ -63,5 +63,5 @@ def test_one_workload_of_eight_replicas_tells_less_than_eight_workloads(cluster:
 
 
 def test_who_asks_alone_needs_leave_in_every_cluster_that_says_nothing_of_it() -> None:
-    assert asking_of(ClusterPolicy()).min_candidates >= 8
-    assert 0 < asking_of(ClusterPolicy()).replicas_per_hour <= 8
+    assert ClusterPolicy().min_candidates >= 8
+    assert 0 < ClusterPolicy().replicas_per_hour <= 8

@@ -13,7 +13,7 @@ from veil.store.schema import STORE_VERSION
 
 ROOT = Path(__file__).parents[3]
 PAGE = (ROOT / "docs" / "reference" / "compatibility.md").read_text()
-ROWS = re.findall(r"^\| (.+) \| (.+) \| `([0-9a-f]{7})` \|(?: .+ \|)?$", PAGE, re.M)
+ROWS = re.findall(r"^\| (.+) \| (.+) \| (`[0-9a-f]{7}`|\d+\.\d+\.\d+) \|(?: .+ \|)?$", PAGE, re.M)
 
 
 def versions() -> dict[str, str]:
@@ -36,7 +36,7 @@ def test_databases_are_in_their_version() -> None:
 
 def test_key_material_is_in_its_version() -> None:
     found = {}
-    for path in (ROOT / "veil" / "fhe").glob("*.py"):
+    for path in (ROOT / "veil" / "fhe").rglob("*.py"):
         source = path.read_text()
         for header in re.findall(r'^_MAGIC = b"(VL\w\w)"', source, re.M):
             found[header] = re.findall(r"^(?:_|LAYOUT_)VERSION = (\d+)$", source, re.M)

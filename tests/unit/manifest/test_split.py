@@ -15,7 +15,8 @@ from veil.manifest.validation.validate import default, read, validate_object
 from veil.manifest.values.quantity import format_bytes, format_cpu
 from veil.types import Figures
 from veil.wire.codec import encode
-from veil.wire.objects import ContainerResources, Envelope, Resources, object_id
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Envelope, Resources, object_id
 
 MANIFESTS = Path(__file__).parents[3] / "manifests"
 
@@ -32,7 +33,9 @@ def envelope(parts: ObjectParts) -> Envelope:
         namespace=parts.namespace,
         name=parts.name,
         uid=bytes(16),
-        labels=parts.labels | parts.marks,
+        labels=parts.labels,
+        steering=parts.steering,
+        runtime_class=parts.runtime_class,
         replicas=parts.replicas,
         policy=parts.policy,
         node_selector=parts.node_selector,
@@ -91,20 +94,19 @@ def test_a_runtime_class_selects_nodes_and_is_shown_as_it_was_written() -> None:
         obj["spec"]["template"][name] = "gvisor"
         obj["spec"]["placement"] = {"nodeSelector": {"disk": "ssd"}}
         parts = split(validate_object(obj))
-        assert parts.node_selector == {"disk": "ssd", "veil.dev/runtime.gvisor": "yes"}
+        assert (parts.node_selector, parts.runtime_class) == ({"disk": "ssd"}, "gvisor")
         spec = join(envelope(parts), parts.body, parts.resources, parts.template)
         assert spec["placement"]["nodeSelector"] == {"disk": "ssd"}
         assert spec["template"][name] == "gvisor"
         unread = join(envelope(parts), parts.body, None)
-        assert unread["placement"]["nodeSelector"] == parts.node_selector, "who cannot read the template sees where it may run"
+        selected = {"disk": "ssd", "veil.dev/runtime.gvisor": "yes"}
+        assert unread["placement"]["nodeSelector"] == selected, "who cannot read the template sees where it may run"
 
 
 def test_a_runtime_class_that_contradicts_the_rest() -> None:
-    full = {f"label{number}": "a" for number in range(16)}
     for template, selector, said in (
         ({"runtimeClass": "gvisor", "runtimeClassName": "kata"}, {}, "runtimeClassName: runtimeClass names another one"),
         ({"runtimeClass": "gvisor"}, {"veil.dev/runtime.gvisor": "yes"}, "says so already"),
-        ({"runtimeClass": "gvisor"}, full, "LABELS_MAX=16"),
         ({"runtimeClass": "gVisor"}, {}, "runtimeClass"),
     ):
         obj = example("hello.yaml")

@@ -20,7 +20,7 @@ from veil.store.rows import ImagesRow
 from veil.types import Address
 from veil.wire.codec import encode, sha256
 from veil.wire.images import ImageList
-from veil.wire.policy import ClusterPolicy, changed
+from veil.wire.policy import ClusterPolicy, changed, write_policy
 
 pytestmark = pytest.mark.unit
 REGISTRY, SOMEBODY = Address("0x" + "55" * 20), Address("0x" + "ab" * 20)
@@ -70,7 +70,7 @@ async def test_settings_are_changed_and_the_rest_stays(world: World, chain: Regi
     drafts = PolicyDrafts(chain, world.projection, world.mesh)
     found = await drafts.draft(SettingsChange(profile="precise", min_candidates=4), None)
     assert (found["spec"]["profile"], found["spec"]["minCandidates"], found["spec"]["replicasPerHour"]) == ("precise", 4, 8)
-    wanted = encode(changed(ClusterPolicy(), {"profile": "precise", "min_candidates": 4}))
+    wanted = write_policy(changed(ClusterPolicy(), {"profile": "precise", "min_candidates": 4}))
     assert found["call"]["data"] == "0x" + chain.encode("setClusterPolicy", wanted).hex()
     for wrong in (SettingsChange(min_candidates=0), SettingsChange(transcript_retention_s=-1), SettingsChange()):
         with pytest.raises(InvalidInput):

@@ -7,14 +7,17 @@ import pytest
 
 from veil.agent.machine.consent import Consent
 from veil.agent.volumes.nfs import NfsMounts
-from veil.manifest.machine_needs import ENTRIES_MAX, needs_of, port_of, with_needs
+from veil.manifest.machine_needs import needs_of
 from veil.node.grants import Grants
 from veil.types import ObjectId
-from veil.wire.codec import decode, encode
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.codec import decode
+from veil.wire.forms import write_resources
+from veil.wire.needs import ContainerResources, MachineNeeds
+from veil.wire.objects import Resources
+from veil.wire.released.resources import ENTRIES_MAX
 
 OWN, OTHERS = ObjectId(bytes(32)), ObjectId(bytes([1]) * 32)
-FILMS = "nfs 192.0.2.10:/films"
+FILMS = "192.0.2.10:/films"
 
 
 def asking(**template: Any) -> dict[str, Any]:
@@ -30,32 +33,36 @@ def test_needs_travel_with_the_figures() -> None:
     volumes = [{"hostPath": {"path": "/srv"}}, {"nfs": {"server": "192.0.2.10", "path": "/films"}}, {"emptyDir": {}}]
     template = asking(containers=[{"name": "main", "ports": ports}], volumes=volumes, hostPID=True, hostNetwork=False)
     main = {"main": ContainerResources(cpu_milli=100, memory_bytes=64 << 20)}
-    found = with_needs(Resources(containers=main), template)
-    assert needs_of(decode(encode(found), Resources)) == {"8080/TCP", "53/UDP", "/srv", FILMS, "hostPID"}
-    assert found.total().memory_bytes == (64 << 20) + 5
-    assert [port_of(need) for need in ("8080/TCP", "/TCP", FILMS, "hostPID")] == [8080, 0, 0, 0]
-    assert with_needs(Resources(containers=main), asking()) == Resources(containers=main)
+    needs = MachineNeeds(ports=((53, "UDP"), (8080, "TCP")), directories=("/srv",), nfs=(FILMS,), shared=("hostPID",))
+    for extensible, surplus_bytes in ((True, 0), (False, 5)):
+        found = decode(write_resources(Resources(containers=main, needs=needs_of(template)), extensible=extensible), Resources)
+        assert (found.containers, found.needs) == (main, needs)
+        assert found.total().memory_bytes == (64 << 20) + surplus_bytes
+    assert needs_of(asking()) == MachineNeeds()
 
 
-def test_more_needs_than_there_is_room_for_are_found_out_on_the_node() -> None:
-    volumes = [{"hostPath": {"path": f"/srv/{number}"}} for number in range(40)]
-    assert len(with_needs(Resources(containers={}), asking(volumes=volumes)).containers) == ENTRIES_MAX
+@pytest.mark.parametrize(("extensible", "carried"), [(True, 40), (False, ENTRIES_MAX - 1)])
+def test_needs_without_room_in_the_released_form_are_found_out_on_the_node(extensible: bool, carried: int) -> None:
+    needs = needs_of(asking(volumes=[{"hostPath": {"path": f"/srv/{number}"}} for number in range(40)]))
+    written = write_resources(Resources(containers={}, needs=needs), extensible=extensible)
+    assert len(decode(written, Resources).needs.directories) == carried
 
 
 @pytest.mark.parametrize(
     ("need", "own", "others"),
     [
-        ("/srv", True, True),
-        ("/srv/other", False, False),
-        (FILMS, True, False),
-        ("nfs 192.0.2.10:/books", False, False),
-        ("80/TCP", True, False),
-        ("8080/TCP", True, True),
-        ("hostNetwork", True, True),
-        ("hostPID", True, False),
+        (MachineNeeds(), True, True),
+        (MachineNeeds(directories=("/srv",)), True, True),
+        (MachineNeeds(directories=("/srv", "/srv/other")), False, False),
+        (MachineNeeds(nfs=(FILMS,)), True, False),
+        (MachineNeeds(nfs=("192.0.2.10:/books",)), False, False),
+        (MachineNeeds(ports=((80, "TCP"), (8080, "TCP"))), True, False),
+        (MachineNeeds(ports=((8080, "TCP"),)), True, True),
+        (MachineNeeds(shared=("hostNetwork",)), True, True),
+        (MachineNeeds(shared=("hostPID",)), True, False),
     ],
 )
-def test_who_has_what(need: str, own: bool, others: bool) -> None:
+def test_who_has_what(need: MachineNeeds, own: bool, others: bool) -> None:
     consent = Consent(network=True, ports=(range(8000, 9000),))
     nfs = NfsMounts([("192.0.2.10:/films", Path("/mnt/films"))])
     given = Grants(consent, paths=(Path("/srv"),), nfs=nfs, owns=lambda of: of == OWN)

@@ -4,12 +4,13 @@ import asyncio
 from contextlib import suppress
 from pathlib import Path
 
+import cbor2
 import pytest
 
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import OPERATOR, World
 from veil import __version__, metrics
-from veil.errors import ChainUnavailable
+from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.identity import Identity, peer_id_text
 from veil.mesh.addresses import parse_bootstrap
 from veil.node.chain_follower import CATCH_UP_RETRY_S, SILENCE_MAX_S, ChainFollower
@@ -21,6 +22,8 @@ from veil.store.rows import EpochRow
 from veil.types import Digest, Epoch, PeerId
 from veil.wire.codec import decode
 from veil.wire.nodes import NodeInfo
+from veil.wire.offers import NodeOffers
+from veil.wire.policy import NEW_CLUSTER, write_policy
 from veil.wire.presence import PresenceOfOneWhoAgrees, read_presence
 from veil.wire.signed import Signed, open_signed
 
@@ -33,11 +36,13 @@ class Published:
     def __init__(self, world: World) -> None:
         self.cluster = world.chain.cluster
         self.infos: list[NodeInfo] = []
+        self.tags: list[str] = []
         self.away = False
 
     async def publish_node_info(self, peer: PeerId, info: bytes) -> None:
         if self.away:
             raise ChainUnavailable("away")
+        self.tags.append(cbor2.loads(decode(info, Signed).body)[0])
         self.infos.append(open_signed(decode(info, Signed), self.cluster, NodeInfo, by=peer))
 
 
@@ -274,3 +279,32 @@ async def test_a_committee_member_that_can_check_nothing_says_so(world: World, t
     said = read_presence(world.mesh.own().metadata)
     assert isinstance(said, PresenceOfOneWhoAgrees)
     assert said.version == __version__
+
+
+SIXTEEN = dict.fromkeys("abcdefghijklmnop", "x")
+
+
+async def test_a_node_writes_the_released_form_until_all_nodes_read_the_present_one(world: World, tmp_path: Path) -> None:
+    made, chain, addresses = membership(world, tmp_path, offers=NodeOffers(ports=((80, 80),)))
+    world.register(world.identity)
+    await made.sync()
+    world.write(lambda writer: writer.put_policy(write_policy(NEW_CLUSTER)))
+    addresses[0] = "/ip4/10.0.0.1/tcp/2"
+    await made.sync()
+    assert chain.tags == ["veil/node-info.3", "veil/node-info.4"]
+    assert [info.all_labels for info in chain.infos] == [{"kubernetes.io/hostname": "node-1", "veil.dev/host-port.80": "yes"}] * 2
+
+
+async def test_sixteen_labels_wait_for_the_least_version_and_the_node_says_so(world: World, tmp_path: Path) -> None:
+    made, chain, _ = membership(world, tmp_path, labels=SIXTEEN)
+    world.register(world.identity)
+    with pytest.raises(ConfigInvalid, match=r"17 labels.*VEIL_NODE_LABELS.*veil policy set --least-version 0\.4\.0"):
+        await made.sync()
+    world.write(lambda writer: writer.put_policy(write_policy(NEW_CLUSTER)))
+    await made.sync()
+    assert [info.labels for info in chain.infos] == [SIXTEEN]
+
+
+async def test_a_node_with_seventeen_labels_does_not_start(world: World, tmp_path: Path) -> None:
+    with pytest.raises(ConfigInvalid, match="LABELS_MAX is 16"):
+        membership(world, tmp_path, labels=SIXTEEN | {"q": "x"})

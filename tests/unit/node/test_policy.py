@@ -7,7 +7,7 @@ from veil.wire.policy import ClusterPolicy, changed
 
 async def test_a_cluster_has_a_channel_while_its_policy_names_one() -> None:
     world = await World().start()
-    assert not world.view.has_channel()
+    assert not world.view.policy().has_channel
     for channel in (b"c" * 20, b""):
         world.write(lambda writer, named=channel: writer.put_policy(encode(changed(ClusterPolicy(), {"channel": named}))))
-        assert world.view.has_channel() == bool(channel)
+        assert world.view.policy().has_channel == bool(channel)

@@ -6,6 +6,7 @@ done with what a node has made of messages, and with templates, and what is rend
 """
 
 from collections.abc import Iterator
+from contextlib import suppress
 from ipaddress import IPv4Network
 from itertools import count
 from pathlib import Path
@@ -37,14 +38,17 @@ from veil.services.state import (
     Space,
 )
 from veil.types import Generation, ReplicaKey
-from veil.wire.codec import Message, decode, encode
+from veil.wire.codec import ExtensibleMessage, Message, canonical, decode, encode
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
 from veil.wire.objects import object_id
 
 EVIL = "}\n\"';#\\ $(evil)\x1b[2J"
 
 COMPARED, PEOPLE, CHECKED = "compared", "for people", "checked by whoever takes it further"
+RELEASED = "read as the field of the present message"
 FREE = {
+    "Annex.labels": COMPARED,
+    "Annex.places": COMPARED,
     "CircuitInfo.name": COMPARED,
     "ContainerFigures.name": COMPARED,
     "ContainerUse.container": COMPARED,
@@ -56,7 +60,14 @@ FREE = {
     "Envelope.node_selector": COMPARED,
     "Envelope.policy": COMPARED,
     "Envelope.region": COMPARED,
+    "Envelope.runtime_class": COMPARED,
+    "Envelope.steering.ended": PEOPLE,
+    "Envelope.steering.places": COMPARED,
     "Envelope.tolerations": COMPARED,
+    **{
+        f"EnvelopeV4.{name}": RELEASED
+        for name in ["kind", "labels", "name", "namespace", "node_selector", "policy", "region", "tolerations"]
+    },
     "Exclusion.reason": PEOPLE,
     "ExecOpen.command": "what an owner runs in a container",
     "ExecOpen.container": COMPARED,
@@ -71,7 +82,10 @@ FREE = {
     "NodeInfo.gateway": PEOPLE,
     "NodeInfo.labels": COMPARED,
     "NodeInfo.name": f"{CHECKED}: veil.store.writer",
+    "NodeInfo.hostname": COMPARED,
+    "NodeInfo.offers.runtime_classes": COMPARED,
     "NodeInfo.taints": COMPARED,
+    **{f"NodeInfoV3.{name}": RELEASED for name in ("addresses", "gateway", "labels", "name", "taints")},
     "NodeLabels.labels": COMPARED,
     "Open.circuit": COMPARED,
     "PortName.name": COMPARED,
@@ -86,14 +100,17 @@ FREE = {
     "ReplicaWords.words": PEOPLE,
     "RequestHead.protocol": COMPARED,
     "Resources.containers": COMPARED,
+    "Resources.needs.directories": COMPARED,
+    "Resources.needs.nfs": COMPARED,
+    "ResourcesV1.containers": RELEASED,
     "RoundNote.left_out": PEOPLE,
     "RoundNote.message": PEOPLE,
     "RoundNote.outcome": PEOPLE,
     "RoundNote.steps_ms": PEOPLE,
     "SealedRequest.protocol": COMPARED,
     "TryMe.addresses": f"{CHECKED}: veil.mesh.addresses",
-    "Verdict.message": PEOPLE,
-    "Verdict.reason": COMPARED,
+    "ReceiptAnswer.message": PEOPLE,
+    "ReceiptAnswer.reason": COMPARED,
     "Withheld.message": PEOPLE,
     "Withheld.reason": PEOPLE,
     "Body.spec": f"{CHECKED}: by its schema, and by the agent",
@@ -134,15 +151,30 @@ def every_message() -> Iterator[tuple[type[Message], list[Any]]]:
             yield kind, cbor2.loads(encode(example(inspect.type_info(kind), count(1))))
 
 
+def by_name(fields: dict[str, Any], message: ExtensibleMessage) -> Iterator[tuple[str, dict[str, Any]]]:
+    """Yields the fields of an extensible ``message`` with EVIL in the place of one text, and the name of that field."""
+    for name, value in fields.items():
+        if isinstance(group := getattr(message, name), ExtensibleMessage):
+            yield from ((f"{name}.{inner}", fields | {name: new}) for inner, new in by_name(value, group))
+        else:
+            yield from ((name, fields | {name: new}) for new in changed(value))
+
+
+def with_evil(kind: type[Message], whole: list[Any]) -> Iterator[tuple[str, list[Any]]]:
+    """Yields ``whole`` with EVIL in the place of one text, and the name of that field."""
+    if issubclass(kind, ExtensibleMessage):
+        yield from ((name, [whole[0], new]) for name, new in by_name(whole[1], decode(canonical(whole), kind)))
+        return
+    for index, name in enumerate(kind.__struct_fields__[: len(whole) - 1], 1):
+        yield from ((name, [*whole[:index], new, *whole[index + 1 :]]) for new in changed(whole[index]))
+
+
 def test_a_text_in_a_message_is_checked_or_known_to_be_free() -> None:
     accepted = set()
     for kind, whole in every_message():
-        for index, name in enumerate(kind.__struct_fields__[: len(whole) - 1], 1):
-            for new in changed(whole[index]):
-                try:
-                    decode(cbor2.dumps([*whole[:index], new, *whole[index + 1 :]], canonical=True), kind)
-                except WireInvalid:
-                    continue
+        for name, new in with_evil(kind, whole):
+            with suppress(WireInvalid):
+                decode(canonical(new), kind)
                 accepted.add(f"{kind.__name__}.{name}")
     assert accepted == FREE.keys(), "a new text: give it a type of veil.wire.names, or say here why it may be any"
 

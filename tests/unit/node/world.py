@@ -21,8 +21,9 @@ from veil.store.rows import BlockRow, LogRow, NamespaceRow, NodeRow, ObjectRow
 from veil.store.writer import Writer
 from veil.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Shard, Term
 from veil.wire.codec import encode
+from veil.wire.needs import ContainerResources
 from veil.wire.nodes import NodeInfo
-from veil.wire.objects import KINDS, Body, ContainerResources, Envelope, Resources, SealedPart, object_id
+from veil.wire.objects import KINDS, Body, Envelope, Resources, SealedPart, object_id
 from veil.wire.sealed import make_part, new_content_key
 
 OPERATOR = Address("0x" + "11" * 20)
@@ -114,7 +115,7 @@ class World:
     ) -> None:
         info = None
         if name:
-            info = NodeInfo(peer=identity.peer_id, sequence=1, name=name, addresses=addresses, journals=journals)
+            info = NodeInfo(peer=identity.peer_id, sequence=1, name=name, addresses=addresses, journals=journals, hostname=name)
         away = [parse_place(text).host for text in addresses if leads_away(text)]
         self.network.places[identity.peer_id] = tuple(away)
         row = NodeRow(peer=identity.peer_id, operator=OPERATOR, status=status, proven=proven, info=info, registered_rv=rv)

@@ -15,7 +15,8 @@ from veil.objects.reader import ChainReader
 from veil.rollout.instance import desired_of
 from veil.rollout.runs import LABEL_CRONJOB
 from veil.types import Obj
-from veil.wire.objects import KINDS, LABELS_MAX
+from veil.wire.objects import KINDS
+from veil.wire.scalars import LABELS_MAX
 
 AT_S = 1_700_000_000
 
@@ -48,8 +49,8 @@ async def test_pausing_and_running_fewer_at_a_time_are_no_new_template(world: An
     changed = await written(world, a_job(paused=True, ttlSecondsAfterFinished=5), made)
     assert (template_generation(world), changed["metadata"]["generation"]) == (1, 2)
     assert (changed["spec"]["paused"], changed["spec"]["ttlSecondsAfterFinished"]) == (True, 5)
-    assert changed["metadata"]["labels"] == {"app": "hello"}, "what stands among the labels of the envelope is none"
-    assert envelope_of(world.first).labels.keys() > {"app"}
+    assert changed["metadata"]["labels"] == {"app": "hello"}
+    assert (envelope_of(world.first).steering.paused, envelope_of(world.first).steering.ttl_s) == (True, 5)
 
 
 async def test_work_that_has_ended_is_recorded_and_deleted_in_time(world: Any) -> None:

@@ -12,11 +12,10 @@ from veil.store.rows import BlockRow, NodeRow
 from veil.store.terms import FIRST_HOUR, TERM_BLOCKS, TERM_S
 from veil.store.writer import Writer
 from veil.types import Address, ClusterId, PeerId, Term
-from veil.wire.codec import encode
-from veil.wire.policy import ClusterPolicy, HourlyPolicy
+from veil.wire.policy import ClusterPolicy, write_policy
 
 pytestmark = pytest.mark.unit
-HOURLY, OLDER = encode(HourlyPolicy()), encode(ClusterPolicy())
+HOURLY, OLDER = write_policy(ClusterPolicy(terms="hours")), write_policy(ClusterPolicy())
 BEGAN_S = 500_000 * TERM_S
 
 

@@ -19,7 +19,8 @@ from veil.dev.layout import ClusterRecord, NodeRecord, ProcessRecord
 from veil.fhe.encoding import Encoding, ResourceScale, parse_encoding
 from veil.store.journal import schema as journal
 from veil.types import Generation, ReplicaKey
-from veil.wire.objects import ContainerResources, Resources, object_id
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources, object_id
 
 LAYOUT = Path(__file__).parents[3] / "contracts" / "storage-layout.json"
 

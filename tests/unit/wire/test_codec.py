@@ -16,8 +16,11 @@ from veil.wire.codec import MESSAGE_MAX_BYTES, decode, digest, encode, sha256
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Body, Envelope, encode_envelope, same_template
 from veil.wire.placement.rounds import Accept, Commit
+from veil.wire.released.node_info import NodeInfoV3
+from veil.wire.steering import Steering
 
-VECTORS = json.loads(Path(__file__).with_name("vectors.json").read_text())["messages"]
+FILES = [json.loads(path.read_text()) for path in Path(__file__).parent.glob("vectors*.json")]
+VECTORS = {tag: vector for file in FILES for tag, vector in file["messages"].items()}
 COMMIT = Commit(round=b"r" * 16, telemetry=b"t" * 32)
 INFO = NodeInfo(peer=b"p" * 32, sequence=5, name="node-a", addresses=("/ip4/1.2.3.4/tcp/1",), labels={"a": "b", "bb": "c"})
 
@@ -82,7 +85,7 @@ def test_other_encodings_of_the_same_value() -> None:
 
 def test_numbers_have_one_form() -> None:
     good = encode(INFO)
-    place = good.index(b"p" * 32) + 32
+    place = good.index(b"sequence") + len(b"sequence")
     assert good[place] == 5
     for other in (head(0, 5, 1), head(0, 5, 8), b"\xf9\x45\x00", b"\xc2\x41\x05", b"\xc2\x42\x00\x05", b"\xf4", b"\x24"):
         with pytest.raises(WireInvalid):
@@ -136,9 +139,8 @@ def test_limits() -> None:
 def test_an_envelope_too_large_for_the_chain() -> None:
     envelope = Envelope(kind="Workload", namespace="default", name="a", uid=bytes(16))
     assert len(encode_envelope(envelope)) <= ENVELOPE_MAX_BYTES
-    with pytest.raises(LimitExceeded) as error:
+    with pytest.raises(LimitExceeded, match="ENVELOPE_MAX_BYTES"):
         encode_envelope(Envelope(kind="Workload", namespace="default", name="a", uid=bytes(16), labels={"a": "b" * 512}))
-    assert "labels" in error.value.hint
 
 
 @settings(max_examples=300, deadline=None)
@@ -161,7 +163,14 @@ def test_vectors_with_changes_are_refused_or_canonical() -> None:
     seed = random.randrange(2**32)
     print(f"seed {seed}")
     draw = random.Random(seed)
-    kinds = {"veil/commit.1": Commit, "veil/accept.2": Accept, "veil/node-info.3": NodeInfo, "veil/body.1": Body}
+    kinds = {
+        "veil/commit.1": Commit,
+        "veil/accept.2": Accept,
+        "veil/node-info.3": NodeInfoV3,
+        "veil/node-info.4": NodeInfo,
+        "veil/envelope.5": Envelope,
+        "veil/body.1": Body,
+    }
     for tag, kind in kinds.items():
         good = bytes.fromhex(VECTORS[tag]["bytes"])
         original = decode(good, kind)  # type: ignore[type-var]
@@ -201,14 +210,18 @@ CHANGES: dict[str, Any] = {
     "body": b"b" * 32,
     "resources": b"r" * 32,
     "template": b"t" * 32,
+    "runtime_class": "gvisor",
+    "steering": Steering(paused=True),
+    "annex": b"a" * 32,
+    "unknown": {"later": b"\x01"},
 }
 
 
 @pytest.mark.parametrize("field", Envelope.__struct_fields__)
-def test_everything_but_replicas_and_labels_is_the_template(field: str) -> None:
+def test_everything_but_replicas_labels_and_steering_is_the_template(field: str) -> None:
     before, after = encode(ENVELOPE), encode(msgspec.structs.replace(ENVELOPE, **{field: CHANGES[field]}))
     assert before != after
-    assert same_template(before, after) == same_template(after, before) == (field in ("replicas", "labels"))
+    assert same_template(before, after) == same_template(after, before) == (field in ("replicas", "labels", "steering", "annex"))
 
 
 def test_an_envelope_that_cannot_be_read_is_like_no_other() -> None:

@@ -1,41 +1,34 @@
 """The cluster's policy as bytes."""
 
+import cbor2
 import pytest
 
-from veil.errors import WireInvalid
-from veil.wire.codec import encode
+from veil.errors import InvalidInput, WireInvalid
+from veil.wire.codec import canonical, encode
 from veil.wire.nodes import NodeInfo
 from veil.wire.policy import (
-    AskingPolicy,
-    ChannelPolicy,
+    NEW_CLUSTER,
     ClusterPolicy,
-    FinalPolicy,
-    HourlyPolicy,
-    LeastVersionPolicy,
-    asking_of,
     changed,
-    channel_of,
-    finality_of,
     has_hourly_terms,
-    least_version_of,
+    least_version_in,
     names_channel,
     read_policy,
+    reads_extensible,
     release_of,
     shown,
+    write_policy,
 )
+
+
+def form_of(policy: ClusterPolicy) -> int:
+    """Returns the version of the form in which ``policy`` is written, once it has come back whole."""
+    assert read_policy(write_policy(policy)) == policy
+    return int(cbor2.loads(write_policy(policy))[0].removeprefix("veil/cluster-policy."))
 
 
 def test_no_bytes_are_the_defaults() -> None:
     assert read_policy(b"") == ClusterPolicy(profile="default", transcript_retention_s=24 * 3600)
-
-
-def test_a_policy_is_read_as_it_was_written() -> None:
-    policy = ClusterPolicy(profile="precise", transcript_retention_s=0)
-    assert read_policy(encode(policy)) == policy
-    assert finality_of(policy) == ""
-    final = FinalPolicy(profile="precise", finality="latest")
-    assert read_policy(encode(final)) == final
-    assert finality_of(final) == "latest"
 
 
 @pytest.mark.parametrize("content", [b"{}", b"\x80", encode(NodeInfo(peer=bytes(32), sequence=1, name="a", addresses=()))])
@@ -44,49 +37,77 @@ def test_other_bytes_are_refused(content: bytes) -> None:
         read_policy(content)
 
 
-def test_a_change_keeps_the_oldest_form_that_says_it() -> None:
-    plain = changed(ClusterPolicy(), {"profile": "precise"})
-    assert type(plain) is ClusterPolicy
-    final = changed(plain, {"finality": "latest"})
-    assert final == FinalPolicy(profile="precise", finality="latest")
-    asking = changed(final, {"min_candidates": 4})
-    assert asking == AskingPolicy(profile="precise", finality="latest", min_candidates=4)
-    assert (finality_of(asking), read_policy(encode(asking))) == ("latest", asking)
-    assert finality_of(changed(plain, {"replicas_per_hour": 0})) == ""
-    assert changed(changed(plain, {"replicas_per_hour": 0}), {"profile": "default"}).replicas_per_hour == 0
+@pytest.mark.parametrize(
+    ("changes", "form"),
+    [
+        ({"profile": "precise", "transcript_retention_s": 0}, 2),
+        ({"profile": "precise", "finality": "latest"}, 3),
+        ({"finality": "latest", "min_candidates": 4}, 4),
+        ({"replicas_per_hour": 0}, 4),
+        ({"channel": bytes(20)}, 5),
+        ({"finality": "safe", "terms": "hours"}, 6),
+        ({"least_version": (0, 3, 0)}, 7),
+        ({"least_version": (0, 3, 9), "terms": "hours"}, 7),
+        ({"least_version": (0, 4, 0)}, 8),
+    ],
+)
+def test_a_policy_is_written_in_the_oldest_form_that_says_it_until_all_read_the_newest(
+    changes: dict[str, object], form: int
+) -> None:
+    policy = changed(ClusterPolicy(), changes)
+    assert form_of(policy) == form
+    assert reads_extensible(write_policy(policy)) == (form == 8)
 
 
 def test_a_channel_is_an_address_and_can_be_given_up() -> None:
     plain = ClusterPolicy(profile="precise")
     named = changed(plain, {"channel": bytes(range(20))})
-    assert channel_of(read_policy(encode(named))) == "0x000102030405060708090a0b0c0d0e0f10111213"
-    assert names_channel(encode(named))
-    assert changed(named, {"channel": b""}) == AskingPolicy(profile="precise")
-    for other in (b"", encode(plain), b"\x80", encode(ChannelPolicy(channel=b"short"))):
+    assert read_policy(write_policy(named)).channel_address == "0x000102030405060708090a0b0c0d0e0f10111213"
+    assert names_channel(write_policy(named))
+    assert changed(named, {"channel": b""}) == plain
+    for other in (b"", write_policy(plain), b"\x80", write_policy(ClusterPolicy(channel=b"short"))):
         assert not names_channel(other)
 
 
 def test_clusters_that_say_nothing_of_it_have_the_bounds_all_the_same() -> None:
-    for policy in (ClusterPolicy(), FinalPolicy()):
-        assert (asking_of(policy).min_candidates, asking_of(policy).replicas_per_hour) == (8, 8)
+    for policy in (ClusterPolicy(), ClusterPolicy(finality="safe")):
+        found = read_policy(write_policy(policy))
+        assert (found.min_candidates, found.replicas_per_hour) == (8, 8)
 
 
 def test_terms_stay_hours_once_they_are() -> None:
-    assert not any(has_hourly_terms(content) for content in (b"", b"unreadable", encode(AskingPolicy())))
-    hourly = changed(FinalPolicy(finality="safe"), {"terms": "hours"})
-    assert hourly == HourlyPolicy(finality="safe")
-    assert has_hourly_terms(encode(changed(hourly, {"profile": "precise", "finality": "latest"})))
+    assert not any(has_hourly_terms(content) for content in (b"", b"unreadable", write_policy(ClusterPolicy(min_candidates=4))))
+    for hourly in (ClusterPolicy(finality="safe", terms="hours"), NEW_CLUSTER):
+        assert has_hourly_terms(write_policy(changed(hourly, {"profile": "precise", "finality": "latest"})))
 
 
-def test_a_least_version_keeps_everything_else_and_can_be_lifted() -> None:
-    for before in (ClusterPolicy(profile="precise"), HourlyPolicy(finality="safe", channel=bytes(20))):
-        bound = changed(before, {"least_version": (0, 3, 0)})
-        assert type(bound) is LeastVersionPolicy
-        assert (read_policy(encode(bound)), least_version_of(bound)) == (bound, (0, 3, 0))
-        assert shown(bound) == shown(before) | {"leastVersion": "0.3.0"}
-        assert has_hourly_terms(encode(bound)) == has_hourly_terms(encode(before))
-        lifted = changed(bound, {"least_version": ()})
-        assert (shown(lifted), least_version_of(lifted)) == (shown(before), (0, 0, 0))
+@pytest.mark.parametrize("least", [(0, 3, 0), (0, 4, 0)])
+def test_a_least_version_keeps_everything_else_and_can_be_lifted(least: tuple[int, int, int]) -> None:
+    for before in (ClusterPolicy(profile="precise"), ClusterPolicy(finality="safe", channel=bytes(20), terms="hours")):
+        content = write_policy(changed(before, {"least_version": least}))
+        assert least_version_in(content) == least
+        assert shown(read_policy(content)) == shown(before) | {"leastVersion": f"0.{least[1]}.0"}
+        assert has_hourly_terms(content) == has_hourly_terms(write_policy(before))
+        assert write_policy(changed(read_policy(content), {"least_version": (0, 0, 0)})) == write_policy(before)
+
+
+def test_a_change_keeps_the_settings_of_later_versions_and_refuses_a_form_without_them() -> None:
+    later = read_policy(canonical(["veil/cluster-policy.8", {"least_version": [0, 4, 0], "signers": ["a"]}]))
+    assert cbor2.loads(write_policy(changed(later, {"profile": "precise"})))[1]["signers"] == ["a"]
+    with pytest.raises(InvalidInput, match="cannot read"):
+        write_policy(changed(later, {"least_version": (0, 3, 0)}))
+
+
+def test_a_node_that_is_too_old_for_the_policy_still_agrees_on_terms_and_forms() -> None:
+    content = canonical(["veil/cluster-policy.8", {"least_version": [9, 0, 0], "terms": "hours", "!signers": ["a"]}])
+    with pytest.raises(WireInvalid, match="'signers': update Veil"):
+        read_policy(content)
+    assert (has_hourly_terms(content), least_version_in(content), reads_extensible(content)) == (True, (9, 0, 0), True)
+
+
+def test_a_setting_out_of_bounds_is_not_written() -> None:
+    with pytest.raises(InvalidInput, match="out of its bounds"):
+        write_policy(ClusterPolicy(min_candidates=0))
 
 
 @pytest.mark.parametrize(

@@ -17,13 +17,13 @@ from typing import Any
 
 import pytest
 from eth_hash.auto import keccak
-from msgspec import inspect
+from msgspec import NODEFAULT, inspect
 
 import veil.wire
 from veil.errors import WireInvalid
 from veil.identity import Identity, cluster_id
 from veil.types import Address, ClusterId, Digest, ObjectId, Secret
-from veil.wire.codec import Message, decode, encode
+from veil.wire.codec import ExtensibleMessage, Message, decode, encode
 from veil.wire.merkle import is_in, leaf_hash, proof_of, root_of
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import demand_id, object_id
@@ -43,14 +43,14 @@ OPERATOR = Address("0x" + "Ab" * 20)
 
 def message_types() -> dict[str, type[Message]]:
     """Every message of veil.wire by its tag."""
-    for module in pkgutil.iter_modules(veil.wire.__path__):
-        importlib.import_module(f"veil.wire.{module.name}")
+    for module in pkgutil.walk_packages(veil.wire.__path__, "veil.wire."):
+        importlib.import_module(module.name)
     found: dict[str, type[Message]] = {}
     waiting = [Message]
     while waiting:
         kind = waiting.pop()
         waiting += kind.__subclasses__()
-        if kind is not Message and kind.__module__.startswith("veil.wire."):
+        if kind.__struct_config__.tag is not None and kind.__module__.startswith("veil.wire."):
             tag = str(kind.__struct_config__.tag)
             assert tag not in found, f"{kind.__name__} and {found.get(tag)} have one tag"
             found[tag] = kind
@@ -66,7 +66,7 @@ def from_json(kind: inspect.Type, value: Any) -> Any:
         case inspect.Metadata(type=inner):
             return from_json(inner, value)
         case inspect.StructType(cls=cls, fields=fields):
-            return cls(**{field.name: from_json(field.type, value[field.name]) for field in fields})
+            return cls(**{field.name: from_json(field.type, value[field.name]) for field in fields if field.name in value})
         case inspect.BytesType():
             return bytes.fromhex(value)
         case inspect.VarTupleType(item_type=item):
@@ -84,6 +84,10 @@ def from_json(kind: inspect.Type, value: Any) -> Any:
 
 
 def to_json(value: Any) -> Any:
+    if isinstance(value, ExtensibleMessage):  # without defaults, as its bytes: a new field leaves every vector as it is
+        fields = inspect.type_info(type(value)).fields
+        defaults = {one.name: one.default if one.default_factory is NODEFAULT else one.default_factory() for one in fields}
+        return {name: to_json(getattr(value, name)) for name, default in defaults.items() if getattr(value, name) != default}
     if isinstance(value, Message):
         return {name: to_json(getattr(value, name)) for name in value.__struct_fields__}
     if isinstance(value, bytes):
@@ -102,7 +106,7 @@ def example(kind: inspect.Type, numbers: Any) -> Any:
         case inspect.Metadata(type=inner):
             return example(inner, numbers)
         case inspect.StructType(cls=cls, fields=fields):
-            return cls(**{field.name: example(field.type, numbers) for field in fields})
+            return cls(**{field.name: example(field.type, numbers) for field in fields if field.name != "unknown"})
         case inspect.BytesType(min_length=least, max_length=most):
             return (hashlib.sha512(bytes([number % 256])).digest() * 2)[: least or min(most or 40, 40)]
         case inspect.StrType():
@@ -154,9 +158,17 @@ def test_messages(tag: str) -> None:
 def test_no_vector_is_read_as_another_type(tag: str) -> None:
     data = bytes.fromhex(VECTORS["messages"][tag]["bytes"])
     for other, kind in TYPES.items():
-        if other != tag:
+        if other != tag and TYPES[tag] not in getattr(kind, "RELEASED", ()):
             with pytest.raises(WireInvalid):
                 decode(data, kind)
+
+
+@pytest.mark.parametrize("kind", [kind for kind in TYPES.values() if getattr(kind, "RELEASED", ())])
+def test_the_vector_of_each_released_form_is_read_as_the_present_message(kind: type[ExtensibleMessage]) -> None:
+    for form in kind.RELEASED:
+        vector = VECTORS["messages"][form.__struct_config__.tag]
+        found = decode(bytes.fromhex(vector["bytes"]), kind)
+        assert {name: to_json(getattr(found, name)) for name in vector["fields"]} == vector["fields"]
 
 
 def derived() -> dict[str, Any]:

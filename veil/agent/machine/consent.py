@@ -10,13 +10,7 @@ from dataclasses import dataclass
 from veil.agent.plan.spec import InstancePlan
 from veil.errors import Forbidden
 from veil.runtime.ports import PortMapping
-from veil.types import GIVEN
-
-NETWORK_LABEL = "veil.dev/host-network"
-PID_LABEL = "veil.dev/host-pid"
-IPC_LABEL = "veil.dev/host-ipc"
-PORTS_LABEL = "veil.dev/host-port."
-"""Before a port, or ``first-last``, as the setting names them."""
+from veil.wire.offers import IPC_LABEL, NETWORK_LABEL, PID_LABEL, PORTS_LABEL
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -77,11 +71,3 @@ class Consent:
     def gives(self, port: int) -> bool:
         """Whether every workload may publish it."""
         return any(port in given for given in self.ports)
-
-    @property
-    def labels(self) -> dict[str, str]:
-        """Of the node that gives it."""
-        flags = {NETWORK_LABEL: self.network, PID_LABEL: self.pid, IPC_LABEL: self.ipc}
-        names = [label for label, is_given in flags.items() if is_given]
-        names += [PORTS_LABEL + (f"{given[0]}" if len(given) == 1 else f"{given[0]}-{given[-1]}") for given in self.ports]
-        return dict.fromkeys(names, GIVEN)

@@ -9,7 +9,7 @@ from collections.abc import Iterable, Mapping
 
 from veil.manifest.values.quantity import parse_bytes, parse_cpu
 from veil.types import Obj
-from veil.wire.objects import ContainerResources
+from veil.wire.needs import ContainerResources
 
 _ASKED = re.compile(r"\$\(((?:limits|requests)\.(cpu|memory|ephemeral-storage)/([^/)]*)/([^/)]*))\)")
 

@@ -4,9 +4,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 from veil.errors import NotFound
-from veil.manifest.runtime_class import LABEL
 from veil.runtime.classes import PLAIN, RuntimeClass
-from veil.types import GIVEN
+from veil.wire.offers import RUNTIME_LABEL
 
 
 @dataclass(frozen=True, slots=True)
@@ -20,25 +19,20 @@ class RuntimeClasses:
         return next((one for one in self.offered or (PLAIN,) if asked in ("", one.name)), None)
 
     @property
-    def labels(self) -> dict[str, str]:
-        """Of the node that offers them."""
-        return {LABEL + one.name: GIVEN for one in self.offered}
-
-    @property
     def give_gpus(self) -> bool:
         """Whether a workload that asks for no class could have one."""
         return not (self.offered or (PLAIN,))[0].own_kernel
 
     def overhead_bytes(self, selector: Mapping[str, str]) -> int:
         """Of memory for each container of a workload that selects nodes by ``selector``."""
-        asked = [one for one in self.offered if LABEL + one.name in selector]
+        asked = [one for one in self.offered if RUNTIME_LABEL + one.name in selector]
         return (asked or self.offered or (PLAIN,))[0].overhead_bytes
 
 
 def not_offered(name: str) -> NotFound:
     return NotFound(
         f"this node does not offer the runtime class {name}",
-        hint=f"its operator names those that it offers in VEIL_RUNTIMES; a node that has it has the label {LABEL}{name}",
+        hint=f"its operator names those that it offers in VEIL_RUNTIMES; a node that has it has the label {RUNTIME_LABEL}{name}",
     )
 
 

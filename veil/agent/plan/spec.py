@@ -36,7 +36,7 @@ from veil.runtime.isolation import MAX_HOSTNAME_CHARS
 from veil.runtime.ports import ContainerSpec, Mount
 from veil.types import Secret
 from veil.wire.names import is_dotted, is_label
-from veil.wire.objects import ContainerResources
+from veil.wire.needs import ContainerResources
 
 GRACE_DEFAULT_S = 30
 GRACE_MAX_S = 3600

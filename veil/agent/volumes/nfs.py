@@ -14,9 +14,6 @@ from veil.child import environment
 from veil.errors import NotFound
 from veil.runtime.machine.mounts import mounts
 
-LABEL = "veil.dev/nfs"
-"""Of a node that has any."""
-
 ANSWER_S = 5.0
 """How long a server may take."""
 

@@ -19,8 +19,7 @@ from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.types import Address
-from veil.wire.codec import encode
-from veil.wire.policy import LeastVersionPolicy
+from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 
 NOWHERE = Address("0x" + "0" * 40)
 ADMIN = "DEFAULT_ADMIN_ROLE"
@@ -89,8 +88,8 @@ async def deploy_governed(
         binding = Contract(sender.endpoints, registry)
         beside = await _deploy_beside(sender, binding, channel(registry)) if channel is not None else None
         named = bytes.fromhex(beside[2:]) if beside is not None else b""
-        policy = LeastVersionPolicy(terms="hours", finality=finality or "", channel=named)
-        await sender.send(registry, binding.encode("setClusterPolicy", encode(policy)))
+        policy = changed(NEW_CLUSTER, {"finality": finality or "", "channel": named})
+        await sender.send(registry, binding.encode("setClusterPolicy", write_policy(policy)))
         others = [("ARBITER", arbiter or admin), ("GUARDIAN", guardian), (ADMIN, timelock)]
         grants = [*((role, admin) for role in DAILY_ROLES), *others]
         for role, account in grants:

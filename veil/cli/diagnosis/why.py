@@ -238,7 +238,8 @@ def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterat
 def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
     """Where its data is, if it has any: no other node can run it."""
     from veil.identity import parse_peer_id
-    from veil.manifest.marks import APART, place_of, places_of
+    from veil.manifest.steering import places_of
+    from veil.wire.steering import APART, is_at
 
     place = (places_of(workload)[replica : replica + 1] or ("",))[0]
     if place == APART:
@@ -246,7 +247,7 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
         return
     for node in nodes if place else ():
         status = node.get("status") or {}
-        if place_of(parse_peer_id(status["peerID"])) == place:
+        if is_at(place, parse_peer_id(status["peerID"])):
             reached: Obj = next((one for one in status.get("conditions") or [] if one["type"] == "Reachable"), {})
             away = "" if reached.get("status") == "True" else f", which is not reached from here ({reached.get('reason', '')})"
             yield f"its data is on {node['metadata']['name']}{away}: no other node can run it"
@@ -258,7 +259,7 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
 def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
     """Whom to ask, and for what."""
     from veil.types import GIVEN
-    from veil.wire.nodes import LEAVE_LABEL
+    from veil.wire.offers import LEAVE_LABEL
 
     selector, shown = placement.get("nodeSelector") or {}, 0
     for node in nodes:
@@ -273,7 +274,7 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
 
 def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
     """Which of the wanted labels no Active node has, and who matches."""
-    from veil.manifest.runtime_class import LABEL
+    from veil.wire.offers import RUNTIME_LABEL
 
     active = [node for node in nodes if (node.get("status") or {}).get("phase") == "Active"]
     labels = {node["metadata"]["name"]: node["metadata"].get("labels") or {} for node in active}
@@ -281,8 +282,10 @@ def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
         yield "no node is Active"
     for key, value in sorted(selector.items()):
         if active and not any(known.get(key) == value for known in labels.values()):
-            offers = f"offers the runtime class {key.removeprefix(LABEL)}: operators name those that they do in VEIL_RUNTIMES"
-            yield f"no Active node {offers if key.startswith(LABEL) else f'has the label {key}={value}'}"
+            offers = (
+                f"offers the runtime class {key.removeprefix(RUNTIME_LABEL)}: operators name those that they do in VEIL_RUNTIMES"
+            )
+            yield f"no Active node {offers if key.startswith(RUNTIME_LABEL) else f'has the label {key}={value}'}"
     matching = sorted(name for name, known in labels.items() if selector.items() <= known.items())
     if matching:
         yield f"Active and matching now: {', '.join(matching[:NAMED_MAX])}{' …' * (len(matching) > NAMED_MAX)}"

@@ -252,13 +252,14 @@ def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | No
 async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     from veil.errors import NotFound
     from veil.types import Digest
-    from veil.wire.nodes import HOSTNAME_LABEL, labels_digest
+    from veil.wire.nodes import labels_digest
+    from veil.wire.offers import HOSTNAME_LABEL
 
     async with registry_read(directory, keystore) as (chain, projection):
         row = projection.node(peer)
         if row is None or row.info is None or row.status == "Gone":
             raise NotFound("the node has not said anything of itself yet", hint="start it, once it is approved")
-        labels = {name: value for name, value in row.info.labels.items() if name != HOSTNAME_LABEL}
+        labels = {name: value for name, value in row.info.all_labels.items() if name != HOSTNAME_LABEL}
         await chain.set_node_labels(peer, Digest(bytes(32)) if no_more else labels_digest(labels))
         said = [f"{name}={value}" for name, value in sorted(labels.items())]
         return await registered(chain, peer) | {"labels": said, "vouched": not no_more}

@@ -209,9 +209,9 @@ async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, 
     """Nothing where the policy names no channel."""
     from veil.channel.contract import is_released
     from veil.types import Address
-    from veil.wire.policy import channel_of, read_policy
+    from veil.wire.policy import read_policy
 
-    if not (channel := channel_of(read_policy(await chain.get_policy()))):
+    if not (channel := read_policy(await chain.get_policy()).channel_address):
         return {}
     if channel not in found.roles.get("ARBITER", []):
         _warn(f"the channel takes no stakes: `veil role grant ARBITER {channel}`")

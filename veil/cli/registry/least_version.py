@@ -13,15 +13,15 @@ MEMBERS = ("Active", "Cordoned")
 
 
 class LeastVersion(click.ParamType[tuple[int, ...]]):
-    """A version of Veil by its three numbers; no numbers for ``none``."""
+    """A version of Veil by its three numbers; zeros for ``none``."""
 
     name = "version"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> tuple[int, ...]:
-        from veil.wire.policy import STRICT_SINCE, release_of, version_text
+        from veil.wire.policy import ANY_VERSION, STRICT_SINCE, release_of, version_text
 
         if value == "none":
-            return ()
+            return ANY_VERSION
         if version_text(wanted := release_of(value)) != value or wanted < STRICT_SINCE:
             first = version_text(STRICT_SINCE)
             self.fail(f"{value!r} is not a version from {first} on: those before it know no least version", param, ctx)
@@ -49,7 +49,7 @@ def check_members(directory: Path, least: tuple[int, ...]) -> None:
     from veil.client.kinds import NODES
     from veil.errors import Conflict, NodeUnavailable
 
-    force = "or give --force: they take no part in placement until they are updated, and what they run goes on"
+    force = "or give --force: until they are updated they take no part in placement, and may end replicas that are changed"
     try:
         with BlockingClient(unix_config(directory / "api.sock")) as client:
             older = older_members(client.list(NODES)["items"], least)

@@ -110,7 +110,7 @@ def get(output: str, directory: Path) -> None:
 @click.option(
     "--least-version",
     type=LeastVersion(),
-    help="of nodes that take part in placement, or `none`: its stricter rules count from then on, and older nodes are left out",
+    help="of nodes that take part in placement, or `none`: its rules and forms count from then on, and older nodes are left out",
 )
 @click.option("--force", is_flag=True, help="with --least-version: also while members are older, or their versions not known")
 @output_option
@@ -122,7 +122,7 @@ def set_(output: str, keystore: Path | None, directory: Path, force: bool, **giv
     The active key epoch must have circuits of the profile, or nothing is placed: see `veil key show`.
     """
     changes = {name: value for name, value in given.items() if value is not None}
-    if changes.get("least_version") and not force:
+    if any(changes.get("least_version", ())) and not force:
         check_members(directory, changes["least_version"])
     _show(asyncio.run(_set(changes, keystore, directory)), output)
 
@@ -131,17 +131,21 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     from veil.channel.contract import check_channel
     from veil.errors import ConfigInvalid
     from veil.types import Address
-    from veil.wire.codec import encode
-    from veil.wire.policy import changed, channel_of
+    from veil.wire.forms import EXTENSIBLE_SINCE
+    from veil.wire.policy import changed, version_text, write_policy
 
     if not changes:
         raise ConfigInvalid("nothing to change", hint="give at least one option: see `veil policy set --help`")
     async with registry_read(directory, None) as (_, projection):
-        wanted = changed(_policy_of(projection), changes)
+        before = _policy_of(projection)
+    content = write_policy(wanted := changed(before, changes))
+    if wanted.least_version < EXTENSIBLE_SINCE <= before.least_version:
+        since = version_text(EXTENSIBLE_SINCE)
+        click.echo(f"warning: nodes before {since} cannot read the objects and nodes that were written meanwhile", err=True)
     async with registry(directory, keystore) as chain:
-        if channel := channel_of(wanted) if "channel" in changes else "":
+        if channel := wanted.channel_address if "channel" in changes else "":
             await check_channel(chain, Address(channel))
-        await chain.set_policy(encode(wanted))
+        await chain.set_policy(content)
     return wanted
 
 

@@ -7,20 +7,22 @@ from typing import Any
 
 from veil.errors import LimitExceeded
 from veil.manifest.ending import ends
+from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.git_sources import broken_source
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.marks import DATA_REPLICAS_MAX, FIELDS, PLACE_CHARS, WIDEST_RECORD, has_data, mark_of, marks_of, names_claims
 from veil.manifest.network import ingresses, network_policies, node_ports
 from veil.manifest.parse import Path
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
 from veil.manifest.sidecars import is_sidecar
+from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
 from veil.manifest.validation.explain import shown
 from veil.manifest.values.quantity import QUANTITY_MAX, parse_bytes, parse_count, parse_cpu
 from veil.wire.codec import encode
-from veil.wire.objects import BODY_MAX_BYTES, LABELS_MAX, NAME_MAX_CHARS, Body, Envelope, encode_envelope
+from veil.wire.objects import BODY_MAX_BYTES, Body
+from veil.wire.released.envelope import STEERING_LABELS
 
 TEMPLATE_MAX_BYTES = BODY_MAX_BYTES - 2048
 """What a template takes at most, so that it fits a sealed part with its padding: twice PAD_BYTES of :mod:`veil.wire.sealed`. That
@@ -38,9 +40,6 @@ VOLUME_KINDS = (
 )
 VALUE_SOURCES = ("configMapKeyRef", "secretKeyRef", "fieldRef", "resourceFieldRef")
 PROBE_ACTIONS = ("exec", "httpGet", "tcpSocket", "grpc")
-
-_A_RUN = "x" * NAME_MAX_CHARS
-"""No name of a run is longer."""
 
 _NONE = (0, "0%")
 _SHARE = re.compile(r"[0-9]{1,3}%", re.ASCII)
@@ -64,7 +63,7 @@ def broken_rules(obj: dict[str, Any]) -> Iterator[Broken]:
         yield from broken_source(obj["spec"])
     if obj["kind"] == "CronJob":
         yield from cronjobs.broken(obj)
-        for path, message in broken_rules(cronjobs.workload_for(obj, _A_RUN)):
+        for path, message in broken_rules(cronjobs.workload_for(obj, WIDEST_RUN_NAME)):
             yield ("spec", "workload", *path), message
     if obj["kind"] == "Service":
         yield from _service(obj["spec"])
@@ -128,8 +127,6 @@ def _bare(spec: dict[str, Any]) -> Iterator[Broken]:
 def _data(spec: dict[str, Any]) -> Iterator[Broken]:
     if not has_data(spec):
         return
-    if spec.get("replicas", 1) > DATA_REPLICAS_MAX:
-        yield ("spec", "replicas"), f"at most DATA_REPLICAS_MAX={DATA_REPLICAS_MAX} where they have data"
     if names_claims(spec):
         if any("claim" in volume for volume in spec["template"]["volumes"]):
             yield (
@@ -160,8 +157,6 @@ def _runtime_class(spec: dict[str, Any]) -> Iterator[Broken]:
     for label in selecting(template):
         if label in selector:
             yield ("spec", "placement", "nodeSelector", label), "the template's runtime class says so already: remove it"
-        elif len(selector) >= LABELS_MAX:
-            yield ("spec", "placement", "nodeSelector"), f"its runtime class is one of LABELS_MAX={LABELS_MAX} labels: remove one"
 
 
 def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
@@ -440,39 +435,12 @@ def _limits(resources: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 
 def _envelope(obj: dict[str, Any]) -> Iterator[Broken]:
-    """Whether the public part fits on the chain, whatever its digests turn out to be."""
-    metadata, spec = obj["metadata"], obj.get("spec", {})
-    placement, labels = spec.get("placement", {}), metadata.get("labels", {})
-    marks: dict[str, str] = {}
-    if obj["kind"] == "Workload":
-        places = ("f" * PLACE_CHARS,) * min(spec.get("replicas", 1), DATA_REPLICAS_MAX)
-        marks = marks_of(spec, WIDEST_RECORD if "parallelism" in spec else None, places)
-        for name in labels.keys() & FIELDS.keys():
-            yield ("metadata", "labels", name), f"stands for {FIELDS[name]} on the chain: set that instead"
-        if len(labels) + len(marks) > LABELS_MAX:
-            room = LABELS_MAX - len(marks)
-            yield ("metadata", "labels"), f"at most {room} beside fields of the spec that are labels on the chain: remove some"
-            return
-    if obj["kind"] == "PersistentVolumeClaim":
-        marks = mark_of(("f" * PLACE_CHARS,))
-    widest = Envelope(
-        kind=obj["kind"],
-        namespace=metadata.get("namespace", "default"),
-        name=metadata["name"],
-        uid=bytes(16),
-        labels=labels | marks,
-        replicas=spec.get("replicas", 0),
-        policy=placement.get("policy", "BinPack"),
-        node_selector={**placement.get("nodeSelector", {}), **selecting(spec.get("template", {}))},
-        tolerations=placement.get("tolerations", {}),
-        region=placement.get("region", ""),
-        anti_affinity=placement.get("antiAffinity", False),
-        vouched_labels=placement.get("vouchedLabels", False),
-        body=bytes(32),
-        resources=bytes(32),
-        template=bytes(32) if obj["kind"] in HOMES_KINDS or spec.get("confidential") else b"",
-    )
+    """Yields what keeps the public part off the chain in every cluster. The writer knows what the cluster at hand takes."""
+    for label in obj["metadata"].get("labels", {}).keys() & STEERING_LABELS.keys() if obj["kind"] == "Workload" else ():
+        field = STEERING_LABELS[label]
+        meant = f"spec.{SPEC_FIELDS[field]}" if field in SPEC_FIELDS else f"status.{PLACES if field == 'places' else field}"
+        yield ("metadata", "labels", label), f"stands for {meant} on the chain: set that instead"
     try:
-        encode_envelope(widest)
+        require_room(obj, extensible=True)
     except LimitExceeded as error:
-        yield ("metadata", "labels"), f"{error.message}: {error.hint}"
+        yield ("spec", "placement"), f"{error.message}: {error.hint}"

@@ -10,12 +10,13 @@ from collections.abc import Awaitable, Callable, Iterable
 
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims
-from veil.manifest.marks import APART, PLACES, Places, common_place, has_data, names_claims, place_of, places_of
+from veil.manifest.steering import PLACES, common_place, has_data, names_claims, places_of, same_places
 from veil.node.instances.looking import look_at
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj
+from veil.wire.steering import APART, Places, place_of
 
 
 class ClaimPlaces:
@@ -38,7 +39,7 @@ class ClaimPlaces:
 
         async def note(workload: Obj) -> None:
             places = self._place_of_claims(workload) if names_claims(workload["spec"]) else self._places(workload)
-            if places is not None and places != places_of(workload):
+            if places is not None and not same_places(places, places_of(workload)):
                 await self._write(workload, places)
 
         await look_at([self._store.get(KIND, *key) for key in new], bind, for_what="on which node it is")

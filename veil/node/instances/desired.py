@@ -13,8 +13,8 @@ from veil.agent.plan.builds import by_digest
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import in_place
 from veil.errors import WireInvalid
-from veil.manifest.marks import has_data, marked_place
 from veil.manifest.pod_labels import with_given_labels
+from veil.manifest.steering import has_data
 from veil.placement.winner.fencing import Permit
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
@@ -22,6 +22,7 @@ from veil.store.projection import Projection
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
+from veil.wire.steering import same_place
 
 log = logging.getLogger(__name__)
 
@@ -76,7 +77,7 @@ def _is_at(place: str, claim: dict[str, Any], namespace: str, projection: Projec
     row = projection.object(KINDS["PersistentVolumeClaim"], object_id(namespace, str(claim["name"])))
     envelope = envelope_of(row) if row is not None and row.envelope else None
     is_same = envelope is not None and envelope.uid.hex() == claim.get("uid")
-    return envelope is not None and is_same and marked_place(envelope.labels, 0) == place
+    return envelope is not None and is_same and same_place(projection.with_annex(envelope).steering.place(0), place)
 
 
 def _template(binding: Binding) -> dict[str, Any]:

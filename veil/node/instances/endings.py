@@ -14,7 +14,6 @@ from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
 from veil.rollout.work import result
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
-from veil.wire.objects import LABELS_MAX
 
 
 class Endings:
@@ -73,8 +72,6 @@ class Endings:
             await self._delete(workload)
 
     async def _record(self, workload: Obj, record: WorkOutcome) -> None:
-        """Nothing where its author's labels leave no room: then it is done again when its node leaves."""
+        """Raises LimitExceeded where the released envelope has no room: then the work is done again when its node leaves."""
         status = {**(workload.get("status") or {}), RECORD: record.shown()}
-        wanted = Admitted.of({**workload, "status": status})
-        if len(wanted.parts.labels | wanted.parts.marks) <= LABELS_MAX:
-            await self._apply(wanted, workload)
+        await self._apply(Admitted.of({**workload, "status": status}), workload)

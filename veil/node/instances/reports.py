@@ -13,7 +13,7 @@ from collections.abc import Callable
 from msgspec.structs import replace
 
 from veil.identity import peer_id_text
-from veil.manifest.marks import marked_record, place_of
+from veil.manifest.ending import WorkOutcome
 from veil.node.instances.events import USUAL, InstanceEvents
 from veil.placement.reasons import NODE_LOST
 from veil.placement.settings import LAN, PlacementSettings
@@ -29,6 +29,7 @@ from veil.types import Clock, Generation, Obj, ObjectId, PeerId, ReplicaKey, rfc
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import KINDS, Envelope, object_id
 from veil.wire.placement.rounds import AnyBound, Bound, InstanceStatus
+from veil.wire.steering import SHORT_PLACE_CHARS
 
 log = logging.getLogger(__name__)
 
@@ -83,7 +84,7 @@ class InstanceReports:
     def _show(self, live: Obj, of: ObjectId, status: InstanceStatus, bound: AnyBound | None) -> None:
         before, spec = live.get("status", {}), live["spec"]
         known = live["metadata"].get("annotations") or {}
-        if bound is not None and (changes := heard(known, place_of(bound.leaf.peer), status)):
+        if bound is not None and (changes := heard(known, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
             live = {**live, "metadata": {**live["metadata"], "annotations": changed(known, changes)}}
         in_full = self._in_full(_replica(of, (spec["generation"], spec["replica"])), status)
         shown = self._store.put({**live, "status": self._status(in_full, bound, before)})
@@ -159,8 +160,8 @@ class InstanceReports:
         found = self._workload(of)
         if found is None or found[0].template_generation != spec["generation"] or spec["replica"] >= found[1].replicas:
             return False
-        record = marked_record(found[1].labels)
-        return record is None or not record.covers(spec["generation"], found[1].replicas)
+        record = found[1].steering.ended
+        return record is None or not WorkOutcome(*record).covers(spec["generation"], found[1].replicas)
 
     def _find(self, wanted: ObjectId, generation: Generation, replica: int) -> Obj | None:
         """By its name; where the workload's envelope is gone already, by what an Instance is of."""

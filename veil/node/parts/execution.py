@@ -41,7 +41,9 @@ class Execution:
 def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, circles: Circles) -> Execution:
     """Makes the parts, and has the log hide the agent's figures from now on."""
     settings, directory = base.settings, base.settings.directory
-    transcripts = Transcripts(directory / "transcripts", base.clock, retention_s=state.view.transcript_retention_s)
+    transcripts = Transcripts(
+        directory / "transcripts", base.clock, retention_s=lambda: state.view.policy().transcript_retention_s
+    )
     placement = _placement(base, state, keys, supply, transcripts)
     allowed_images = AllowedImages(state.projection, state.mesh)
     services = make_services(settings, partial(_wake_from_thread, asyncio.get_running_loop(), circles))

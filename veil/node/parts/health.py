@@ -87,4 +87,4 @@ def make_health(
 
 def _finality(base: Foundation, state: ClusterState) -> str:
     """Returns the finality that placements wait for."""
-    return state.view.finality_agreed() or base.settings.finality
+    return state.view.policy().finality or base.settings.finality

@@ -41,5 +41,5 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
         claims=claims,
         epochs=EpochKeeper(projection=projection, loader=loader, on_parts=circles.epoch_changed),
         retired=RetiredEpochs(BlobStore(settings.directory / "blobs"), journal.shares, projection, base.clock),
-        budget=DecryptionBudget(journal.rounds, state.view.key_epoch, state.view.decisions_per_candidate),
+        budget=DecryptionBudget(journal.rounds, state.view.key_epoch, lambda: state.view.policy().decisions_per_candidate),
     )

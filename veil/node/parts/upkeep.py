@@ -7,10 +7,8 @@ from pathlib import Path
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes.data_directories import Claims
 from veil.agent.volumes.directories import CLAIMS
-from veil.agent.volumes.nfs import LABEL as NFS_LABEL
 from veil.channel.channel import Channel
 from veil.channel.contract import ChannelContract
-from veil.errors import ConfigInvalid
 from veil.manifest.references import Objects
 from veil.node.channel import ChannelSwitch
 from veil.node.controllers import ControllersChild
@@ -19,6 +17,7 @@ from veil.node.instances.claim_places import ClaimPlaces
 from veil.node.instances.endings import Endings
 from veil.node.instances.everywhere import Everywhere
 from veil.node.membership import Introduction, Membership, MeshAddresses
+from veil.node.offers import offers_of
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -29,9 +28,8 @@ from veil.node.runtimes import registries_of
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter
-from veil.types import GIVEN, Address, Obj
-from veil.wire.nodes import HOSTNAME_LABEL, LEAVE_LABEL
-from veil.wire.objects import LABELS_MAX, object_id
+from veil.types import Address, Obj
+from veil.wire.objects import object_id
 from veil.wire.presence import agreed_digest
 
 
@@ -140,25 +138,11 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, supply: 
         claims=keys.claims,
         introduction=Introduction(
             name=settings.name,
-            labels=_labels(base, supply),
+            labels=dict(settings.labels),
+            offers=offers_of(settings, supply.consent, base.classes),
             taints=dict(settings.taints),
             agreed=agreed,
             abstains=lambda: keys.epochs.abstains,
         ),
         where=MeshAddresses(addresses=lambda: state.mesh.published, bootstrap=base.bootstrap, local=state.is_local),
     )
-
-
-def _labels(base: Foundation, supply: Supply) -> dict[str, str]:
-    """Returns the node's labels. Raises ConfigInvalid for more than others would read."""
-    settings = base.settings
-    nfs = {NFS_LABEL: GIVEN} if settings.nfs_mounts else {}
-    leave = {LEAVE_LABEL: GIVEN} if settings.preset == "dev" else {}  # all nodes of a development cluster are one person's
-    given = supply.consent.labels | base.classes.labels | nfs | leave
-    found = {HOSTNAME_LABEL: settings.name, **given, **dict(settings.labels)}
-    if len(found) > LABELS_MAX:
-        raise ConfigInvalid(
-            f"this node has {len(found)} labels, LABELS_MAX is {LABELS_MAX}: {', '.join(found)}",
-            hint="take some out of VEIL_NODE_LABELS, VEIL_HOST_PORTS or VEIL_RUNTIMES",
-        )
-    return found

@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 
 from veil.identity import peer_id_text
-from veil.manifest.marks import APART, belongs_to_nodes, marked_place, place_of
 from veil.node.parts.circles import Circles
 from veil.node.view import NodeView
 from veil.placement.rules.eligibility import anchored
@@ -58,12 +57,12 @@ class Viewpoint:
     def belongs_to_nodes(self, workload: ObjectId) -> bool:
         """True if the workload's replicas are tied to their nodes."""
         found = anchored(self.view, workload)
-        return found is not None and belongs_to_nodes(found.envelope.labels)
+        return found is not None and found.envelope.steering.belongs_to_nodes
 
     def is_astray(self, replica: ReplicaKey) -> bool:
         """True if the replica's data is on another node."""
         found = anchored(self.view, replica.object_id)
-        return found is not None and marked_place(found.envelope.labels, replica.replica) not in ("", APART, place_of(self.peer))
+        return found is not None and found.envelope.steering.is_elsewhere(replica.replica, self.peer)
 
     def entrances_of(self, namespace: str) -> list[PeerId]:
         """Returns the namespace's home nodes that its owner operates."""

@@ -27,7 +27,7 @@ class Allowance:
 
     def _per_hour(self, opened: Open) -> int:
         """0 when it is not counted."""
-        per_hour = self.local.view.replicas_per_hour()
+        per_hour = self.local.view.policy().replicas_per_hour
         if per_hour == 0 or strangers_of(self.local.view, ObjectId(opened.object_id)).isdisjoint(map(PeerId, opened.candidates)):
             return 0
         return per_hour

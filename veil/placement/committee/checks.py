@@ -90,10 +90,10 @@ def epoch_is_ours(case: Case) -> Objection | None:
 def circuit_is_registered(case: Case) -> Objection | None:
     """By name, in the epoch, large enough, of the cluster's profile, and no more telling than the round needs."""
     epoch, opened = case.parts.key_epoch, case.open
-    found, profile = circuit_of(epoch, opened.circuit), case.local.view.profile()
+    found, profile = circuit_of(epoch, opened.circuit), case.local.view.policy().profile
     if found is None or found.candidates < len(opened.candidates):
         return Objection(reasons.CIRCUIT_UNKNOWN, "the epoch registers no such circuit for so many candidates")
-    if profile is None:
+    if not case.local.view.reads_policy():
         return Objection(reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy", wait=True)
     fitting = choose_circuit(epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas))
     if fitting is None or (found.profile, found.shape) != (fitting.profile, fitting.shape):
@@ -168,7 +168,7 @@ def candidates_are_complete(case: Case) -> Objection | None:
         return Objection(reasons.NOT_ANCHORED, "the chain has no such workload", wait=True)
     listed = tuple(PeerId(peer) for peer in case.open.candidates)
     able = eligible(case.local.view, found.envelope) - {PeerId(peer) for peer in case.open.excluded}
-    profile, replicas = case.local.view.profile(), len(case.open.replicas)
+    profile, replicas = case.local.view.policy().profile if case.local.view.reads_policy() else None, len(case.open.replicas)
     circuit = choose_circuit(case.parts.key_epoch, profile, candidates=len(able), replicas=replicas) if profile else None
     if isinstance(case.open, DrawnOpen) and case.open.draw > draws.DRAWS_AHEAD_MAX + case.decided():
         return Objection(reasons.CANDIDATES_WRONG, "a later draw of candidates than decisions lead to")

@@ -288,7 +288,7 @@ class CommitteeMember:
 
         Others may have decrypted more, or less: half the number is enough here.
         """
-        most = self.local.view.decisions_per_candidate()
+        most = self.local.view.policy().decisions_per_candidate
         for exclusion in entry.exclusions:
             peer = PeerId(exclusion.peer)
             spent = exclusion.reason == reasons.BUDGET_EXHAUSTED
@@ -439,7 +439,7 @@ class CommitteeMember:
             return Objection(
                 reasons.HOURLY_LIMIT, "the replicas that others' nodes decide about in an hour for the namespace are used up"
             )
-        most = self.local.view.decisions_per_candidate()
+        most = self.local.view.policy().decisions_per_candidate
         over = tuple(peer for peer in entry.commits if self._rounds.decisions(epoch, peer) >= most)
         return (
             Objection(reasons.BUDGET_EXHAUSTED, "candidates whose decisions in the epoch are used up", peers=over)

@@ -1,6 +1,5 @@
 """What people are told of a replica that waits for a node: one reason at a time, and each once."""
 
-from veil.manifest.marks import marked_place
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.effects import Effects, Show
@@ -77,4 +76,4 @@ class Conditions:
 
     def _has_data(self, key: ReplicaKey) -> bool:
         found = anchored(self.local.view, key.object_id)
-        return found is not None and bool(marked_place(found.envelope.labels, key.replica))
+        return found is not None and bool(found.envelope.steering.place(key.replica))

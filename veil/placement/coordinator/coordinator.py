@@ -264,9 +264,9 @@ class Coordinator:
         return known < found.envelope.replicas and self.local.now() < newest_s + self.local.settings.gather_s
 
     def _open(self, group: list[BacklogEntry], parts: EpochParts, found: Anchored, demand: DemandEnvelope) -> Effects:
-        key, view, profile = group[0].wanted.key, self.local.view, self.local.view.profile()
+        key, view, profile = group[0].wanted.key, self.local.view, self.local.view.policy().profile
         members = self._members(parts, key.object_id)
-        if profile is None:
+        if not view.reads_policy():
             return self._postpone(group, reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy")
         if len(members) < parts.key_epoch.threshold:
             return self._postpone(group, reasons.QUORUM_MISSING, "too few key holders are alive")
@@ -467,7 +467,7 @@ class Coordinator:
             log.info("round %s appended", bound.leaf.round.hex()[:8])
             kept = [KeepLeaf(one) for one in (accepted.signed, bound) if one is not None]
             effects += [*kept, *self._won(bound, accepted)]
-        if self.local.view.has_channel() and any(accepted.signed is None for accepted in appended.accepted):
+        if self.local.view.policy().has_channel and any(accepted.signed is None for accepted in appended.accepted):
             self.shards.listen(shard)  # two others may have signed for another node, which the log does not show
         return effects + self._next(shard)
 

@@ -58,7 +58,7 @@ class Countersigner:
         read_commits(self.local, opened, inputs)
         shard, term, parts = Shard(opened.shard), Term(opened.term), self.local.parts_of(opened.epoch)
         ranks = self.local.ranking.coordinators(shard, term)
-        if not self.local.view.has_channel() or parts is None:
+        if not self.local.view.policy().has_channel or parts is None:
             raise Untrusted("this cluster has no state channel, or this node not the round's key epoch")
         if term != self.local.ranking.term() or shard != shard_of(ObjectId(opened.object_id)):
             raise Untrusted("a round of another term or shard")

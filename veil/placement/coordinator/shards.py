@@ -69,7 +69,7 @@ class Shards:
             return False
         if self.local.now() >= watch.listen_until_s:
             return True
-        if self.local.view.has_channel():
+        if self.local.view.policy().has_channel:
             return False
         return not any(self._is_foreign(row) for row in self._tails[shard].since(since_block))
 

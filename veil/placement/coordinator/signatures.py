@@ -55,7 +55,7 @@ class Countersignatures:
         proof, term = group[0].accepted.proof, self.local.ranking.term()
         ranks = self.local.ranking.coordinators(shard, term)
         others = [peer for peer in ranks if peer != self.local.peer and not self.local.liveness.gone(peer)]
-        if not self.local.view.has_channel() or proof is None or self.local.peer not in ranks or not others:
+        if not self.local.view.policy().has_channel or proof is None or self.local.peer not in ranks or not others:
             return []
         leaves = tuple(waiting.accepted.leaf for waiting in group)
         said = self._countersigner.sign(shard, after, leaves)

@@ -28,7 +28,7 @@ class Unappended:
 
     def overdue(self) -> set[Shard]:
         """Shards with leaves that wait for no other; all that have any, where the cluster gives its channel up."""
-        ends, given_up = not self.local.view.has_channel(), self._leases.given_up
+        ends, given_up = not self.local.view.policy().has_channel, self._leases.given_up
         return {
             Shard(bound.shard)
             for bound in self._leases.unappended()

@@ -25,7 +25,7 @@ def is_bound(local: Local, bound: AnyBound, *, final: bool = False) -> bool:
     """Whether the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys."""
     if isinstance(bound, Bound):
         return leaf_is_appended(local, bound, final=final)
-    return (local.view.has_channel() or not final) and _terms_left(local, bound) >= 0 and is_signed(local, bound)
+    return (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0 and is_signed(local, bound)
 
 
 def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:

@@ -39,6 +39,6 @@ def leaf_is_appended(local: Local, bound: Bound, *, final: bool = False) -> bool
     row = local.view.log_at(bound.shard, bound.sequence)
     if row is None or row.root != bound.root or not proves(bound):
         return False
-    if final and row.block > local.view.finality(local.view.finality_agreed() or local.settings.finality):
+    if final and row.block > local.view.finality(local.view.policy().finality or local.settings.finality):
         return False
     return local.ranking.counts(row)

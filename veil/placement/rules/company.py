@@ -13,8 +13,8 @@ from veil.placement.ports import Asker, ClusterView
 from veil.placement.rules.eligibility import Anchored, eligible
 from veil.store.rows import NodeRow
 from veil.types import GIVEN, ObjectId, PeerId
-from veil.wire.nodes import LEAVE_LABEL
 from veil.wire.objects import Envelope
+from veil.wire.offers import LEAVE_LABEL
 
 
 def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> bool:
@@ -22,12 +22,12 @@ def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> b
 
     How many there are is a matter of taints as well: no workload can put them on others' nodes.
     """
-    if not envelope.node_selector and not envelope.vouched_labels:
+    if not envelope.selected_labels and not envelope.vouched_labels:
         return True
     strangers = strangers_of(view, object_id)
     chosen = strangers & eligible(view, envelope)
-    unselective = structs.replace(envelope, node_selector={}, vouched_labels=False)
-    return not chosen or len(chosen) >= min(view.min_candidates(), len(strangers & eligible(view, unselective)))
+    unselective = structs.replace(envelope, node_selector={}, runtime_class="", vouched_labels=False)
+    return not chosen or len(chosen) >= min(view.policy().min_candidates, len(strangers & eligible(view, unselective)))
 
 
 def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], certain: Collection[PeerId], *, most: int) -> bool:
@@ -39,7 +39,7 @@ def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], c
     strangers = strangers_of(view, found.object_id)
     chosen = strangers.intersection(asked)
     askable = (strangers & eligible(view, found.envelope)) - set(certain)
-    return not chosen or len(chosen) >= min(view.min_candidates(), most, len(askable))
+    return not chosen or len(chosen) >= min(view.policy().min_candidates, most, len(askable))
 
 
 def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
@@ -55,6 +55,6 @@ def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> 
 
 def _is_open_to(row: NodeRow, asker: Asker) -> bool:
     """Whether it belongs to the asker, or says that it may be asked."""
-    said = row.info.labels if row.info is not None else {}
+    said = row.info.all_labels if row.info is not None else {}
     leave = (LEAVE_LABEL, *(f"{LEAVE_LABEL}.{account}" for account in asker.accounts))
     return row.confirmed_operator in asker.accounts or any(said.get(label) == GIVEN for label in leave)

@@ -32,7 +32,7 @@ LOT_BYTES = 32
 
 def are_due(view: ClusterView) -> bool:
     """Whether rounds have to be opened with a :class:`veil.wire.placement.rounds.DrawnOpen`, by the cluster's policy."""
-    return view.least_version() >= STRICT_SINCE
+    return view.policy().least_version >= STRICT_SINCE
 
 
 def drawn(
@@ -46,7 +46,7 @@ def drawn(
     prefix = b"veil/draw.1" + seeds + found.object_id + number.to_bytes(8, "big")
     order = sorted(able, key=lambda peer: hashlib.sha256(prefix + peer).digest())
     strangers = strangers_of(view, found.object_id)
-    company = [peer for peer in order if peer in strangers][: view.min_candidates()]
+    company = [peer for peer in order if peer in strangers][: view.policy().min_candidates]
     asked = {*[*company, *(peer for peer in order if peer not in company)][: circuit.candidates]}
     return tuple(peer for peer in order if peer in asked)
 

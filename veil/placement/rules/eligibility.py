@@ -20,7 +20,7 @@ from veil.store.rows import NodeRow
 from veil.types import Generation, ObjectId, PeerId, RoundId
 from veil.wire.codec import decode
 from veil.wire.nodes import CircuitInfo, KeyEpoch, Profile, labels_digest
-from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id
+from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, read_envelope
 
 WORKLOAD = KINDS["Workload"]
 DEMAND = KINDS["Demand"]
@@ -48,7 +48,7 @@ def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
     if row is None or row.deleting:
         return None
     try:
-        envelope = decode(row.envelope, Envelope)
+        envelope = view.with_annex(read_envelope(row.envelope))
     except WireInvalid:
         return None
     return Anchored(object_id, envelope, row.template_generation, row.owner, row.template_block, row.template_block_hash)
@@ -81,7 +81,7 @@ def eligible(view: ClusterView, envelope: Envelope) -> set[PeerId]:
 
     Where the workload asks for vouched labels, an administrator's word is needed for all labels that the node has.
     """
-    wanted, tolerated = envelope.node_selector.items(), envelope.tolerations.items()
+    wanted, tolerated = envelope.selected_labels.items(), envelope.tolerations.items()
     active = (row for row in view.nodes() if row.proven and row.status == ACTIVE and row.down_incarnation is None)
     fitting = (row for row in active if wanted <= row.labels.items() and row.taints.items() <= tolerated)
     return {row.peer for row in fitting if not envelope.vouched_labels or is_vouched(row)}
@@ -90,7 +90,7 @@ def eligible(view: ClusterView, envelope: Envelope) -> set[PeerId]:
 def is_vouched(row: NodeRow) -> bool:
     """Whether somebody else than its operator, so an administrator, vouches for exactly the labels that the node says it has."""
     by_another = bool(row.vouched) and row.vouched_by != row.operator
-    return by_another and row.info is not None and labels_digest(row.info.labels) == row.vouched
+    return by_another and row.info is not None and labels_digest(row.info.all_labels) == row.vouched
 
 
 def beacon_order(seed: bytes, round: RoundId, peers: Collection[PeerId]) -> tuple[PeerId, ...]:

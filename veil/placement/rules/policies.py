@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 
 from veil.types import ObjectId
+from veil.wire.needs import MachineNeeds
 from veil.wire.objects import Envelope
 
 NEVER = 1.0
@@ -69,7 +70,7 @@ class Traits:
     """Replicas of one owner that this node takes; 0 for any number."""
     owners: frozenset[str] = frozenset()
     """Whose workloads it takes: accounts as the chain has them. Empty for everybody's."""
-    gives: Callable[[ObjectId, str], bool] = lambda workload, need: True
+    gives: Callable[[ObjectId, MachineNeeds], bool] = lambda workload, needs: True
     """Whether a workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
     overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0
     """What each container of a workload with that node selector takes of memory here, beside what it asks for."""

@@ -12,8 +12,6 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
-from veil.manifest.machine_needs import needs_of
-from veil.manifest.marks import leaves_data, marked_place, place_of
 from veil.placement import reasons
 from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
@@ -34,6 +32,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.objects import Resources, SealedPart
 from veil.wire.placement.rounds import Accept, Commit, ContentKeyShare, Decline, DrawnOpen, Inputs, Leaf, Offer, Open, Telemetry
 from veil.wire.signed import Signed
+from veil.wire.steering import is_at
 
 log = logging.getLogger(__name__)
 
@@ -167,10 +166,11 @@ class Candidate:
 
         Who has data is asked alone, in effect, whenever its replica is placed again. So data comes only to nodes that may be.
         """
-        if not leaves_data(found.envelope.labels):
+        if not found.envelope.steering.leaves_data:
             return True
         is_open = may_be_asked_alone(self.local.view, found.object_id, self.local.peer)
-        return is_open and marked_place(found.envelope.labels, replica) in ("", place_of(self.local.peer))
+        place = found.envelope.steering.place(replica)
+        return is_open and (not place or is_at(place, self.local.peer))
 
     def _standing(self, found: Anchored, left_over: float = 0.0, *, besides: ReplicaKey | None = None) -> CandidateState:
         held = [one for one in self._holdings.bindings() if one.state != "superseded" and one.key != besides]
@@ -300,7 +300,7 @@ class Candidate:
         taken: list[int] = []
         salts: list[bytes] = []
         expires_s, reason = self.local.wall_s() + int(self.local.settings.reserve_s), reasons.CAPACITY_SHORT
-        overhead_bytes = self.local.traits.overhead_bytes(offered.found.envelope.node_selector)
+        overhead_bytes = self.local.traits.overhead_bytes(offered.found.envelope.selected_labels)
         promised = resources.total(overhead_bytes=overhead_bytes)
         for replica in offered.offer.replicas:
             key = offered.open.key_of(replica)
@@ -331,9 +331,9 @@ class Candidate:
 
     def _has_needs(self, key: ReplicaKey, resources: Resources) -> bool:
         """Whether the replica would have here what it asks of the machine, and no other one has its ports."""
-        needs = needs_of(resources)
-        given = all(self.local.traits.gives(key.object_id, need) for need in needs)
-        return given and (not needs or needs.isdisjoint(self._holdings.ports_besides(key)))
+        needs = resources.needs
+        given = self.local.traits.gives(key.object_id, needs)
+        return given and (not needs.ports or self._holdings.ports_besides(key).isdisjoint(needs.ports))
 
     def _is_journalled(self, binding: Binding, owner: str, *, held: bool) -> bool:
         """A promise that the disk does not take is none: its room is free again."""

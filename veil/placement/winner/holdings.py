@@ -17,7 +17,6 @@ from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field, replace
 
 from veil.errors import WireInvalid
-from veil.manifest.machine_needs import needs_of, port_of
 from veil.placement import reasons
 from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
@@ -34,6 +33,7 @@ from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.codec import decode, encode
 from veil.wire.merkle import leaf_hash, proof_of, root_of
+from veil.wire.needs import HostPort
 from veil.wire.objects import Resources, SealedPart
 from veil.wire.placement.holdings import HoldingsAnswer, ShardEnd
 from veil.wire.placement.renewals import RENEWALS_MAX
@@ -112,7 +112,7 @@ class Holdings:
         A reservation that ends without an append gives it back when this node looks at it (:meth:`look_again`).
         """
         found = anchored(self.local.view, key.object_id)
-        overhead_bytes = self.local.traits.overhead_bytes(found.envelope.node_selector if found is not None else {})
+        overhead_bytes = self.local.traits.overhead_bytes(found.envelope.selected_labels if found is not None else {})
         self._capacity.restore(key, decode(binding.resources, Resources).total(overhead_bytes=overhead_bytes))
         last, now = self._tails.of(shard_of(key.object_id)).sequence, self.local.now()
         self._progress[key] = _Progress(max(0, last - SEARCHED_AFTER_RESTART), seen_s=now, held=True, denied=True)
@@ -131,7 +131,7 @@ class Holdings:
         binding = self._held.get(key)
         return binding is not None and bool(binding.bound)
 
-    def ports_besides(self, key: ReplicaKey) -> frozenset[str]:
+    def ports_besides(self, key: ReplicaKey) -> frozenset[HostPort]:
         """Those of this machine that others publish, or are about to. An earlier template's replica lets go of them for it, and
         who has ended or is ending does so anyway."""
         held = [
@@ -140,8 +140,7 @@ class Holdings:
             if other != key and (other.object_id != key.object_id or other.generation == key.generation)
         ]
         going_on = [one for one in held if one.state != "superseded" and not self._renewals.says_ended(one.key)]
-        needs = [need for one in going_on for need in needs_of(decode(one.resources, Resources))]
-        return frozenset(filter(port_of, needs))
+        return frozenset(port for one in going_on for port in decode(one.resources, Resources).needs.ports)
 
     def permit(self, key: ReplicaKey) -> Permit:
         """What may be done here with a replica that is bound."""
@@ -342,7 +341,7 @@ class Holdings:
             self._put(key, held)
             self._capacity.confirm(key)
             progress.seen_s = self.local.now()
-            others = progress.held or (self.local.view.has_channel() and not signed)
+            others = progress.held or (self.local.view.policy().has_channel and not signed)
             progress.sole_s = None if others else progress.seen_s
             return [*self._renewals.renew(held), *self._look_at_leaf(key, held)]
         return self._search_log(key) + self._want_template(key, binding)
@@ -366,7 +365,7 @@ class Holdings:
             if progress.signed is not None and not leaf_is_appended(self.local, bound):
                 self._put(key, replace(binding, bound=encode(progress.signed)))
             return []
-        if binding.state != "bound" and self.local.view.has_channel():
+        if binding.state != "bound" and self.local.view.policy().has_channel:
             return []
         if isinstance(progress.proof, Bound) and leaf_is_appended(self.local, progress.proof):
             progress.signed = bound

@@ -2,8 +2,8 @@
 
 from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
-from veil.wire.objects import Bytes32
 from veil.wire.placement.rounds import Bound, Countersigned, Transcript
+from veil.wire.scalars import Bytes32
 
 
 class AuditQuestion(Message, frozen=True, tag="veil/audit-question.1"):

@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32, UInt
+from veil.wire.scalars import Bytes32, UInt
 
 SIGNATURE_MAX_BYTES = 65
 """An EIP-712 signature, (r, s, v)."""

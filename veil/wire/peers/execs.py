@@ -5,8 +5,8 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes16, Bytes32, UInt
 from veil.wire.placement.rounds import Index
+from veil.wire.scalars import Bytes16, Bytes32, UInt
 
 EXEC_CHUNK_MAX_BYTES = 64 * 1024
 COMMAND_MAX_WORDS = 256

@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32
+from veil.wire.scalars import Bytes32
 
 KEPT_MAX = 4096
 """Looked up on the disk in 20 ms; whoever has more to ask asks again."""

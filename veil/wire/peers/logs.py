@@ -6,8 +6,8 @@ from msgspec import Meta
 
 from veil.types import LogOptions, ReplicaKey
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes16, Bytes32, UInt
 from veil.wire.placement.rounds import Index
+from veil.wire.scalars import Bytes16, Bytes32, UInt
 
 LOG_CHUNK_MAX_BYTES = 256 * 1024
 

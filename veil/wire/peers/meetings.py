@@ -9,8 +9,8 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32, UInt
 from veil.wire.peers.services import Port
+from veil.wire.scalars import Bytes32, UInt
 
 PLACES_MAX = 8
 TOKEN_MAX_BYTES = 512

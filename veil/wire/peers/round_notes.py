@@ -5,8 +5,8 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes16, Bytes32, UInt
 from veil.wire.placement.rounds import CANDIDATES_MAX, REPLICAS_PER_ROUND_MAX, Index
+from veil.wire.scalars import Bytes16, Bytes32, UInt
 
 NOTES_MAX = 64
 """The newest rounds of one workload."""

@@ -13,8 +13,9 @@ from veil.wire.codec import Message, encode
 from veil.wire.names import LABEL, Label
 from veil.wire.network_policies import NamespacePolicies, Protocol
 from veil.wire.network_policies import Port as Port
-from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Bytes16, Bytes32, Name, OptionalDigest, UInt
+from veil.wire.objects import NAME_MAX_CHARS, REPLICAS_MAX, Name
 from veil.wire.placement.rounds import Index
+from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 from veil.wire.signed import Signed
 
 SERVICES_MAX = 4096

@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes16, Bytes32
+from veil.wire.scalars import Bytes16, Bytes32
 
 SOURCES_MAX = 1024
 """Of one namespace."""

@@ -5,8 +5,9 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32, Name, UInt
+from veil.wire.objects import Name
 from veil.wire.placement.rounds import Index
+from veil.wire.scalars import Bytes32, UInt
 
 OBJECTS_MAX = 1024
 """Workloads in one question."""

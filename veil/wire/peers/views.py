@@ -5,8 +5,8 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes16, Bytes32, OptionalDigest, UInt
 from veil.wire.placement.rounds import AnyBound, Index, InstanceStatus
+from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 
 KEYS_MAX = 2
 """Of one workload: to its resources, and to its template where that is confidential."""

@@ -8,8 +8,8 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32, UInt
 from veil.wire.placement.rounds import REASON_MAX_CHARS, Index
+from veil.wire.scalars import Bytes32, UInt
 
 OBJECTS_MAX = 1024
 """Workloads in one question."""

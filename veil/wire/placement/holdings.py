@@ -6,8 +6,8 @@ from msgspec import Meta
 
 from veil.types import SHARDS
 from veil.wire.codec import Message
-from veil.wire.objects import UInt
 from veil.wire.placement.renewals import RENEWALS_MAX
+from veil.wire.scalars import UInt
 from veil.wire.signed import Signed
 
 

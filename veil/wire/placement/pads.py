@@ -5,7 +5,7 @@ from typing import Annotated
 from msgspec import Meta
 
 from veil.wire.codec import Message
-from veil.wire.objects import Bytes32, Bytes64, UInt
+from veil.wire.scalars import Bytes32, Bytes64, UInt
 
 
 class Difference(Message, frozen=True, tag="veil/difference.1"):

@@ -12,7 +12,7 @@ from msgspec.structs import replace
 from veil.errors import WireInvalid
 from veil.types import Digest, Generation, ObjectId, PeerId, ReplicaKey, RoundId
 from veil.wire.codec import Message, decode, encode, sha256
-from veil.wire.objects import Bytes16, Bytes32, Bytes64, OptionalDigest, UInt
+from veil.wire.scalars import Bytes16, Bytes32, Bytes64, OptionalDigest, UInt
 from veil.wire.signed import Signed
 
 CANDIDATES_MAX = 64

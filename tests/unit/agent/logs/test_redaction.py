@@ -5,7 +5,8 @@ import logging
 import pytest
 
 from veil.agent.logs.redaction import HIDDEN, REMEMBERED, FigureFilter
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 MEMORY_BYTES = 64 << 20
 

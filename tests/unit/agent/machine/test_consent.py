@@ -73,7 +73,6 @@ async def test_the_machines_processes_are_the_operators_to_show(host: Any, field
     stranger, own = host.instance(**{field: True}), replace(host.instance(2, **{field: True}), own=True)
     host.want(stranger, own)
     await host.until(lambda: host.status().reason == "HostForbidden" and host.status(2).phase == "Running")
-    assert f"veil.dev/host-{flag}" in Consent(**{flag: True}).labels
     await restarted_with(host, Consent(**{flag: True}))
     host.want(stranger, own)
     await host.until(lambda: len(host.running()) == 2, 30)
@@ -83,12 +82,3 @@ async def test_the_machines_processes_are_the_operators_to_show(host: Any, field
     host.want(stranger, own)
     await host.until(lambda: host.agent.standing.without_place() == ["shop/w1-1-0"])
     assert len(host.running()) == 2, "what runs goes on"
-
-
-def test_what_is_given_is_a_label() -> None:
-    assert Consent().labels == {}
-    assert Consent(network=True, ports=SOME_PORTS.ports).labels == {
-        "veil.dev/host-network": "yes",
-        "veil.dev/host-port.8080": "yes",
-        "veil.dev/host-port.30000-30009": "yes",
-    }

@@ -16,7 +16,8 @@ from veil.agent.machine.pressure import Headroom, Pressure
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import EVICTED
 from veil.runtime.ports import Stats
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
 

@@ -12,7 +12,8 @@ from veil.agent.machine.gpus import LABEL_GPUS, Gpu, Gpus, NvmlAway
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.status import GPU_UNAVAILABLE
 from veil.errors import RuntimeUnavailable
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
 

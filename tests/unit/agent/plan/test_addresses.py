@@ -10,7 +10,7 @@ from veil.agent.plan.addresses import LABEL
 from veil.agent.plan.network_spec import NAMESPACE
 from veil.agent.plan.references import in_place
 from veil.runtime.machine.routes import LOOPBACK, address_of, own_address
-from veil.wire.objects import ContainerResources
+from veil.wire.needs import ContainerResources
 
 ASKS = [
     {"name": "POD_IP", "valueFrom": {"fieldRef": {"fieldPath": "status.podIP"}}},

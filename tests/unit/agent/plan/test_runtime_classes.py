@@ -6,7 +6,8 @@ import pytest
 
 from veil.agent.plan.runtime_classes import RuntimeClasses
 from veil.runtime.classes import RuntimeClass
-from veil.wire.objects import ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Resources
 
 pytestmark = pytest.mark.looptime
 
@@ -67,8 +68,6 @@ async def test_a_higher_floor_counts_for_what_runs_but_no_job_runs_twice(host: A
 
 
 def test_what_is_offered_is_a_label_and_its_overhead_is_reserved() -> None:
-    assert RuntimeClasses().labels == {}
-    assert BOTH.labels == {"veil.dev/runtime.runc": "yes", "veil.dev/runtime.gvisor": "yes"}
     asks = {"veil.dev/runtime.gvisor": "yes", "disk": "ssd"}
     found = [one.overhead_bytes(selector) for one in (RuntimeClasses(), BOTH, FLOOR) for selector in ({}, asks)]
     assert found == [0, 0, 0, 32 << 20, 32 << 20, 32 << 20]

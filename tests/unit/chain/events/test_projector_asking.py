@@ -7,9 +7,8 @@ from veil.node.view import ASK_FREELY, NodeView
 from veil.placement.ports import Asker
 from veil.store.projection import Projection
 from veil.types import Generation
-from veil.wire.codec import encode
 from veil.wire.objects import object_id
-from veil.wire.policy import AskingPolicy, LeastVersionPolicy
+from veil.wire.policy import ClusterPolicy, write_policy
 
 
 async def test_the_registry_says_who_asks_and_who_may_ask_freely(chains: list[FakeChain]) -> None:
@@ -40,15 +39,15 @@ async def test_the_policy_says_how_many_are_asked_and_how_often(chains: list[Fak
     projection = Projection(None, admin.cluster)
     view = NodeView(projection, lambda: None)
     async with following(admin, projection):
-        assert (view.min_candidates(), view.replicas_per_hour()) == (8, 8)
-        await admin.set_policy(encode(AskingPolicy(min_candidates=3, replicas_per_hour=0)))
+        assert (view.policy().min_candidates, view.policy().replicas_per_hour) == (8, 8)
+        await admin.set_policy(write_policy(ClusterPolicy(min_candidates=3, replicas_per_hour=0)))
         await caught_up(admin, projection)
-        assert (view.min_candidates(), view.replicas_per_hour(), view.finality_agreed()) == (3, 0, "")
-        assert (view.least_version(), view.profile()) == ((0, 0, 0), "default")
-        await admin.set_policy(encode(LeastVersionPolicy(least_version=(0, 3, 0))))
+        assert (view.policy().min_candidates, view.policy().replicas_per_hour, view.policy().finality) == (3, 0, "")
+        assert (view.policy().least_version, view.reads_policy()) == ((0, 0, 0), True)
+        await admin.set_policy(write_policy(ClusterPolicy(least_version=(0, 3, 0))))
         await caught_up(admin, projection)
-        assert (view.least_version(), view.profile()) == ((0, 3, 0), "default")
-        await admin.set_policy(encode(LeastVersionPolicy(least_version=(99, 0, 0))))
+        assert (view.policy().least_version, view.reads_policy()) == ((0, 3, 0), True)
+        await admin.set_policy(write_policy(ClusterPolicy(least_version=(99, 0, 0))))
         await caught_up(admin, projection)
-        assert view.profile() is None, "this node is too old: it reads no policy, and places nothing"
+        assert not view.reads_policy(), "this node is too old: it reads no policy, and places nothing"
     projection.close()

@@ -35,8 +35,9 @@ from veil.store.rows import ImagesRow, NamespaceRow
 from veil.store.terms import TERM_BLOCKS
 from veil.types import Address, Digest, Generation, Shard
 from veil.wire.codec import encode
-from veil.wire.nodes import HOSTNAME_LABEL, NodeInfo, labels_digest, prove_possession
+from veil.wire.nodes import NodeInfo, labels_digest, prove_possession
 from veil.wire.objects import object_id
+from veil.wire.offers import HOSTNAME_LABEL
 from veil.wire.signed import sign
 
 

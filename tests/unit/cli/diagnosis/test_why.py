@@ -24,8 +24,8 @@ from veil.cli.diagnosis.why import (
     vouch_notes,
 )
 from veil.identity import Identity, peer_id_text
-from veil.manifest.marks import place_of
 from veil.rollout.status import withheld_status
+from veil.wire.steering import place_of
 
 ROOT = Path(__file__).parents[4]
 SOURCES = ("veil/placement/reasons.py", "veil/agent/status.py", "veil/rollout/status.py")

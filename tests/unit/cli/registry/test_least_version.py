@@ -24,7 +24,7 @@ def test_members_that_are_older_or_have_not_said_are_named() -> None:
     assert older_members(nodes, (0, 3, 0)) == ["n2 (0.2.0)", "n4 (not known)"]
 
 
-@pytest.mark.parametrize(("value", "wanted"), [("0.3.0", (0, 3, 0)), (__version__, release_of(__version__)), ("none", ())])
+@pytest.mark.parametrize(("value", "wanted"), [("0.3.0", (0, 3, 0)), (__version__, release_of(__version__)), ("none", (0, 0, 0))])
 def test_a_version_that_this_one_knows(value: str, wanted: tuple[int, ...]) -> None:
     assert LeastVersion().convert(value, None, None) == wanted
 

@@ -10,6 +10,7 @@ from veil.manifest.kubernetes import deployments, jobs
 from veil.manifest.kubernetes.bare_pods import holds, ignored, pod_of, workload_of
 from veil.manifest.split import split
 from veil.manifest.validation.validate import read, validate_object
+from veil.wire.steering import Steering
 
 RUN = """
 apiVersion: v1
@@ -50,7 +51,7 @@ def test_it_is_a_workload_of_one_replica_that_has_its_name() -> None:
 def test_one_that_ends_runs_once() -> None:
     workload = validate_object(workload_of(pod(restartPolicy="Never")))
     assert (holds(workload), jobs.holds(workload)) == (True, False)
-    assert split(workload).marks == {"veil.dev/parallelism": "1"}
+    assert split(workload).steering == Steering(parallelism=1)
     assert "backoffLimit" not in workload["spec"]["template"]
 
 

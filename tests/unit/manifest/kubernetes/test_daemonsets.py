@@ -11,6 +11,7 @@ from veil.manifest.kubernetes.daemonsets import daemonset_of, holds, ignored, sc
 from veil.manifest.split import split
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
+from veil.wire.steering import Steering
 
 AGENT = """
 apiVersion: apps/v1
@@ -38,7 +39,7 @@ def stored(workload: dict[str, Any]) -> dict[str, Any]:
 def test_it_is_on_every_node_once() -> None:
     workload = workload_of(yaml.safe_load(AGENT))
     parts = split(validate_object(workload))
-    assert (parts.anti_affinity, parts.marks) == (True, {"veil.dev/every-node": "true", "veil.dev/min-ready": "5"})
+    assert (parts.anti_affinity, parts.steering) == (True, Steering(every_node=True, min_ready_s=5))
     assert workload["spec"]["strategy"] == {"type": "RollingUpdate", "maxUnavailable": "50%", "maxSurge": 0}
     assert (holds(workload), deployments.holds(workload)) == (True, False)
     assert not list(ignored(workload)), "nobody misses what revisionHistoryLimit does"

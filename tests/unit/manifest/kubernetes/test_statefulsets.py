@@ -9,12 +9,13 @@ from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes import deployments
 from veil.manifest.kubernetes.statefulsets import IGNORED, holds, ignored, schema, statefulset_of, workload_of
-from veil.manifest.marks import marked_places, place_of, places_of
 from veil.manifest.split import split
+from veil.manifest.steering import places_of
 from veil.manifest.validation.validate import read, validate_object
 from veil.objects.canonical import Admitted, make_envelope
 from veil.wire.codec import encode
 from veil.wire.objects import same_template
+from veil.wire.steering import Steering, place_of
 
 DB = """
 apiVersion: apps/v1
@@ -53,7 +54,7 @@ def test_it_is_a_workload_whose_replicas_have_numbers_and_data() -> None:
         {"name": "data", "claim": {"size": "10Gi"}},
     ]
     parts = split(validate_object(workload))
-    assert parts.marks == {"veil.dev/ordered": "true", "veil.dev/parallel": "true", "veil.dev/data": "0"}
+    assert parts.steering == Steering(ordered=True, parallel=True, places=("",))
     assert parts.resources is not None
     assert parts.resources.total().disk_bytes == 10 << 30, "its node has to have room for the data"
     assert not list(ignored(workload))
@@ -95,7 +96,7 @@ def test_where_data_is_goes_with_the_workload() -> None:
     places = [place_of(b"node one"), ""]
     workload = workload_of(yaml.safe_load(DB)) | {"status": {"data": places}}
     parts = split({**validate_object({**workload, "status": {}}), "status": workload["status"]})
-    assert marked_places(make_envelope(parts, uid=bytes(16)).labels) == (places[0], "")
+    assert make_envelope(parts, uid=bytes(16)).steering.places == (places[0], "")
     assert places_of({"status": {"data": [1]}}) == ()
 
 
@@ -105,7 +106,7 @@ def test_where_data_is_goes_with_the_workload() -> None:
         ("storage: 10Gi", "storage: lots", "spec.volumeClaimTemplates"),
         ("accessModes: [ReadWriteOnce]", "dataSource: {name: x}", "spec.volumeClaimTemplates.dataSource: unknown field"),
         ("volumeClaimTemplates:\n  - metadata", "volumeClaimTemplates:\n    metadata", "spec.volumeClaimTemplates"),
-        ("replicas: 2", "replicas: 17", "DATA_REPLICAS_MAX=16"),
+        ("replicas: 2", "replicas: 1001", "spec.replicas"),
         ("type: RollingUpdate", "type: OnDelete", "spec.updateStrategy.type: unsupported value"),
         (
             "{type: RollingUpdate}",

@@ -6,7 +6,6 @@ import yaml
 from veil.agent.plan.references import in_place
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of, unheard
-from veil.manifest.marks import marked_place
 from veil.manifest.references import gathered, missing
 from veil.manifest.split import split
 from veil.manifest.validation.validate import read
@@ -48,7 +47,7 @@ def test_a_claim_is_shown_as_it_was_written() -> None:
     assert form.show(claim) == yaml.safe_load(CLAIM)
     parts = split({**claim, "status": {"data": ["0a1b2c3d"]}})
     assert (parts.template, parts.body, parts.record) == (claim["spec"], None, None), "how large it is is nobody's affair"
-    assert marked_place(parts.marks, 0) == "0a1b2c3d"
+    assert parts.steering.place(0) == "0a1b2c3d"
 
 
 def test_what_nothing_comes_of_is_said() -> None:
@@ -68,8 +67,8 @@ def test_a_deployment_names_it_and_all_replicas_go_there() -> None:
     template["volumes"][0]["persistentVolumeClaim"]["readOnly"] = True
     (volume,) = in_place(template, objects)["volumes"]
     assert volume["claim"]["readOnly"] is True
-    assert split(workload).marks == {"veil.dev/data": "0.0"}
-    assert split({**workload, "status": {"data": ["0a"]}}).marks == {"veil.dev/data": "0a.0a"}
+    assert split(workload).steering.places == ("", "")
+    assert split({**workload, "status": {"data": ["0a"]}}).steering.places == ("0a", "0a")
 
 
 @pytest.mark.parametrize(
@@ -79,7 +78,7 @@ def test_a_deployment_names_it_and_all_replicas_go_there() -> None:
         (CLAIM, "storage: 20Gi", "storage: 20GB", "did you mean"),
         (CLAIM, "accessModes: [ReadWriteOnce]", "dataSource: {name: a}", "copy the data with a Job"),
         (CLAIM, "accessModes: [ReadWriteOnce]", "volumeMode: Block", "spec.volumeMode"),
-        (DEPLOYMENT, "replicas: 2", "replicas: 17", "DATA_REPLICAS_MAX=16"),
+        (DEPLOYMENT, "replicas: 2", "replicas: 1001", "spec.replicas"),
         (DEPLOYMENT, "{claimName: files}", "{}", "volumes[0].persistentVolumeClaim: claimName is missing"),
         (
             DEPLOYMENT,

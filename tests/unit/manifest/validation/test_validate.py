@@ -212,13 +212,15 @@ def test_a_template_fits_a_sealed_part() -> None:
     assert TEMPLATE_MAX_BYTES == BODY_MAX_BYTES - 2 * PAD_BYTES
 
 
-def test_labels_that_do_not_fit_on_the_chain() -> None:
+def test_lists_that_do_not_fit_on_the_chain() -> None:
     obj = workload()
     obj["metadata"]["labels"] = {f"k{n}": "v" for n in range(16)}
     assert problems(obj) == []
     obj["metadata"]["labels"]["k16"] = "v"
     assert problems(obj) == ["metadata.labels: has 17 entries, at most 16 are taken"]
     obj["metadata"]["labels"] = {f"example.org/{n}{'x' * 40}": "y" * 60 for n in range(6)}
+    assert problems(obj) == [], "they go into the annex"
+    obj["spec"]["placement"] = {"nodeSelector": obj["metadata"]["labels"]}
     assert "ENVELOPE_MAX_BYTES" in problems(obj)[0]
 
 

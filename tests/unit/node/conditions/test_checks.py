@@ -13,7 +13,7 @@ from veil.node.conditions.health import ConditionVerdict
 async def test_a_chain_whose_blocks_never_get_final_is_told(missing: str, said: str) -> None:
     base, state = MagicMock(), MagicMock()
     base.chain.missing_levels, base.settings.finality = {missing}, "finalized"
-    state.view.finality_agreed.return_value = ""
+    state.view.policy.return_value.finality = ""
     found = await verdict("BlocksFinal", health_of(base=base, state=state))
     assert found.message.startswith(said)
     assert found.well == (not said)

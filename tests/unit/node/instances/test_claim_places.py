@@ -11,13 +11,13 @@ from tests.unit.node.world import World
 from veil.errors import Conflict
 from veil.identity import Identity, peer_id_text
 from veil.manifest.kubernetes.volume_claims import KIND, asked_of
-from veil.manifest.marks import APART, marked_places, place_of
 from veil.node.instances.claim_places import ClaimPlaces
 from veil.node.instances.desired import desired_instances
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
 from veil.wire.codec import encode
 from veil.wire.objects import Body, Envelope, encode_envelope, object_id
+from veil.wire.steering import APART, Steering, place_of
 
 FIRST, SECOND = Identity.generate().peer_id, Identity.generate().peer_id
 HERE, THERE = place_of(FIRST), place_of(SECOND)
@@ -34,7 +34,7 @@ class Home:
     async def _apply(self, wanted: Any, live: Obj | None) -> Obj:
         assert live is not None
         self.written.append(wanted.parts.name)
-        places = marked_places(wanted.parts.marks) or ()
+        places = wanted.parts.steering.places
         return self.store.put({**live, "status": {"data": list(places)}})
 
     def claim(self, name: str, place: str = "") -> None:
@@ -145,13 +145,14 @@ async def test_a_node_starts_nothing_whose_claim_the_chain_has_elsewhere() -> No
     bound = binding(template=encode(named))
 
     def has(place: str, uid: bytes = uid) -> bool:
-        envelope = Envelope(kind=KIND, namespace="default", name="files", uid=uid, labels={"veil.dev/data": place})
+        envelope = Envelope(kind=KIND, namespace="default", name="files", uid=uid, steering=Steering(places=(place,)))
         world.anchor(KIND, object_id("default", "files"), encode_envelope(envelope))
         (desired,) = desired_instances([bound], world.projection, caught_up=False, here=HERE).values()
         assert desired.spec["volumes"][0]["claim"]["name"] == "files"
         return desired.has_claims
 
-    assert not has("0")
+    assert not has("")
     assert not has(THERE)
     assert has(HERE)
+    assert has(HERE[-8:]), "as an earlier release wrote it"
     assert not has(HERE, bytes(16)), "another claim of that name"

@@ -6,10 +6,10 @@ import pytest
 
 from tests.unit.node.world import World
 from veil.identity import Identity, peer_id_text
-from veil.manifest.marks import place_of
 from veil.node.instances.claim_places import ClaimPlaces
 from veil.node.instances.everywhere import Everywhere
 from veil.types import Obj
+from veil.wire.steering import place_of
 
 pytestmark = pytest.mark.looptime
 
@@ -56,7 +56,7 @@ async def test_data_stays_where_its_replica_first_ran() -> None:
     written = list[list[str]]()
 
     async def apply(wanted: Any, live: Obj | None) -> Obj:
-        written.append(wanted.parts.marks["veil.dev/data"].split("."))
+        written.append(list(wanted.parts.steering.places))
         return world.store.put(
             {
                 **world.store.get("Workload", "default", "hello"),
@@ -89,4 +89,4 @@ async def test_data_stays_where_its_replica_first_ran() -> None:
     runs(2, world.other, "Pending")
     await places.sync()
     await places.sync()
-    assert written == [["0", second], [first, second]]
+    assert written == [["", second], [first, second]]

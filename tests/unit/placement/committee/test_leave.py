@@ -23,7 +23,7 @@ class AskingView(simulated_cluster.View):
     def __init__(self, projection, key_epoch):
         super().__init__(projection, key_epoch)
         node = NodeView(projection, lambda: key_epoch)
-        self.min_candidates, self.replicas_per_hour, self.asker = node.min_candidates, node.replicas_per_hour, node.asker
+        self.policy, self.asker = node.policy, node.asker
 
 
 async def pinned(cluster, number):

@@ -18,7 +18,8 @@ from veil.placement.rules.eligibility import anchored, beacon_order
 from veil.store.journal import Journal
 from veil.types import Epoch, RoundId
 from veil.wire.codec import sha256
-from veil.wire.nodes import HOSTNAME_LABEL, NodeInfo, labels_digest
+from veil.wire.nodes import NodeInfo, labels_digest
+from veil.wire.offers import HOSTNAME_LABEL
 from veil.wire.placement.rounds import Commit, Inputs, Open, Over, Release, Telemetry, Withheld, transcript_root
 from veil.wire.signed import open_signed
 

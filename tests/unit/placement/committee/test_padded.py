@@ -38,7 +38,8 @@ from veil.store.pads import PadFiles
 from veil.types import Digest, Figures
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import root_of
-from veil.wire.objects import ContainerResources, Demand, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import Demand, Resources
 from veil.wire.placement.pads import PaddedDemand, PadsQuestion, PadsVouched, PadsVoucher
 from veil.wire.placement.rounds import Offer, Open
 from veil.wire.sealed import new_content_key

@@ -12,7 +12,8 @@ from veil.placement.rules.company import has_company, strangers_of
 from veil.placement.rules.eligibility import anchored, beacon_order
 from veil.store.journal import Journal
 from veil.types import Generation, ReplicaKey, RoundId
-from veil.wire.nodes import LEAVE_LABEL, NodeInfo, labels_digest
+from veil.wire.nodes import NodeInfo, labels_digest
+from veil.wire.offers import LEAVE_LABEL
 from veil.wire.placement.rounds import Release
 
 OWNER = "0xowner"

@@ -29,7 +29,9 @@ from veil.types import Address, Figures, ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import DemandEnvelope, Envelope, demand_id, encode_envelope
+from veil.wire.policy import ClusterPolicy
 from veil.wire.signed import sign
+from veil.wire.steering import Steering
 
 SETTINGS = replace(DEV, lease_s=8.0)
 ADMIN = Address("0x" + "ad" * 20)
@@ -58,29 +60,18 @@ class View:
     def key_epoch(self):
         return self._key_epoch
 
-    def profile(self):
-        return "default"
+    def policy(self):
+        channel = bytes(20) if self.channel else b""
+        return ClusterPolicy(channel=channel, decisions_per_candidate=10_000, min_candidates=1, replicas_per_hour=0)
 
-    def least_version(self):
-        return (0, 0, 0)
+    def reads_policy(self):
+        return True
 
-    def finality_agreed(self):
-        return ""
-
-    def has_channel(self):
-        return self.channel
-
-    def decisions_per_candidate(self):
-        return 10_000
+    def with_annex(self, envelope):
+        return self._projection.with_annex(envelope)
 
     def decision_limit(self, object_id):
         return self._projection.decision_limit(object_id[:16])
-
-    def min_candidates(self):
-        return 1
-
-    def replicas_per_hour(self):
-        return 0
 
     def asker(self, object_id):
         return Asker()
@@ -221,7 +212,7 @@ class Cluster:
             await member.stop()
             await self.network.mesh(member.peer).close()
 
-    async def apply(self, name, replicas, *, figures=SMALL, confidential=False, homes=(), labels=None):
+    async def apply(self, name, replicas, *, figures=SMALL, confidential=False, homes=(), places=()):
         """What admission does: blobs on every node, the demand, then the workload."""
         workload = Workload(name, replicas, figures, self.peers, 2, confidential=confidential, homes=homes)
         if self.encoding is not None and self.encoding.demands == "pads":
@@ -238,7 +229,7 @@ class Cluster:
             namespace="team",
             name=name,
             uid=bytes(16),
-            labels=labels or {},
+            steering=Steering(places=places),
             replicas=replicas,
             policy="BinPack",
             body=workload.body,

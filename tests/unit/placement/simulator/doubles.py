@@ -14,7 +14,7 @@ from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import default_encoding
 from veil.fhe.sharing import split_secret
 from veil.identity import Identity, seal
-from veil.manifest.machine_needs import with_needs
+from veil.manifest.machine_needs import needs_of
 from veil.objects.sealing import demand_of
 from veil.placement import messages
 from veil.placement.coordinator import openings
@@ -24,19 +24,11 @@ from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.store.terms import term_of
 from veil.types import Figures, Secret
 from veil.wire.codec import decode, digest, encode, sha256
+from veil.wire.needs import ContainerResources
 from veil.wire.nodes import CircuitInfo, KeyEpoch, NodeInfo
-from veil.wire.objects import (
-    Body,
-    ContainerResources,
-    Demand,
-    DemandEnvelope,
-    Envelope,
-    Resources,
-    demand_id,
-    encode_envelope,
-    object_id,
-)
+from veil.wire.objects import Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, encode_envelope, object_id
 from veil.wire.placement.rounds import DrawnOpen, round_name
+from veil.wire.policy import ClusterPolicy
 from veil.wire.sealed import make_part, new_content_key
 
 GIB = 1 << 30
@@ -298,7 +290,7 @@ class Workload:
         resources = Resources(containers={"main": ContainerResources(**{n: getattr(self.figures, n) for n in Figures.__slots__})})
         key = new_content_key()
         published = [{"containerPort": port, "hostPort": port} for port in self.ports]
-        resources = with_needs(resources, {"containers": [{"name": "main", "ports": published}]})
+        resources = Resources(containers=resources.containers, needs=needs_of({"containers": [{"ports": published}]}))
         self.asked, self.key = resources, key
         self.resources = self._seal("resources", encode(resources), key)
         body = Body(spec={"template": {"containers": [{"name": "main", "image": "busybox"}]}})
@@ -488,29 +480,25 @@ class StaticView:
     def key_epoch(self):
         return self.epoch
 
-    def profile(self):
-        return self.profile_name
+    def policy(self):
+        return ClusterPolicy(
+            profile=self.profile_name or "default",
+            least_version=self.least,
+            finality=self.agreed,
+            channel=bytes(20) if self.channel else b"",
+            decisions_per_candidate=self.decisions_max,
+            min_candidates=self.fewest,
+            replicas_per_hour=self.hourly,
+        )
 
-    def least_version(self):
-        return self.least
+    def reads_policy(self):
+        return self.profile_name is not None
 
-    def finality_agreed(self):
-        return self.agreed
-
-    def has_channel(self):
-        return self.channel
-
-    def decisions_per_candidate(self):
-        return self.decisions_max
+    def with_annex(self, envelope):
+        return envelope
 
     def decision_limit(self, object_id):
         return self.namespace_limit
-
-    def min_candidates(self):
-        return self.fewest
-
-    def replicas_per_hour(self):
-        return self.hourly
 
     def asker(self, object_id):
         return self.of

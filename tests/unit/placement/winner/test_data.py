@@ -6,11 +6,11 @@ import msgspec
 import pytest
 
 from tests.unit.placement.simulator.cluster import Cluster
-from veil.manifest.marks import DATA, place_of
 from veil.mesh.ports import PeerState
 from veil.placement.ports import Asker
-from veil.wire.codec import decode
-from veil.wire.objects import Envelope, encode_envelope
+from veil.wire.codec import decode, digest
+from veil.wire.objects import Annex, Envelope, encode_envelope
+from veil.wire.steering import Steering, place_of
 
 pytestmark = pytest.mark.looptime
 
@@ -19,7 +19,7 @@ async def note(cluster, workload, place):
     """What a home node writes once the replica runs."""
     chain, projection = cluster.members[0].chain, cluster.members[0].projection
     row = projection.object(2, workload.id)
-    envelope = msgspec.structs.replace(decode(row.envelope, Envelope), labels={DATA: place})
+    envelope = msgspec.structs.replace(decode(row.envelope, Envelope), steering=Steering(places=(place,)))
     generation = await chain.apply_object(2, workload.id, row.generation, encode_envelope(envelope))
     await asyncio.sleep(1)
     assert projection.object(2, workload.id).template_generation == workload.generation < generation
@@ -60,6 +60,25 @@ async def test_data_comes_to_no_stranger_without_leave(tmp_path):
     async with Cluster(tmp_path) as cluster:
         for member in cluster.members:
             member.service.local.view.asker = lambda of: Asker(accounts=frozenset({cluster.members[2].operator}))
-        workload = await cluster.apply("db", 1, labels={DATA: "0"})
+        workload = await cluster.apply("db", 1, places=("",))
         await cluster.all_bound(workload, 120)
+        assert cluster.holders(*cluster.keys(workload)) == [2]
+
+
+async def test_places_in_an_annex_hold_a_replica_back_until_nodes_have_that(tmp_path):
+    async with Cluster(tmp_path) as cluster:
+        give_leave(cluster)
+        workload = await cluster.apply("db", 0)
+        await asyncio.sleep(1)
+        first, annex = cluster.members[0], Annex(object_id=workload.id, places=(place_of(cluster.members[2].peer),))
+        row = first.projection.object(2, workload.id)
+        changes = {"replicas": 1, "steering": Steering(places_in_annex=True), "annex": digest(annex)}
+        envelope = msgspec.structs.replace(decode(row.envelope, Envelope), **changes)
+        await first.chain.apply_object(2, workload.id, row.generation, encode_envelope(envelope))
+        workload.wanted = 1
+        await asyncio.sleep(30)
+        assert cluster.holders(*cluster.keys(workload)) == []
+        for member in cluster.members:
+            member.projection.annexes[digest(annex)] = annex
+        await cluster.all_bound(workload, 300)
         assert cluster.holders(*cluster.keys(workload)) == [2]

@@ -61,6 +61,6 @@ def test_who_has_ended_needs_no_port(winner):
 
 
 def test_what_the_operator_does_not_give_is_left_to_others(winner):
-    winner.local.traits = Traits(gives=lambda workload, need: need != "53/TCP")
+    winner.local.traits = Traits(gives=lambda workload, needs: (53, "TCP") not in needs.ports)
     assert isinstance(asked(winner, "dns", 53), Decline)
     assert isinstance(asked(winner, "shop", 8080), Accept)

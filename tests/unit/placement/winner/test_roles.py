@@ -22,7 +22,8 @@ from veil.placement.rules.eligibility import anchored
 from veil.placement.rules.policies import Traits
 from veil.types import Figures, RoundId
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.objects import MEMORY_DEFAULT_BYTES, ContainerResources, Resources
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import MEMORY_DEFAULT_BYTES, Resources
 from veil.wire.placement.holdings import ShardEnd
 from veil.wire.placement.rounds import (
     Accept,

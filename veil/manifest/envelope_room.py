@@ -1,0 +1,60 @@
+"""Whether an object's public part fits on the chain, whatever its digests and its status turn out to be. Pure."""
+
+from veil.manifest.ending import WorkOutcome
+from veil.manifest.kubernetes import cronjobs
+from veil.manifest.runtime_class import class_of
+from veil.manifest.schemas import HOMES_KINDS
+from veil.manifest.steering import steering_of
+from veil.types import Obj
+from veil.wire.forms import write_envelope
+from veil.wire.objects import NAME_MAX_CHARS, Annex, Envelope
+from veil.wire.steering import PLACE_CHARS, Steering
+
+WIDEST_RECORD = WorkOutcome(2**32, 1000, "BackoffLimitExceeded", 2**33)
+"""Room is kept for it: the end of a Job has to be written without its owner's help."""
+
+WIDEST_RUN_NAME = "x" * NAME_MAX_CHARS
+"""No name of a CronJob's run is longer."""
+
+_WIDEST_PLACE = "f" * PLACE_CHARS
+
+
+def require_room(obj: Obj, *, extensible: bool) -> None:
+    """Raises LimitExceeded unless every later envelope of ``obj`` fits. ``extensible``: see :mod:`veil.wire.forms`."""
+    write_envelope(_widest(obj), Annex(object_id=bytes(32)), extensible=extensible)
+
+
+def require_released_room(obj: Obj) -> None:
+    """Raises LimitExceeded unless ``obj``, and the runs of a CronJob, fit in a cluster that still writes the released form."""
+    require_room(obj, extensible=False)
+    if obj["kind"] == "CronJob":
+        require_room(cronjobs.workload_for(obj, WIDEST_RUN_NAME), extensible=False)
+
+
+def _widest(obj: Obj) -> Envelope:
+    metadata, spec = obj["metadata"], obj.get("spec", {})
+    placement, steering = spec.get("placement", {}), Steering()
+    if obj["kind"] == "Workload":
+        record = WIDEST_RECORD if "parallelism" in spec else None
+        steering = steering_of(spec, record, (_WIDEST_PLACE,) * spec.get("replicas", 1))
+    elif obj["kind"] == "PersistentVolumeClaim":
+        steering = Steering(places=(_WIDEST_PLACE,))
+    return Envelope(
+        kind=obj["kind"],
+        namespace=metadata.get("namespace", "default"),
+        name=metadata["name"],
+        uid=bytes(16),
+        labels=metadata.get("labels", {}),
+        replicas=spec.get("replicas", 0),
+        policy=placement.get("policy", "BinPack"),
+        node_selector=placement.get("nodeSelector", {}),
+        tolerations=placement.get("tolerations", {}),
+        region=placement.get("region", ""),
+        anti_affinity=placement.get("antiAffinity", False) or steering.every_node,
+        vouched_labels=placement.get("vouchedLabels", False),
+        body=bytes(32),
+        resources=bytes(32),
+        template=bytes(32) if obj["kind"] in HOMES_KINDS or spec.get("confidential") else b"",
+        runtime_class=class_of(spec.get("template", {})),
+        steering=steering,
+    )

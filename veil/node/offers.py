@@ -1,0 +1,19 @@
+"""What this node offers to the workloads of every namespace, as its operator's settings say."""
+
+from veil.agent.machine.consent import Consent
+from veil.agent.plan.runtime_classes import RuntimeClasses
+from veil.config import NodeSettings
+from veil.wire.offers import NodeOffers
+
+
+def offers_of(settings: NodeSettings, consent: Consent, classes: RuntimeClasses) -> NodeOffers:
+    """Returns what the node publishes. All nodes of a development cluster are one person's, so any account may ask them."""
+    return NodeOffers(
+        network=consent.network,
+        pid=consent.pid,
+        ipc=consent.ipc,
+        nfs=bool(settings.nfs_mounts),
+        ask_freely=settings.preset == "dev",
+        ports=tuple(sorted({(given[0], given[-1]) for given in consent.ports})),
+        runtime_classes=tuple(sorted(one.name for one in classes.offered)),
+    )

@@ -1,0 +1,74 @@
+"""The bytes of an object's next envelope and annex, in the form that the cluster reads."""
+
+from collections.abc import Sequence
+
+from msgspec.structs import replace
+
+from veil.errors import MeshUnavailable
+from veil.manifest.envelope_room import require_released_room
+from veil.manifest.withheld import withheld_from
+from veil.mesh.ports import Mesh
+from veil.objects.canonical import Admitted
+from veil.objects.contents import fetch_annex
+from veil.store.projection import Projection
+from veil.types import Obj, PeerId, Random
+from veil.wire.codec import sha256
+from veil.wire.forms import WrittenEnvelope, write_envelope
+from veil.wire.objects import Annex, Envelope
+from veil.wire.policy import reads_extensible
+from veil.wire.steering import SHORT_PLACE_CHARS, is_at, place_of
+
+SALT_BYTES = 16
+
+
+class Enveloping:
+    """Keeps what later versions wrote into an envelope, and chooses the form by the cluster's policy."""
+
+    def __init__(self, projection: Projection, mesh: Mesh, random: Random) -> None:
+        self._projection = projection
+        self._mesh = mesh
+        self._random = random
+
+    @property
+    def extensible(self) -> bool:
+        """True if the cluster reads the extensible forms."""
+        return reads_extensible(self._projection.policy())
+
+    def check(self, wanted: Admitted, live: Obj | None) -> None:
+        """Raises LimitExceeded for what the cluster's form has no room for, MeshUnavailable while a write would lose lists."""
+        parts = wanted.parts
+        if "labels" in withheld_from(live):
+            raise MeshUnavailable(
+                f"the labels of {parts.kind} {parts.name} are in a content that this node lacks: a change would lose them",
+                hint="try again when more members are back; if none has it, delete the object and apply it again",
+            )
+        is_news = live is None or (wanted.spec, parts.labels) != (live.get("spec"), live["metadata"].get("labels", {}))
+        if is_news and not self.extensible:
+            metadata = {"name": parts.name, "namespace": parts.namespace, "labels": parts.labels}
+            require_released_room({"kind": parts.kind, "metadata": metadata, "spec": wanted.spec})
+
+    async def write(self, envelope: Envelope, before: Envelope | None) -> WrittenEnvelope:
+        """Returns the bytes of ``envelope``, which follows ``before``. Raises InvalidInput, MeshUnavailable, Untrusted.
+
+        An annex whose lists are the same stays the same content, so that a change of replicas makes no node wait for a new one.
+        """
+        extensible, steering = self.extensible, envelope.steering
+        if extensible and any(steering.places):
+            peers = [row.peer for row in self._projection.nodes() if row.proven]
+            steering = replace(steering, places=tuple(_long(place, peers) for place in steering.places))
+        if before is not None:
+            envelope, steering = replace(envelope, unknown=before.unknown), replace(steering, unknown=before.steering.unknown)
+        envelope = replace(envelope, steering=steering)
+        annex = await fetch_annex(self._mesh, before) if before is not None else None
+        if annex is not None and before is not None:
+            written = write_envelope(envelope, annex, extensible=extensible)
+            if sha256(written.annex) == before.annex:
+                return written
+        blank = annex or Annex(object_id=envelope.object_id)
+        return write_envelope(envelope, replace(blank, salt=self._random.bytes(SALT_BYTES)), extensible=extensible)
+
+
+def _long(place: str, peers: Sequence[PeerId]) -> str:
+    """Returns a short place as a long one, where exactly one node that ever registered ends so."""
+    found = [peer for peer in peers if is_at(place, peer)] if len(place) == SHORT_PLACE_CHARS else []
+    return place_of(found[0]) if len(found) == 1 else place

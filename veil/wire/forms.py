@@ -1,0 +1,114 @@
+"""Which form a node writes: the extensible one where the cluster's least version reads it, and a released one elsewhere.
+
+``extensible`` is always :func:`veil.wire.policy.reads_extensible` of the registry's policy. Reading needs no such choice:
+:func:`veil.wire.codec.decode` takes every form. Node infos and the policy are written by their own modules, in the same way.
+"""
+
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
+from typing import NamedTuple
+
+from msgspec.structs import replace
+
+from veil.errors import InvalidInput, LimitExceeded, WireInvalid
+from veil.wire.codec import ExtensibleMessage, decode, encode, sha256
+from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, encode_envelope
+from veil.wire.released.envelope import EnvelopeV4
+from veil.wire.released.resources import ResourcesV1
+
+EXTENSIBLE_SINCE = (0, 4, 0)
+"""The first version that reads the extensible forms of envelopes, resources, node infos and the policy."""
+
+_SINCE = ".".join(map(str, EXTENSIBLE_SINCE))
+
+RAISE_LEAST_VERSION = f"have an administrator run `veil policy set --least-version {_SINCE}` once all nodes are updated"
+"""The next step for a user whose cluster still writes the released forms."""
+
+
+class WrittenEnvelope(NamedTuple):
+    """What the registry gets, and the annex that it names by digest; that is empty where there is none."""
+
+    data: bytes
+    annex: bytes = b""
+
+
+def write_envelope(envelope: Envelope, annex: Annex, *, extensible: bool) -> WrittenEnvelope:
+    """Returns the bytes of ``envelope``, which has its labels and places in itself. Raises InvalidInput, LimitExceeded.
+
+    What the registry has no room for moves into ``annex``: the labels first, and then the places, which placement waits for.
+    """
+    if not extensible:
+        with for_older_nodes():
+            return WrittenEnvelope(_released_envelope(envelope))
+    for rest, content in _shorter_and_shorter(envelope, replace(annex, labels={}, places=())):
+        if len(data := encode(rest)) <= ENVELOPE_MAX_BYTES:
+            _readable(data)
+            return WrittenEnvelope(data, content)
+    with suppress(LimitExceeded):  # without the names of fields it is some bytes shorter: what fitted once goes on fitting
+        return WrittenEnvelope(_released_envelope(envelope))
+    raise LimitExceeded(
+        f"the public envelope takes {len(data)} bytes without its labels, ENVELOPE_MAX_BYTES is {ENVELOPE_MAX_BYTES}",
+        hint="shorten or drop entries of nodeSelector and tolerations: every node must find these on the chain",
+    )
+
+
+def _shorter_and_shorter(envelope: Envelope, annex: Annex) -> Iterator[tuple[Envelope, bytes]]:
+    """Yields what stays on the chain and the annex's bytes, with more and more in the annex."""
+
+    def beside(rest: Envelope, annex: Annex) -> tuple[Envelope, bytes]:
+        content = encode(annex)
+        return replace(rest, annex=sha256(content)), content
+
+    if not annex.unknown:
+        yield replace(envelope, annex=b""), b""
+    rest, annex = replace(envelope, labels={}), replace(annex, labels=envelope.labels)
+    yield beside(rest, annex)
+    if places := envelope.steering.places:
+        steering = replace(rest.steering, places=(), places_in_annex=True)
+        yield beside(replace(rest, steering=steering), replace(annex, places=places))
+
+
+def _released_envelope(envelope: Envelope) -> bytes:
+    data = encode_envelope(EnvelopeV4.of(envelope))
+    require_carried(envelope, _readable(data), rewritten={"labels", "node_selector", "runtime_class", "places", "annex"})
+    return data
+
+
+def _readable(data: bytes) -> Envelope:
+    """Returns the envelope as nodes read it. Raises InvalidInput where they would not: the object would vanish for all."""
+    try:
+        return decode(data, Envelope)
+    except WireInvalid as error:
+        raise InvalidInput(f"no node could read this object: {error.message}", hint="correct that field") from error
+
+
+def write_resources(resources: Resources, *, extensible: bool) -> bytes:
+    """Returns the plaintext of a ``resources`` part. Raises LimitExceeded."""
+    if extensible:
+        return encode(resources)
+    with for_older_nodes():
+        data = encode(ResourcesV1.of(resources))
+        require_carried(resources, decode(data, Resources), rewritten={"surplus_bytes", "ports", "directories", "nfs", "shared"})
+    return data
+
+
+def require_carried(wanted: ExtensibleMessage, found: ExtensibleMessage, *, rewritten: set[str]) -> None:
+    """Raises LimitExceeded for a field that a released form lost. The form has a way of its own for the ``rewritten`` ones."""
+    for name in set(wanted.__struct_fields__) - rewritten:
+        one, other = getattr(wanted, name), getattr(found, name)
+        if isinstance(one, ExtensibleMessage):
+            require_carried(one, other, rewritten=rewritten)
+        elif one != other:
+            raise LimitExceeded(f"the field {', '.join(one) if name == 'unknown' else name} cannot be written")
+
+
+@contextmanager
+def for_older_nodes() -> Iterator[None]:
+    """Adds the reason and the next step to a limit of a released form."""
+    try:
+        yield
+    except LimitExceeded as error:
+        raise LimitExceeded(
+            f"{error.message} while the cluster allows nodes before {_SINCE}",
+            hint=f"ask for less (fewer or shorter labels, for example), or {RAISE_LEAST_VERSION}",
+        ) from error

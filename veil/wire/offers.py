@@ -1,0 +1,55 @@
+"""What a node offers to workloads, and the labels by which they select such a node."""
+
+from veil.types import GIVEN
+from veil.wire.codec import ExtensibleMessage
+from veil.wire.scalars import UInt
+
+NETWORK_LABEL = "veil.dev/host-network"
+PID_LABEL = "veil.dev/host-pid"
+IPC_LABEL = "veil.dev/host-ipc"
+NFS_LABEL = "veil.dev/nfs"
+
+LEAVE_LABEL = "veil.dev/ask-freely"
+"""The label of a node that any account may ask alone and without a limit; with a dot and an account after it, that account."""
+
+PORTS_LABEL = "veil.dev/host-port."
+"""Comes before a port, or ``first-last``."""
+
+RUNTIME_LABEL = "veil.dev/runtime."
+"""Comes before the name of a runtime class."""
+
+HOSTNAME_LABEL = "kubernetes.io/hostname"
+"""The label that every node has of itself: its name."""
+
+FLAG_LABELS = {NETWORK_LABEL: "network", PID_LABEL: "pid", IPC_LABEL: "ipc", NFS_LABEL: "nfs", LEAVE_LABEL: "ask_freely"}
+"""The fields of :class:`NodeOffers` that say yes or no, by their labels."""
+
+
+class NodeOffers(ExtensibleMessage, frozen=True):
+    """What a node's operator gives to the workloads of every namespace. None of it counts among the operator's labels."""
+
+    network: bool = False
+    pid: bool = False
+    ipc: bool = False
+    nfs: bool = False
+    ask_freely: bool = False
+    ports: tuple[tuple[UInt, UInt], ...] = ()
+    """Ranges, by their first and their last port."""
+    runtime_classes: tuple[str, ...] = ()
+
+    @property
+    def labels(self) -> dict[str, str]:
+        """Returns the labels under which the API shows these offers, and by which workloads select them."""
+        names = [label for label, name in FLAG_LABELS.items() if getattr(self, name)]
+        names += [ports_label(first, last) for first, last in self.ports]
+        return dict.fromkeys([*names, *(RUNTIME_LABEL + name for name in self.runtime_classes)], GIVEN)
+
+
+def ports_label(first: int, last: int) -> str:
+    """Returns the label of a node that gives these ports."""
+    return PORTS_LABEL + (f"{first}" if first == last else f"{first}-{last}")
+
+
+def runtime_labels(runtime_class: str) -> dict[str, str]:
+    """Returns the label of nodes that offer ``runtime_class``; none for the empty name."""
+    return {RUNTIME_LABEL + runtime_class: GIVEN} if runtime_class else {}

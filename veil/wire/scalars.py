@@ -1,0 +1,18 @@
+"""The bounded values that the fields of messages have."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.types import TAINTS_MAX
+
+LABELS_MAX = 16
+
+Labels = Annotated[dict[str, str], Meta(max_length=LABELS_MAX)]
+Taints = Annotated[dict[str, str], Meta(max_length=TAINTS_MAX)]
+Bytes16 = Annotated[bytes, Meta(min_length=16, max_length=16)]
+Bytes32 = Annotated[bytes, Meta(min_length=32, max_length=32)]
+Bytes64 = Annotated[bytes, Meta(min_length=64, max_length=64)]
+UInt = Annotated[int, Meta(ge=0, le=2**63 - 1)]
+OptionalDigest = Annotated[bytes, Meta(max_length=32)]
+"""32 bytes, or empty for none."""

@@ -1,0 +1,77 @@
+"""The fields of a Workload that change while its replicas run on, and how they name the nodes that have its data."""
+
+from veil.wire.codec import ExtensibleMessage
+from veil.wire.scalars import UInt
+
+Places = tuple[str, ...]
+"""Where data is, by the replicas' numbers: the end of a node's peer ID in hexadecimal, APART, or empty for nowhere yet."""
+
+PLACE_CHARS = 32
+"""128 bits: no operator can choose a key whose peer ID ends as another node's does."""
+
+SHORT_PLACE_CHARS = 8
+"""The length of a place in the released envelope."""
+
+APART = "apart"
+"""Stands in place of a node when a workload's claims are on different nodes."""
+
+NOT_FETCHED = "not fetched"
+"""Stands in place of a node while this node lacks the annex that has the places."""
+
+
+class Steering(ExtensibleMessage, frozen=True):
+    """What steers a workload's replicas and replaces none: a change here keeps the template generation.
+
+    :mod:`veil.manifest.steering` says which field of a Workload each one is. A PersistentVolumeClaim has ``places`` alone.
+    """
+
+    paused: bool = False
+    every_node: bool = False
+    ordered: bool = False
+    parallel: bool = False
+    parallelism: UInt | None = None
+    partition: UInt | None = None
+    min_ready_s: UInt | None = None
+    ttl_s: UInt | None = None
+    ended: tuple[UInt, UInt, str, UInt] | None = None
+    """The template generation, the replicas, the reason and the time of :class:`veil.manifest.ending.WorkOutcome`."""
+    places: Places = ()
+    """At least one where replicas leave data, unless ``places_in_annex``."""
+    places_in_annex: bool = False
+
+    @property
+    def leaves_data(self) -> bool:
+        """True if the replicas leave data on their nodes."""
+        return bool(self.places) or self.places_in_annex
+
+    @property
+    def belongs_to_nodes(self) -> bool:
+        """True if a replica that is on some node has no place on another one."""
+        return self.every_node or self.leaves_data
+
+    def place(self, replica: int) -> str:
+        """Returns where the data of ``replica`` is; empty for nowhere yet."""
+        if self.places_in_annex:
+            return NOT_FETCHED
+        return self.places[replica] if replica < len(self.places) else ""
+
+    def is_elsewhere(self, replica: int, peer: bytes) -> bool:
+        """True if the data of ``replica`` is known to be on another node than ``peer``."""
+        place = self.place(replica)
+        return place not in ("", APART, NOT_FETCHED) and not is_at(place, peer)
+
+
+def place_of(peer: bytes) -> str:
+    """Returns what the chain says of a node that has data."""
+    return peer.hex()[-PLACE_CHARS:]
+
+
+def is_at(place: str, peer: bytes) -> bool:
+    """True if ``place``, long or short, names the node ``peer``."""
+    return same_place(place, place_of(peer))
+
+
+def same_place(one: str, other: str) -> bool:
+    """True if both are equal, or one is the short form of the other."""
+    short, long = sorted((one, other), key=len)
+    return short in (long, long[-SHORT_PLACE_CHARS:])
