@@ -120,7 +120,7 @@ async def measure(visits: int) -> Figure:
 
     with tempfile.TemporaryDirectory() as directory:
         node = FakeNode(Path(directory))
-        node.server._use = _Use()
+        node.give(use=_Use())
         await node.start()
         node.store.put(a_workload("big", replicas=INSTANCES))
         with node.store.batch():

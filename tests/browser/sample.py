@@ -235,7 +235,7 @@ REPORT = {
 async def sample_node(directory: Path) -> FakeNode:
     """Started; its socket is ``directory``'s api.sock."""
     node = FakeNode(directory)
-    node.server._use, node.server._rounds, node.server._schedule = Use(), Rounds(), Schedule()
+    node.give(use=Use(), rounds=Rounds(), schedule=Schedule())
     for obj in objects():
         node.store.put(obj)
     node.auditor.reports = {f"7-{10 + number}-0": REPORT for number in range(3)}

@@ -4,6 +4,7 @@ Nothing in ``veil`` imports this module. What is written is given generations an
 """
 
 import asyncio
+import dataclasses
 import itertools
 import uuid
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -13,6 +14,7 @@ from typing import Any
 from tests.doubles.runtime import FakeSession
 from veil.access.log import AccessLog
 from veil.api.server import ApiServer
+from veil.api.sources import ApiSources
 from veil.client.api import ApiClient
 from veil.client.blocking import unix_config
 from veil.errors import NotFound, VeilError
@@ -208,7 +210,7 @@ class FakeNode:
         self.previewer = FakePreviewer()
         self.execs = FakeExecs()
         self.access_log = AccessLog(directory / "access.log", SystemClock())
-        self.server = ApiServer(
+        self.sources = ApiSources(
             store=self.store,
             writer=self.writer,
             logs=self.logs,
@@ -216,11 +218,15 @@ class FakeNode:
             drainer=self.drainer,
             previewer=self.previewer,
             execs=self.execs,
-            access_log=self.access_log,
         )
+        self.server = ApiServer(self.sources, self.access_log)
         self.hidden: set[str] = set()
         self.socket = directory / "api.sock"
         self.controllers_socket = directory / "controllers.sock"
+
+    def give(self, **sources: Any) -> None:
+        """Gives the server more sources, for the listeners that it opens from now on."""
+        self.sources = self.server._sources = dataclasses.replace(self.sources, **sources)
 
     async def start(self) -> None:
         self.store.put({"apiVersion": API_VERSION, "kind": "Namespace", "metadata": {"name": "default"}, "spec": {}})

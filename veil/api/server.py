@@ -1,7 +1,7 @@
-"""The node's API on its doors: TLS for people and tools, unix sockets for this machine and for the controllers.
+"""The node's API has listeners: TLS for people and tools, unix sockets for this machine and for the controllers.
 
-All doors show one store. The controllers' door is narrower (only what this node is in charge of) and wider (Instances can be
-made and removed there, status written).
+All listeners show one store. The controllers' listener is narrower (only what this node is in charge of) and wider (Instances
+can be made and removed there, status written).
 """
 
 import asyncio
@@ -9,7 +9,7 @@ import os
 import socket
 import ssl
 import stat
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
 
 from aiohttp import web
@@ -20,20 +20,17 @@ from veil.api import watches
 from veil.api.access import authentication
 from veil.api.access.access_log import noting
 from veil.api.access.guests import Guest, looking_only
-from veil.api.app import Routes
-from veil.api.discovery import documents
-from veil.api.drafts import DraftSource
-from veil.api.kubernetes.use import UseSource
+from veil.api.app import application
+from veil.api.kubernetes.evictions import PodEvictions
 from veil.api.metrics.loop_lag import measure_lag
-from veil.api.ports import Auditor, Caller, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
+from veil.api.ports import Caller
 from veil.api.restarts import PodRestarts
-from veil.api.rounds import RoundSource
-from veil.api.timelock_queue import ScheduleSource
+from veil.api.routes.backend import Backend
+from veil.api.sources import ApiSources
 from veil.api.verbs import Verbs
 from veil.errors import ConfigInvalid
 from veil.inbound.web_port import KEPT_S, WebPort
-from veil.store.objects import ObjectStore
-from veil.types import Address, Clock, Obj, Random, Secret, SystemClock, SystemRandom
+from veil.types import Address, Obj, Secret
 
 SHUTDOWN_TIMEOUT_S = 2.0
 """How long answers under way may take when the server closes; watches and logs end at once."""
@@ -42,51 +39,15 @@ SOCKET_PATH_MAX_BYTES = 107
 
 
 class ApiServer:
-    """Serves a store. ``lacks``: what the node needs to do its work and does not have, one line each. ``pids``: its other
-    processes, by name.
+    """Serves ``sources`` on as many listeners as the node opens; :meth:`close` closes them all."""
 
-    Listen on as many doors as wanted, then :meth:`close` them all.
-    """
-
-    def __init__(
-        self,
-        *,
-        store: ObjectStore,
-        writer: ObjectWriter,
-        logs: LogSource,
-        auditor: Auditor,
-        drainer: Drainer,
-        previewer: Previewer,
-        execs: ExecSource,
-        use: UseSource | None = None,
-        rounds: RoundSource | None = None,
-        drafts: DraftSource | None = None,
-        schedule: ScheduleSource | None = None,
-        lacks: Callable[[], Sequence[str]] = tuple,
-        pids: Callable[[], Mapping[str, int]] = dict,
-        access_log: AccessLog | None = None,
-        clock: Clock | None = None,
-        random: Random | None = None,
-    ) -> None:
+    def __init__(self, sources: ApiSources, access_log: AccessLog | None = None) -> None:
+        self._sources = sources
         self._access_log = access_log
-        self._store = store
-        self._logs = logs
-        self._auditor = auditor
-        self._drainer = drainer
-        self._previewer = previewer
-        self._execs = execs
-        self._use = use
-        self._rounds = rounds
-        self._drafts = drafts
-        self._schedule = schedule
-        self._lacks = lacks
-        self._pids = pids
-        self._clock = clock or SystemClock()
-        self._restarts = PodRestarts(store, execs, self._clock)
-        self._verbs = Verbs(store, writer, self._clock, random or SystemRandom())
-        self._discovery = documents()
+        self._restarts = PodRestarts(sources.store, sources.execs, sources.clock)
+        self._verbs = Verbs(sources.store, sources.writer, sources.clock, sources.random)
         self._closing = watches.Signal()
-        self._controllers: list[Routes] = []
+        self._controllers: list[Backend] = []
         self._runners: list[web.AppRunner] = []
         self._ports: list[WebPort] = []
         self._sockets: dict[Path, web.AppRunner | None] = {}
@@ -96,7 +57,7 @@ class ApiServer:
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
         """For people and tools, with a bearer token. Gives back the port (``port`` 0: one that was free)."""
         caller = Caller(name="users")
-        app, at = self._door(caller).application(*self._noted(caller), authentication.bearer(token)), WebPort(context)
+        app, at = application(self._backend(caller), *self._noted(caller), authentication.bearer(token)), WebPort(context)
         at.watch(app)
         runner = await self._run(app)
         self._ports.append(at)
@@ -108,18 +69,18 @@ class ApiServer:
     async def listen_unix(self, path: Path) -> None:
         """For this machine: who may open the socket (mode 0600) is let in."""
         caller = Caller(name="local")
-        await self._listen(path, self._door(caller), *self._noted(caller, by_socket=True))
+        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True))
 
     async def listen_controllers(self, path: Path, visible: Callable[[Obj], bool]) -> None:
         """For this node's controllers. After a change of what ``visible`` says call :meth:`reset_watches`."""
-        door = self._door(Caller(name="controllers", controllers=True, visible=visible))
-        self._controllers.append(door)
-        await self._listen(path, door)
+        backend = self._backend(Caller(name="controllers", controllers=True, visible=visible))
+        self._controllers.append(backend)
+        await self._listen(path, backend)
 
     async def listen_guest(self, path: Path, account: Address, visible: Callable[[Obj], bool]) -> None:
         """For an account that may look: at what is ``visible`` to it, and nothing else."""
         caller = Guest(name="guest", visible=visible, account=account)
-        await self._listen(path, self._door(caller), *self._noted(caller, by_socket=True), looking_only)
+        await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), looking_only)
 
     async def close_guest(self, path: Path) -> None:
         """Nobody comes in by that socket any more."""
@@ -130,8 +91,8 @@ class ApiServer:
 
     def reset_watches(self) -> None:
         """This node is in charge of other objects now: the controllers' watches end, so that they list again."""
-        for door in self._controllers:
-            door.reset.fire()
+        for backend in self._controllers:
+            backend.reset.fire()
 
     async def close(self) -> None:
         """End watches and logs, finish what is under way, remove the sockets."""
@@ -152,35 +113,24 @@ class ApiServer:
     def _noted(self, caller: Caller, *, by_socket: bool = False) -> Sequence[Middleware]:
         return () if self._access_log is None else (noting(self._access_log, caller, by_socket=by_socket),)
 
-    def _door(self, caller: Caller) -> Routes:
-        return Routes(
-            caller,
-            store=self._store,
+    def _backend(self, caller: Caller) -> Backend:
+        sources = self._sources
+        return Backend(
+            caller=caller,
+            sources=sources,
             verbs=self._verbs,
-            log_source=self._logs,
-            auditor=self._auditor,
-            drainer=self._drainer,
-            previewer=self._previewer,
-            exec_source=self._execs,
             restarts=self._restarts,
-            clock=self._clock,
-            discovery=self._discovery,
-            closing=self._closing,
-            lacks=self._lacks,
-            pids=self._pids,
-            use_source=self._use,
-            round_source=self._rounds,
-            draft_source=self._drafts,
-            schedule_source=self._schedule,
+            evictions=PodEvictions(sources.store, sources.drainer, sources.clock),
+            closing=self._closing.next,
         )
 
-    async def _listen(self, path: Path, door: Routes, *middlewares: Middleware) -> None:
-        """Raises ConfigInvalid for the socket of another door: each shows what its own callers may see."""
+    async def _listen(self, path: Path, backend: Backend, *middlewares: Middleware) -> None:
+        """Raises ConfigInvalid for the socket of another listener: each shows what its own callers may see."""
         if path in self._sockets:
-            raise ConfigInvalid(f"{path}: another door of this node is there", hint="give each door a socket of its own")
+            raise ConfigInvalid(f"{path}: another listener of this node is there", hint="give each listener a socket of its own")
         self._sockets[path] = None
         try:
-            runner = self._sockets[path] = await self._run(door.application(*middlewares))
+            runner = self._sockets[path] = await self._run(application(backend, *middlewares))
             await web.SockSite(runner, bind_private(path)).start()
         except BaseException:
             del self._sockets[path]

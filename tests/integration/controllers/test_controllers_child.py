@@ -177,15 +177,7 @@ async def test_the_api_goes_away_and_comes_back(child: Child) -> None:
     await child.node.server.close()
     await asyncio.sleep(0.5)
     node = child.node
-    node.server = ApiServer(
-        store=node.store,
-        writer=node.writer,
-        logs=node.logs,
-        auditor=node.auditor,
-        drainer=node.drainer,
-        previewer=node.previewer,
-        execs=node.execs,
-    )
+    node.server = ApiServer(node.sources)
     await child.node.server.listen_unix(child.node.socket)
     await child.node.server.listen_controllers(child.node.controllers_socket, lambda obj: True)
     async with child.node.client() as client:

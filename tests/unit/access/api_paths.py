@@ -6,8 +6,10 @@ from pathlib import Path
 
 import aiohttp
 
+from veil.api.app import application
 from veil.api.discovery import documents
 from veil.api.ports import Caller
+from veil.api.routes.documents import DocumentRoutes
 from veil.api.server import ApiServer
 
 SUBJECTS = {"{namespace}": "default", "{name}": "hello", "{path}": "api/v1"}
@@ -17,9 +19,9 @@ BY_OBJECT = "/{root}/{rest}"
 
 def routes(api: ApiServer) -> set[str]:
     """Those of the application, as they are written there, but for documents that are the same for everybody."""
-    door = api._door(Caller(name="users"))
-    found = {route.resource.canonical for route in door.application().router.routes() if route.resource is not None}
-    return found - {document + end for document in door._discovery for end in ("", "/")}
+    backend = api._backend(Caller(name="users"))
+    found = {route.resource.canonical for route in application(backend).router.routes() if route.resource is not None}
+    return found - {document + end for document in DocumentRoutes(backend)._discovery for end in ("", "/")}
 
 
 async def paths(api: ApiServer, socket: Path) -> list[str]:

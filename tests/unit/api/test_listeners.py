@@ -121,7 +121,7 @@ async def test_health_needs_no_token_and_old_tls_is_refused(served: FakeNode, tm
 
 async def test_a_node_that_lacks_something_is_alive_and_not_ready(served: FakeNode, tmp_path: Path) -> None:
     lacks = ["RuntimeReady: Away"]
-    served.server._lacks = lambda: lacks
+    served.give(lacks=lambda: lacks)
     await served.server.listen_unix(tmp_path / "s")
     async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(tmp_path / "s"))) as session:
 

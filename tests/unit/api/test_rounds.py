@@ -21,7 +21,7 @@ class FakeRounds:
 
 
 async def test_they_are_listed_by_workload(served: FakeNode, tmp_path: Path) -> None:
-    served.server._rounds = FakeRounds()
+    served.give(rounds=FakeRounds())
     await served.server.listen_unix(tmp_path / "rounds")
     served.store.put(a_workload())
     async with ApiClient(unix_config(tmp_path / "rounds")) as client:

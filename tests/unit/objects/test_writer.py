@@ -14,6 +14,7 @@ from tests.doubles.api import FakeAuditor, FakeDrainer, FakeExecs, FakeLogs, Fak
 from tests.doubles.mesh.faults import Drop
 from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
 from veil.api.server import ApiServer
+from veil.api.sources import ApiSources
 from veil.chain.records import Right
 from veil.channel.remarks import remarks_heard
 from veil.client.api import ApiClient
@@ -480,7 +481,7 @@ async def test_a_lost_push_is_tried_with_another_member(world: Any, monkeypatch:
 
 
 def api_of(node: Any) -> ApiServer:
-    return ApiServer(
+    sources = ApiSources(
         store=node.store,
         writer=node.writer,
         logs=FakeLogs(),
@@ -489,6 +490,7 @@ def api_of(node: Any) -> ApiServer:
         previewer=FakePreviewer(),
         execs=FakeExecs(),
     )
+    return ApiServer(sources)
 
 
 async def test_over_http_a_workload_lives_from_creation_to_deletion(world: Any, tmp_path: Path) -> None:

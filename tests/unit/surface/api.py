@@ -3,29 +3,16 @@
 from unittest.mock import Mock
 
 from tests.unit.surface.entries import Entries, Name, facts
-from veil.api.app import Routes
+from veil.api.app import application
 from veil.api.discovery import documents
 from veil.api.ports import Caller
-
-PARTS = (
-    "store",
-    "verbs",
-    "log_source",
-    "auditor",
-    "drainer",
-    "previewer",
-    "exec_source",
-    "restarts",
-    "clock",
-    "closing",
-    "lacks",
-)
 
 
 def api() -> Entries:
     """Routes are not asked anything, so nothing stands behind them."""
-    door = Routes(Caller(name="users"), discovery=documents(), **{part: Mock() for part in PARTS})
-    routes = [(route.method, route.resource.canonical) for route in door.application().router.routes() if route.resource]
+    sources = Mock(use=None, rounds=None, drafts=None, schedule=None)
+    app = application(Mock(caller=Caller(name="users"), sources=sources))
+    routes = [(route.method, route.resource.canonical) for route in app.router.routes() if route.resource]
     return {Name("api", "route", f"{method} {path}"): {} for method, path in routes if method != "HEAD"} | _resources()
 
 

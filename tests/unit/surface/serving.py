@@ -70,7 +70,7 @@ def serving() -> Entries:
 async def _served(directory: Path) -> Entries:
     world = await _world()
     node = FakeNode(directory)
-    node.server._use = _Use()
+    node.give(use=_Use())
     await node.start()
     try:
         for kind in ("Namespace", "Node", "Workload", "Instance", "Placement", "Event", "ClusterPolicy"):

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from veil.api.server import ApiServer
+from veil.api.sources import ApiSources
 from veil.node.access.console import ConsoleListener
 from veil.node.access.guests import Guests
 from veil.node.drafts import PolicyDrafts
@@ -51,7 +52,7 @@ def make_listeners(
         git_paths=settings.git_paths,
         git_hosts=settings.git_hosts,
     )
-    api = ApiServer(
+    sources = ApiSources(
         store=state.store,
         writer=upkeep.writer,
         logs=protocols.logs,
@@ -65,8 +66,8 @@ def make_listeners(
         schedule=TimelockQueue(chain, state.projection, base.clock),
         lacks=health.readiness.lacks,
         pids=pids,
-        access_log=state.access_log,
     )
+    api = ApiServer(sources, state.access_log)
     console = ConsoleListener(
         settings,
         base.endpoint,

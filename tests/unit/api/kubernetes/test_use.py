@@ -46,7 +46,7 @@ def _used(figure: int) -> InstanceUse:
 @pytest.fixture
 async def door(served: FakeNode, tmp_path: Path) -> Path:
     """One with a source of use: the fake node has none."""
-    served.server._use = FakeUse()
+    served.give(use=FakeUse())
     await served.server.listen_unix(tmp_path / "use")
     for name, phase in (("web-1-1", "Running"), ("web-1-20", "Running"), ("web-1-3", "Pending"), ("db-1-4", "Running")):
         served.store.put(an_instance(name, phase))

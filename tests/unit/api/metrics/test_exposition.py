@@ -34,8 +34,8 @@ async def test_objects_are_told_as_figures(served: FakeNode, tmp_path: Path) -> 
     synced = {"conditions": [{"type": "Ready", "status": "False"}], "lastSyncTime": "2026-12-20T09:00:00Z"}
     served.store.put(with_status(a_gitsource("shop"), **synced))
     served.store.put(a_gitsource("new"))
-    served.server._lacks = lambda: ["KeysReady: EpochIncomplete"]
-    served.server._pids = lambda: {"meshd": os.getpid(), "gone": 1 << 30}
+    served.give(lacks=lambda: ["KeysReady: EpochIncomplete"])
+    served.give(pids=lambda: {"meshd": os.getpid(), "gone": 1 << 30})
     await served.server.listen_unix(tmp_path / "s")
     async with (
         aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(tmp_path / "s"))) as session,

@@ -124,7 +124,7 @@ async def test_drafts_of_a_guest_are_for_its_own_account(door: Door, tab: Tab) -
             asked.append(account)
             return {}
 
-    door.node.server._drafts = Drafts()
+    door.node.give(drafts=Drafts())
     door.grant(Right.VIEW)
     await tab.enter(await signed(tab))
     body = {"settings": {"minCandidates": 4}, "account": OPERATOR}

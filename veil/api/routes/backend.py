@@ -1,0 +1,26 @@
+"""Every route of one listener works with the same backend."""
+
+import asyncio
+from dataclasses import dataclass, field
+
+from veil.api import watches
+from veil.api.kubernetes.evictions import PodEvictions
+from veil.api.ports import Caller
+from veil.api.restarts import PodRestarts
+from veil.api.sources import ApiSources
+from veil.api.verbs import Verbs
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Backend:
+    """Holds the caller of one listener, and what answers that caller."""
+
+    caller: Caller
+    sources: ApiSources
+    verbs: Verbs
+    restarts: PodRestarts
+    evictions: PodEvictions
+    closing: asyncio.Event
+    """Is set when the server closes."""
+    reset: watches.Signal = field(default_factory=watches.Signal)
+    """Is fired when ``caller.visible`` says something else than before."""

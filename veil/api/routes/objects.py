@@ -1,0 +1,163 @@
+"""These routes give the verbs their HTTP form: get, list, watch, create, update, patch, delete."""
+
+from collections.abc import Mapping
+from dataclasses import replace
+from functools import partial
+
+from aiohttp import web
+
+from veil.api import bodies, watches
+from veil.api.access.guests import Guest
+from veil.api.kinds import BARE_POD, POD, Kind
+from veil.api.kubernetes.evictions import COMMAND_HEADER
+from veil.api.kubernetes.tables import table
+from veil.api.kubernetes.views import identity_of, served
+from veil.api.routes.backend import Backend
+from veil.api.routes.pages import page_of
+from veil.api.routes.replies import SUCCESS, TARGET, not_allowed, reply
+from veil.api.routes.requests import object_in, options_of
+from veil.api.routes.subresources import Subresources
+from veil.api.targets import Options, RequestTarget, is_true, parse_target
+from veil.api.verbs import Written
+from veil.client.answers import warning_header
+from veil.client.kinds import PODS
+from veil.client.requests import APPLY
+from veil.errors import InvalidInput
+from veil.types import Obj
+
+
+class ObjectRoutes:
+    """Answers the paths that name a kind or an object."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
+        self._caller = backend.caller
+        self._sources = backend.sources
+        self._verbs = backend.verbs
+        self._subresources = Subresources(backend)
+
+    def add_to(self, router: web.UrlDispatcher) -> None:
+        """Adds one route for all kinds. It takes what no earlier route has taken."""
+        router.add_route("*", "/{root:apis?}/{rest:.+}", self._resource)
+
+    async def _resource(self, request: web.Request) -> web.StreamResponse:
+        target = request[TARGET] = self._meant(request, parse_target(request.url.raw_path))
+        if (answer := await self._subresources.answer(request, target)) is not None:
+            return answer
+        match (request.method, bool(target.name)):
+            case ("GET", _):
+                return await self._get(request, target)
+            case ("POST", False):
+                body = await object_in(request)
+                request[TARGET] = replace(target, name=_name(body))
+                written = await self._verbs.create(self._caller, target, body, options_of(request))
+                return self._written(request, target.kind, written)
+            case ("PUT", True):
+                written = await self._verbs.update(self._caller, target, await object_in(request), options_of(request))
+                return self._written(request, target.kind, written)
+            case ("PATCH", True):
+                form, change = bodies.media_type(request), await bodies.read(request)
+                written = await self._verbs.patch(self._caller, target, form, change, options_of(request))
+                return self._written(request, target.kind, written)
+            case ("DELETE", _):
+                return await self._delete(request, target)
+        raise not_allowed()
+
+    def _meant(self, request: web.Request, target: RequestTarget) -> RequestTarget:
+        """Pods are only shown, but for those that nobody owns: people write them."""
+        if target.kind != POD or request.method == "GET" or target.subresource:
+            return target
+        is_new = request.method == "POST" or (request.method == "PATCH" and bodies.media_type(request) == APPLY)
+        if is_new and self._verbs.instance_of(target) is None:
+            return replace(target, kind=BARE_POD)
+        return self._verbs.bare_pod(target) or target
+
+    async def _get(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
+        query = request.query
+        if is_true(query.get("watch", "")):
+            show = self._shower(request, target.kind)
+            match, concerned = self._verbs.matcher(self._caller, target, query), self._verbs.concerned(target, query)
+            identity = partial(identity_of, target.kind)
+            watch = watches.Watch(self._sources.store, target.kind, match, show, query, concerned=concerned, identity=identity)
+            return await watches.respond(request, watch, self._backend.closing, self._backend.reset.next)
+        if target.name:
+            obj = self._verbs.read(self._caller, target)
+            return reply(self._rendered(request, target.kind, obj))
+        version = str(self._sources.store.resource_version)
+        items = self._verbs.select(self._caller, target, query)
+        knows_all = not self._caller.controllers and not isinstance(self._caller, Guest)
+        if target.kind.resource == PODS and not target.namespace and knows_all:
+            command = request.headers.get(COMMAND_HEADER, "")
+            items += self._backend.evictions.also_there(query.get("fieldSelector", ""), command, items)
+        items, metadata = page_of(items, query, version)
+        if _wants_table(request):
+            return reply(self._table(request, target.kind, items, metadata))
+        resource = target.kind.resource
+        listed = {"kind": f"{resource.kind}List", "apiVersion": resource.api_version, "metadata": metadata, "items": items}
+        return reply(listed)
+
+    async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
+        options, asked = options_of(request), await bodies.read(request)
+        asked = _grace(request.query) | (asked if isinstance(asked, dict) else {})
+        if asked.get("dryRun") == ["All"]:
+            options = replace(options, dry_run=True)
+        if target.name:
+            last = await self._delete_one(target, options, asked)
+            if target.kind.restarts:
+                return reply(last)
+            return reply(SUCCESS | {"details": {**target.details, "uid": last["metadata"].get("uid", "")}})
+        for obj in self._verbs.select(self._caller, target, request.query):
+            metadata = obj["metadata"]
+            one = RequestTarget(kind=target.kind, namespace=metadata.get("namespace", ""), name=metadata["name"])
+            await self._delete_one(one, options, {**asked, "preconditions": {}})
+        return reply(SUCCESS)
+
+    async def _delete_one(self, target: RequestTarget, options: Options, asked: Obj) -> Obj:
+        """Gives back the object as it was. A pod begins anew, but for one that nobody owns."""
+        if target.kind == POD:
+            target = self._verbs.bare_pod(target) or target
+        preconditions = asked.get("preconditions") or {}
+        if not target.kind.restarts:
+            return await self._verbs.delete(self._caller, target, options, preconditions)
+        live = self._verbs.deletable(self._caller, target, preconditions)
+        last = served(self._caller, target.kind, live, self._sources.store)
+        if not options.dry_run:
+            grace_s = asked.get("gracePeriodSeconds")
+            await self._backend.restarts.replace(live, grace_s=grace_s if isinstance(grace_s, int) and grace_s >= 0 else None)
+        return last
+
+    def _written(self, request: web.Request, kind: Kind, written: Written) -> web.Response:
+        response = reply(self._rendered(request, kind, written.object), 201 if written.created else 200)
+        for text in written.warnings:
+            response.headers.add("Warning", warning_header(text))
+        return response
+
+    def _rendered(self, request: web.Request, kind: Kind, obj: Obj) -> Obj:
+        if not _wants_table(request):
+            return obj
+        return self._table(request, kind, [obj], {"resourceVersion": obj["metadata"].get("resourceVersion", "")})
+
+    def _shower(self, request: web.Request, kind: Kind) -> watches.Show:
+        return lambda obj: self._rendered(request, kind, self._verbs.listed(self._caller, kind, obj, request.query))
+
+    def _table(self, request: web.Request, kind: Kind, items: list[Obj], metadata: Obj) -> Obj:
+        include = request.query.get("includeObject") or "Metadata"
+        return table(kind, items, metadata, now_s=self._sources.clock.now_s(), include=include)
+
+
+def _grace(query: Mapping[str, str]) -> Obj:
+    """The query's part of what a DELETE asks for; its body goes before it. Raises InvalidInput."""
+    text = query.get("gracePeriodSeconds", "")
+    if text and not (text.isascii() and text.isdigit() and len(text) < 19):
+        raise InvalidInput(f"gracePeriodSeconds: Invalid value: {text!r}")
+    return {"gracePeriodSeconds": int(text)} if text else {}
+
+
+def _name(body: Obj) -> str:
+    """The name in a new object, for errors about it."""
+    metadata = body.get("metadata")
+    return str(metadata.get("name", "")) if isinstance(metadata, dict) else ""
+
+
+def _wants_table(request: web.Request) -> bool:
+    return "as=Table" in request.headers.get("Accept", "")

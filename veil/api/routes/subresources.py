@@ -1,0 +1,134 @@
+"""These routes do something with one object besides reading or writing it: logs, commands, audits, drains, scales."""
+
+from dataclasses import replace
+from functools import partial
+
+from aiohttp import web
+
+from veil.api import bodies
+from veil.api.access import rights
+from veil.api.kubernetes.scales import change_of, scale_of
+from veil.api.routes.backend import Backend
+from veil.api.routes.replies import SUCCESS, not_allowed, reply
+from veil.api.routes.requests import object_in, options_of
+from veil.api.streams import execs, forwards, logs
+from veil.api.streams.attach import attach
+from veil.api.targets import AUDITS, EVICTION, SPOKEN, RequestTarget, is_true
+from veil.api.verbs import patched
+from veil.client.kinds import GROUP
+from veil.client.requests import MERGE
+from veil.errors import Forbidden, NotFound
+from veil.types import Obj
+
+
+class Subresources:
+    """Answers the paths that go on after an object's name."""
+
+    def __init__(self, backend: Backend) -> None:
+        self._backend = backend
+        self._caller = backend.caller
+        self._sources = backend.sources
+        self._verbs = backend.verbs
+
+    async def answer(self, request: web.Request, target: RequestTarget) -> web.StreamResponse | None:
+        """Returns the answer, or None if the plain verbs give it, as they do for ``status``."""
+        if target.subresource == "log":
+            return await self._log(request, target)
+        if target.subresource in AUDITS:
+            return await self._audit(request, target)
+        if target.subresource == "preview":
+            return await self._preview(request, target)
+        if target.subresource in SPOKEN:
+            return await self._speak(request, target)
+        if target.subresource == "drain":
+            return self._drain(request, target)
+        if target.subresource == "evict":
+            return self._evict(request, target)
+        if target.subresource == EVICTION:
+            rights.check_asks(self._caller, EVICTION)
+            self._backend.evictions.ask(target.namespace, target.name, self._known_instance(target))
+        if target.subresource == "scale":
+            return await self._scale(request, replace(target, subresource=""))
+        return None
+
+    async def _log(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
+        rights.check_asks(self._caller, target.subresource)
+        instance = self._instance(target)
+        pieces = logs.open_logs(self._sources.logs, instance, request.query, self._sources.clock)
+        return await logs.respond(request, pieces, self._backend.closing, lambda: self._caller.visible(instance))
+
+    def _instance(self, target: RequestTarget) -> Obj:
+        """The Instance that is meant, by any of its names. Raises NotFound."""
+        self._verbs.read(self._caller, target)
+        found = self._verbs.instance_of(target)
+        if found is None:
+            raise NotFound(f"{target.name} is on no node yet", hint="`veil why` says what it waits for")
+        return found
+
+    def _known_instance(self, target: RequestTarget) -> Obj | None:
+        try:
+            return self._instance(target)
+        except NotFound:
+            return None
+
+    async def _speak(self, request: web.Request, target: RequestTarget) -> web.StreamResponse:
+        rights.check_asks(self._caller, target.subresource)
+        instance = self._instance(target)
+        if target.subresource == "restart":
+            if request.method != "POST":
+                raise not_allowed()
+            await self._backend.restarts.begin(instance)
+            return reply(SUCCESS)
+        if target.subresource == "portforward":
+            return await forwards.respond(request, self._sources.execs, instance, self._backend.closing)
+        begin = partial(execs.run, self._sources.execs, instance)
+        if target.subresource == "attach":
+            begin = partial(attach, self._sources.logs, instance)
+        return await execs.respond(request, begin, self._backend.closing)
+
+    async def _audit(self, request: web.Request, target: RequestTarget) -> web.Response:
+        """By name alone: a placement that is too old to be listed can still be audited."""
+        rights.check_asks(self._caller, target.subresource)
+        if request.method != "GET":
+            raise not_allowed()
+        if target.subresource == "transcript":
+            return reply(await self._sources.auditor.transcript(target.name))
+        return reply(await self._sources.auditor.audit(target.name, ask_contract=is_true(request.query.get("contract", ""))))
+
+    async def _preview(self, request: web.Request, target: RequestTarget) -> web.Response:
+        rights.check_asks(self._caller, target.subresource)
+        if request.method != "GET":
+            raise not_allowed()
+        self._verbs.read(self._caller, target)
+        return reply(await self._sources.previewer.preview(target.namespace, target.name))
+
+    def _drain(self, request: web.Request, target: RequestTarget) -> web.Response:
+        rights.check_asks(self._caller, target.subresource)
+        if request.method != "POST":
+            raise not_allowed()
+        return reply(self._sources.drainer.drain(self._verbs.read(self._caller, target)))
+
+    def _evict(self, request: web.Request, target: RequestTarget) -> web.Response:
+        """By name alone: a node also runs what it does not show, and what is deleted."""
+        rights.check_asks(self._caller, target.subresource)
+        if request.method != "POST":
+            raise not_allowed()
+        at_once = is_true(request.query.get("now", ""))
+        return reply(self._sources.drainer.evict(target.namespace, target.name, at_once=at_once))
+
+    async def _scale(self, request: web.Request, target: RequestTarget) -> web.Response:
+        live = self._verbs.read(self._caller, target)
+        shown = scale_of(live)
+        if request.method == "GET":
+            return reply(shown)
+        if live["spec"].get("everyNode"):
+            raise Forbidden(f"{target.name} has a replica on each node", hint="select fewer by its nodeSelector")
+        if request.method not in ("PUT", "PATCH"):
+            raise not_allowed()
+        if request.method == "PUT":
+            wanted = await object_in(request)
+        else:
+            strategic = target.kind.resource.group != GROUP
+            wanted = patched(bodies.media_type(request), shown, await bodies.read(request), strategic=strategic)
+        written = await self._verbs.patch(self._caller, target, MERGE, change_of(wanted), options_of(request))
+        return reply(scale_of(written.object))

@@ -1,0 +1,35 @@
+"""The API answers from sources that the node gives it. A new source is a field here, and a line where the node makes it."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+
+from veil.api.drafts import DraftSource
+from veil.api.kubernetes.use import UseSource
+from veil.api.ports import Auditor, Drainer, ExecSource, LogSource, ObjectWriter, Previewer
+from veil.api.rounds import RoundSource
+from veil.api.timelock_queue import ScheduleSource
+from veil.store.objects import ObjectStore
+from veil.types import Clock, Random, SystemClock, SystemRandom
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ApiSources:
+    """Holds everything that the API reads or asks. A source that is None has no routes."""
+
+    store: ObjectStore
+    writer: ObjectWriter
+    logs: LogSource
+    auditor: Auditor
+    drainer: Drainer
+    previewer: Previewer
+    execs: ExecSource
+    use: UseSource | None = None
+    rounds: RoundSource | None = None
+    drafts: DraftSource | None = None
+    schedule: ScheduleSource | None = None
+    lacks: Callable[[], Sequence[str]] = tuple
+    """Returns what the node needs to do its work and does not have, one line each."""
+    pids: Callable[[], Mapping[str, int]] = dict
+    """Returns the node's other processes, by name."""
+    clock: Clock = field(default_factory=SystemClock)
+    random: Random = field(default_factory=SystemRandom)
