@@ -110,7 +110,7 @@ class Previewer(Protocol):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Caller:
-    """Who asks, by the door they came through: people and tools, or this node's controllers."""
+    """Names the callers of one listener: people and tools, or this node's controllers."""
 
     name: str
     controllers: bool = False

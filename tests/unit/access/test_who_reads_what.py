@@ -104,7 +104,7 @@ async def test_an_account_sees_by_a_node_s_console_what_its_own_node_is_told(who
     asked = await paths(whole.node.listeners.api, tmp_path / "own.sock")
     for name, peer in whole.peers.items():
         try:
-            socket = await whole.guests.door(peer.account)
+            socket = await whole.guests.socket_of(peer.account)
         except Forbidden:
             assert Party.VIEWER not in peer.parties
             continue

@@ -1,4 +1,4 @@
-"""Tokens, certificates, sockets, logs: the doors of the API."""
+"""Tokens, certificates, sockets, logs: the listeners of the API."""
 
 import asyncio
 import socket
@@ -173,7 +173,7 @@ def test_nobody_gets_in_before_the_mode_is_set(tmp_path: Path) -> None:
     bound.close()
 
 
-async def test_no_door_takes_the_socket_of_another(served: FakeNode, tmp_path: Path) -> None:
+async def test_no_listener_takes_the_socket_of_another(served: FakeNode, tmp_path: Path) -> None:
     async def look(namespace: str) -> None:
         await served.server.listen_guest(tmp_path / "g", Address("0x"), lambda obj: obj["metadata"]["namespace"] == namespace)
 

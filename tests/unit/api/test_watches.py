@@ -199,7 +199,7 @@ async def changes(stream: AsyncIterator[Change], count: int) -> list[tuple[str, 
     return found
 
 
-async def test_watches_over_http_reach_both_doors_and_end_with_the_server(served: FakeNode) -> None:
+async def test_watches_over_http_reach_both_listeners_and_end_with_the_server(served: FakeNode) -> None:
     async with served.client() as client, served.client(controllers=True) as controllers:
         listed = await client.list(WORKLOADS)
         since = listed["metadata"]["resourceVersion"]

@@ -1,4 +1,4 @@
-"""What stands around a node's parts: its doors, its conditions, its child process, its settings, its waiting to be started."""
+"""What stands around a node's parts: its listeners, its conditions, its child process, its settings, its waiting to be started."""
 
 import asyncio
 import json
@@ -39,7 +39,7 @@ def settings(directory: Path, **changed: Any) -> NodeSettings:
     return NodeSettings(**(known | {"runtime": "process"} | changed))
 
 
-# doors
+# listeners
 
 
 def test_token_and_kubeconfig_are_the_owners_alone_and_stay(tmp_path: Path) -> None:

@@ -76,7 +76,7 @@ def rules(caller: Caller, asked: Obj) -> Obj:
 
 
 def myself(caller: Caller) -> Obj:
-    """The answer to a SelfSubjectReview: by which door somebody came."""
+    """Returns the answer to a SelfSubjectReview, which names the listener that the caller came by."""
     status = {"userInfo": {"username": caller.name, "groups": ["system:authenticated"]}}
     return {"kind": "SelfSubjectReview", "apiVersion": "authentication.k8s.io/v1", "metadata": {}, "status": status}
 

@@ -1,4 +1,6 @@
-"""Who may write what through which door. The contract decides about chain-held objects; this is about everything else.
+"""These checks say which listener's callers may write what.
+
+The contract decides about chain-held objects; this is about everything else.
 
 Replicas are made and removed by this node's controllers alone, over their own socket; projections and views by nobody.
 """

@@ -1,4 +1,4 @@
-"""The node's own door for people with a browser and no command line: the pages of `veil ui`, over TLS. Off unless it is set."""
+"""This listener serves the pages of `veil ui` over TLS, for people with a browser and no command line. It is off unless set."""
 
 import logging
 import ssl

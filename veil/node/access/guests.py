@@ -1,6 +1,6 @@
 """Accounts that the registry lets look into this node: its operator, who may view a namespace that is here, who holds a role.
 
-Each guest has a door of its own to the API, a socket in this node's directory, so that whatever serves them can ask for nothing
+Each guest has a listener of its own to the API, a socket in this node's directory, so that whatever serves them can ask for nothing
 that they may not see. Rights are looked up in the registry's present state at each object.
 """
 
@@ -16,12 +16,12 @@ from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Address
 
-DOORS_MAX = 256
-"""Guests with a door at a time. Of more, the door is closed that was asked for the longest ago by a guest without a session."""
+GUESTS_MAX = 256
+"""How many guests have a socket at a time. For one more, the guest without a session that asked longest ago loses its own."""
 
 
 class Guests:
-    """``operator``: of this node; it needs no door. ``visiting`` gives the accounts that have a session."""
+    """``operator``: of this node; it needs no socket. ``visiting`` gives the accounts that have a session."""
 
     def __init__(
         self,
@@ -39,17 +39,17 @@ class Guests:
         self._directory = directory
         self.operator = operator
         self.visiting: Callable[[], Collection[str]] = tuple
-        self._doors: dict[Address, Path] = {}
+        self._sockets: dict[Address, Path] = {}
         self._opening = asyncio.Lock()
 
     def is_operator(self, account: Address) -> bool:
         return account.lower() == self.operator.lower()
 
-    async def door(self, account: Address) -> Path:
+    async def socket_of(self, account: Address) -> Path:
         """The socket at which the API answers as ``account`` may see it. Raises Forbidden for one without any right."""
         async with self._opening:  # of two that come at once for one account, the second finds the first one's
-            path = self._doors.pop(account, None) or await self._open(account)
-            self._doors[account] = path  # the last that was asked for
+            path = self._sockets.pop(account, None) or await self._open(account)
+            self._sockets[account] = path  # the last that was asked for
             return path
 
     def check(self, account: Address) -> None:
@@ -62,12 +62,12 @@ class Guests:
 
     async def _open(self, account: Address) -> Path:
         self.check(account)
-        if len(self._doors) >= DOORS_MAX:
+        if len(self._sockets) >= GUESTS_MAX:
             visiting = self.visiting()
-            unused = next((one for one in self._doors if one not in visiting), None)
+            unused = next((one for one in self._sockets if one not in visiting), None)
             if unused is None:
-                raise Forbidden(f"DOORS_MAX={DOORS_MAX} accounts look into this node", hint="try again when one has signed out")
-            await self._api.close_guest(self._doors.pop(unused))
+                raise Forbidden(f"GUESTS_MAX={GUESTS_MAX} accounts look into this node", hint="try again when one has signed out")
+            await self._api.close_guest(self._sockets.pop(unused))
         self._directory.mkdir(exist_ok=True, mode=0o700)
         path = self._directory / f"{hashlib.sha256(account.encode()).hexdigest()[:16]}.sock"
         await self._api.listen_guest(path, account, lambda obj: self._access.sees(account, obj))

@@ -1,4 +1,4 @@
-"""The node's doors: TLS and token for people and tools, sockets for this machine; where each is, in files."""
+"""Files say where the node listens: with TLS and a token for people and tools, on sockets for this machine."""
 
 import json
 import re

@@ -57,7 +57,7 @@ class NodeLogin:
             return self._own()
         self._guests.check(asked.account)
         self._texts.spend(nonce)
-        return Visitor(self._at(await self._guests.door(asked.account)), asked.account)
+        return Visitor(self._at(await self._guests.socket_of(asked.account)), asked.account)
 
     def _own(self) -> Visitor:
         return Visitor(self._at(self._socket))

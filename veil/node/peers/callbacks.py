@@ -1,6 +1,6 @@
-"""Nodes whose services this one cannot dial are asked to wait where it gets to: here, or at the door of a third.
+"""Nodes whose services this one cannot dial are asked to wait where it gets to: here, or at a third node.
 
-They dial out, as everybody behind a router can. A third passes on what it cannot read; every member whose door is open does,
+They dial out, as everybody behind a router can. A third passes on what it cannot read; every member that can be dialled does,
 within the bounds of :mod:`veil.services.meeting`.
 """
 
@@ -139,7 +139,7 @@ class Calling:
         return row is not None and row.is_member
 
     def _place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
-        """At this node's own door. The same token for a while, so that a node that waits need not begin again."""
+        """Makes a place at this node's own address. The same token for a while, so that a node that waits need not begin again."""
         port, now_s = self._running.port if self._running is not None else 0, self._clock.now_s()
         if not port:
             return ()

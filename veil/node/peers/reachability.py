@@ -20,8 +20,8 @@ from veil.wire.peers.services import ServiceDoor
 
 log = logging.getLogger(__name__)
 
-DOOR = "service-door/1"
-DOOR_S = 60.0
+SERVICE_PORT = "service-door/1"
+ADDRESS_S = 60.0
 """How old the port of another node may be; it keeps it over restarts."""
 
 ASK_DEADLINE_S = 5.0
@@ -66,7 +66,7 @@ class Reachability:
         self._looking: dict[PeerId, asyncio.Task[None]] = {}
         self.call: Callable[[PeerId], Awaitable[ServiceAddress | None]] = _nobody
         """Asks a node that cannot be dialled to wait where this one gets to, and says where that is."""
-        mesh.serve(DOOR, self._serve)
+        mesh.serve(SERVICE_PORT, self._serve)
 
     @property
     def closed(self) -> list[str]:
@@ -86,24 +86,24 @@ class Reachability:
 
     def _is_due(self, peer: PeerId) -> bool:
         known = self._known.get(peer)
-        return known is None or peer in self._closed or self._clock.monotonic_s() - known[1] >= DOOR_S
+        return known is None or peer in self._closed or self._clock.monotonic_s() - known[1] >= ADDRESS_S
 
     async def _look(self, peer: PeerId) -> None:
         try:
             if not (port := await self._port_of(peer)):
                 self._closed.pop(peer, None)
                 return
-            door = ServiceAddress(peer=peer, hosts=await self.found(peer), port=port)
-            if not await self._is_open(door.hosts, door.port):
+            address = ServiceAddress(peer=peer, hosts=await self.found(peer), port=port)
+            if not await self._is_open(address.hosts, address.port):
                 called = await self.call(peer)
                 if called is None:
-                    where = ", ".join(f"{host}:{door.port}" for host in door.hosts) or "no address"
+                    where = ", ".join(f"{host}:{address.port}" for host in address.hosts) or "no address"
                     self._closed[peer] = f"{self._name(peer)} ({where})"
-                    self._known[peer] = door, self._clock.monotonic_s()
+                    self._known[peer] = address, self._clock.monotonic_s()
                     return
-                door = called
+                address = called
             self._closed.pop(peer, None)
-            self._known[peer] = door, self._clock.monotonic_s()
+            self._known[peer] = address, self._clock.monotonic_s()
         except VeilError as error:
             log.debug("%s does not say where it takes connections: %s", peer_id_text(peer)[-8:], error.message)
         finally:
@@ -119,7 +119,7 @@ class Reachability:
         return await self._is_open(await self.found(peer), port)
 
     async def _port_of(self, peer: PeerId) -> int:
-        return decode(await self._mesh.request(peer, DOOR, b"", deadline_s=ASK_DEADLINE_S), ServiceDoor).port
+        return decode(await self._mesh.request(peer, SERVICE_PORT, b"", deadline_s=ASK_DEADLINE_S), ServiceDoor).port
 
     async def _is_open(self, hosts: Iterable[str], port: int) -> bool:
         return any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))

@@ -156,14 +156,14 @@ class ServiceDirectory:
         peers = sorted(
             {PeerId(one.peer) for service in services for of in service.workloads for one in of.ready} - {self._identity.peer_id}
         )
-        doors = await self._reachability.find(peers)
+        addresses = await self._reachability.find(peers)
         await asyncio.to_thread(
             self._running.learn,
             cluster=self._cluster,
             members=[*members_of(self._projection)],
             spaces=[self._space(name) for name in names],
             services=services,
-            doors=doors,
+            doors=addresses,
         )
         self._show(entered, self._running.entrances)
         if (policies := {one.name: one.policies for one in self._running.spaces if one.policies}) != self._narrowed:

@@ -44,7 +44,7 @@ def _used(figure: int) -> InstanceUse:
 
 
 @pytest.fixture
-async def door(served: FakeNode, tmp_path: Path) -> Path:
+async def socket(served: FakeNode, tmp_path: Path) -> Path:
     """One with a source of use: the fake node has none."""
     served.give(use=FakeUse())
     await served.server.listen_unix(tmp_path / "use")
@@ -58,20 +58,20 @@ async def got(path: Path, asked: str) -> Obj:
         return await client.send(Call(method="GET", path=asked))
 
 
-async def test_kubernetes_tools_find_it_and_read_it(door: Path) -> None:
-    groups = (await got(door, "/apis"))["groups"]
+async def test_kubernetes_tools_find_it_and_read_it(socket: Path) -> None:
+    groups = (await got(socket, "/apis"))["groups"]
     assert "metrics.k8s.io" in [group["name"] for group in groups]
-    (pods,) = (await got(door, "/apis/metrics.k8s.io/v1beta1"))["resources"]
+    (pods,) = (await got(socket, "/apis/metrics.k8s.io/v1beta1"))["resources"]
     assert (pods["name"], pods["kind"]) == ("pods", "PodMetrics")
-    listed = await got(door, "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods?labelSelector=veil.dev/workload%3Dweb")
+    listed = await got(socket, "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods?labelSelector=veil.dev/workload%3Dweb")
     assert [item["metadata"]["name"] for item in listed["items"]] == ["web-1-1", "web-1-20"]
-    one = await got(door, "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods/web-1-1")
+    one = await got(socket, "/apis/metrics.k8s.io/v1beta1/namespaces/default/pods/web-1-1")
     usage = {"cpu": "1m", "memory": "1024Ki"}
     assert one["containers"] == [{"name": "log", "usage": usage}, {"name": "web", "usage": usage}]
     assert one["usage"] == {"storage": f"{1 << 20}Ki"}
     for name in ("web-1-3", "nothing"):
         with pytest.raises(NotFound):
-            await got(door, f"/apis/metrics.k8s.io/v1beta1/namespaces/default/pods/{name}")
+            await got(socket, f"/apis/metrics.k8s.io/v1beta1/namespaces/default/pods/{name}")
 
 
 async def run_top(path: Path, socket: Path, *words: str) -> None:
@@ -79,8 +79,8 @@ async def run_top(path: Path, socket: Path, *words: str) -> None:
     await asyncio.to_thread(top.main, list(words), obj=NodeConnection(path, ""), standalone_mode=False)
 
 
-async def test_the_largest_comes_first(door: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    await run_top(tmp_path / "config", door)
+async def test_the_largest_comes_first(socket: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    await run_top(tmp_path / "config", socket)
     lines = [line.split() for line in capsys.readouterr().out.splitlines()]
     assert lines == [
         ["NAME", "CPU", "MEMORY", "DISK"],
@@ -88,7 +88,7 @@ async def test_the_largest_comes_first(door: Path, tmp_path: Path, capsys: pytes
         ["db-1-4", "8m", "8Mi", "?"],
         ["web-1-1", "2m", "2Mi", "1024Mi"],
     ]
-    await run_top(tmp_path / "config", door, "-A", "-l", "veil.dev/workload=db", "-o", "json")
+    await run_top(tmp_path / "config", socket, "-A", "-l", "veil.dev/workload=db", "-o", "json")
     assert json.loads(capsys.readouterr().out) == [
         {"namespace": "default", "name": "db-1-4", "cpuMilli": 8, "memoryBytes": 8 << 20, "diskBytes": None}
     ]
@@ -99,8 +99,8 @@ async def test_a_node_without_it_is_named_as_the_cause(served: FakeNode, tmp_pat
         await run_top(tmp_path / "config", served.socket)
 
 
-async def test_monitoring_reads_what_the_operators_own_use(door: Path) -> None:
-    connector = aiohttp.UnixConnector(str(door))
+async def test_monitoring_reads_what_the_operators_own_use(socket: Path) -> None:
+    connector = aiohttp.UnixConnector(str(socket))
     async with aiohttp.ClientSession(connector=connector) as session, session.get("http://node/metrics") as response:
         text = await response.text()
     found = {

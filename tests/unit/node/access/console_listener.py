@@ -23,7 +23,7 @@ SPACE, OTHER = object_id("default", "")[:16], "secret-plans"
 VIEWER = Account.create()
 
 
-class Door:
+class Scene:
     """A node's console in front of a real API; the registry's word comes from ``world``."""
 
     def __init__(self, world: World, node: FakeNode, directory: Path) -> None:
@@ -34,7 +34,7 @@ class Door:
         self.endpoint.socket = node.socket
         self.world, self.node, self.clock = world, node, HandClock(time.time())
         guests = Guests(node.server, node.store, world.projection, world.view.access, directory / "guests", OPERATOR)
-        self.door = ConsoleListener(
+        self.listener = ConsoleListener(
             self.settings,
             self.endpoint,
             guests,
@@ -51,19 +51,19 @@ class Door:
 
 
 @asynccontextmanager
-async def opened(directory: Path) -> AsyncIterator[Door]:
+async def opened(directory: Path) -> AsyncIterator[Scene]:
     """With a workload of a namespace that somebody may view, and one of another."""
     world = await World().start()
     await world.namespace(world.identity.peer_id)
     node = FakeNode(directory)
     await node.start()
-    door = Door(world, node, directory)
+    scene = Scene(world, node, directory)
     for name in ("default", OTHER):
         for obj in (a_workload("web"), an_instance("web-1-0"), {**a_workload("key"), "kind": "Secret", "spec": {"data": {}}}):
             node.store.put({**obj, "metadata": {**obj["metadata"], "namespace": name}})
     own = a_node("berlin")
     own["status"]["conditions"].append({"type": "DiskFree", "status": "False", "reason": "DiskShort", "message": "5 MiB left"})
     node.store.put(own)
-    yield door
-    await door.door.close()
+    yield scene
+    await scene.listener.close()
     await node.close()

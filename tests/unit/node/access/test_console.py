@@ -11,7 +11,7 @@ from eth_account.messages import encode_defunct
 
 from tests.doubles.api import a_workload
 from tests.unit.console.tab import Tab
-from tests.unit.node.access.console_listener import OTHER, VIEWER, Door, opened
+from tests.unit.node.access.console_listener import OTHER, VIEWER, Scene, opened
 from tests.unit.node.world import OPERATOR
 from veil.chain.records import Right
 from veil.client.kinds import CLUSTERPOLICIES, INSTANCES, NODES, PODS, SECRETS, WORKLOADS
@@ -24,14 +24,14 @@ from veil.types import Address, SystemClock, SystemRandom
 
 
 @pytest.fixture
-async def door(tmp_path: Path) -> AsyncIterator[Door]:
-    async with opened(tmp_path) as door:
-        yield door
+async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
+    async with opened(tmp_path) as scene:
+        yield scene
 
 
 @pytest.fixture
-async def tab(door: Door) -> AsyncIterator[Tab]:
-    async with Tab(await door.door.open(), door.trusted) as tab:
+async def tab(scene: Scene) -> AsyncIterator[Tab]:
+    async with Tab(await scene.listener.open(), scene.trusted) as tab:
         yield tab
 
 
@@ -45,10 +45,10 @@ async def names(tab: Tab, path: str) -> list[str]:
     return [item["metadata"]["name"] for item in (await (await tab.ask(path)).json())["items"]]
 
 
-async def test_whoever_has_the_token_may_do_what_it_may(door: Door, tab: Tab) -> None:
+async def test_whoever_has_the_token_may_do_what_it_may(scene: Scene, tab: Tab) -> None:
     ways = await (await tab.ask("/session")).json()
     assert (ways["node"], len(ways["token"])) == ("berlin", 8)
-    token = door.endpoint.token().reveal().decode()
+    token = scene.endpoint.token().reveal().decode()
     for wrong in ({"token": token[:-1]}, {"token": ""}, {"nonce": "00", "signature": "0x"}, {"ticket": "nonsense"}, {}):
         assert (await tab.enter(wrong)).status in (401, 403)
         assert (await tab.ask("/about")).status == 401
@@ -61,8 +61,8 @@ async def test_whoever_has_the_token_may_do_what_it_may(door: Door, tab: Tab) ->
     assert (await tab.ask(WORKLOADS.path("default"), **{KEY_HEADER: ""})).status == 401, "half a session"
 
 
-async def test_other_origins_names_and_frames_are_refused_here_too(door: Door, tab: Tab) -> None:
-    await tab.enter({"token": door.endpoint.token().reveal().decode()})
+async def test_other_origins_names_and_frames_are_refused_here_too(scene: Scene, tab: Tab) -> None:
+    await tab.enter({"token": scene.endpoint.token().reveal().decode()})
     port = tab.origin.rpartition(":")[2]
     for headers, code in (
         ({"Origin": f"http://127.0.0.1:{port}", "Sec_Fetch_Site": ""}, 403),  # the same place without TLS
@@ -77,23 +77,23 @@ async def test_other_origins_names_and_frames_are_refused_here_too(door: Door, t
         assert "BEGIN" in await socket.receive_str(timeout=20)
 
 
-async def test_an_account_without_rights_stays_outside(door: Door, tab: Tab) -> None:
+async def test_an_account_without_rights_stays_outside(scene: Scene, tab: Tab) -> None:
     for rights in (Right.NONE, Right.WRITE):
-        door.grant(rights)
+        scene.grant(rights)
         refused = await tab.enter(await signed(tab))
         assert (refused.status, "has no rights here" in await refused.text()) == (403, True)
-    door.grant(Right.VIEW)
+    scene.grant(Right.VIEW)
     assert (await tab.enter(await signed(tab, by=Account.create()))).status == 403, "somebody else's signature"
     given = await signed(tab)
     assert (await tab.enter(given)).status == 200
     assert (await tab.enter(given)).status == 403, "a signature is good once"
     late = await signed(tab)
-    door.clock.time_s += TEXT_S + 1
+    scene.clock.time_s += TEXT_S + 1
     assert (await tab.enter(late)).status == 403
 
 
-async def test_who_may_view_a_namespace_sees_that_and_changes_nothing(door: Door, tab: Tab) -> None:
-    door.grant(Right.VIEW)
+async def test_who_may_view_a_namespace_sees_that_and_changes_nothing(scene: Scene, tab: Tab) -> None:
+    scene.grant(Right.VIEW)
     await tab.enter(await signed(tab))
     assert (await (await tab.ask("/about")).json())["account"] == VIEWER.address
     for path in (WORKLOADS.path(), INSTANCES.path(), PODS.path()):
@@ -105,18 +105,18 @@ async def test_who_may_view_a_namespace_sees_that_and_changes_nothing(door: Door
     (node,) = (await (await tab.ask(NODES.path())).json())["items"]
     assert [entry["type"] for entry in node["status"]["conditions"]] == ["Reachable"], "its troubles are its operator's"
 
-    door.node.logs.lines["web-1-0"] = [b"hello\n"]
+    scene.node.logs.lines["web-1-0"] = [b"hello\n"]
     assert await (await tab.ask(INSTANCES.path("default", "web-1-0", "log"))).text() == "hello\n"
     path = PODS.path("default", "web-1-0", "exec") + "?command=sh&stdout=true"
     for method, asked in (("POST", WORKLOADS.path("default")), ("DELETE", WORKLOADS.path("default", "web")), ("GET", path)):
         assert (await tab.ask(asked, method, body=a_workload("new") if method == "POST" else None)).status == 403, asked
-    assert (door.node.writer.applied, door.node.writer.deleted, door.node.execs.opened) == ([], [], [])
+    assert (scene.node.writer.applied, scene.node.writer.deleted, scene.node.execs.opened) == ([], [], [])
 
-    door.grant(Right.NONE)
+    scene.grant(Right.NONE)
     assert await names(tab, WORKLOADS.path()) == [], "the right counts now, not when somebody came in"
 
 
-async def test_drafts_of_a_guest_are_for_its_own_account(door: Door, tab: Tab) -> None:
+async def test_drafts_of_a_guest_are_for_its_own_account(scene: Scene, tab: Tab) -> None:
     asked = []
 
     class Drafts:
@@ -124,24 +124,24 @@ async def test_drafts_of_a_guest_are_for_its_own_account(door: Door, tab: Tab) -
             asked.append(account)
             return {}
 
-    door.node.give(drafts=Drafts())
-    door.grant(Right.VIEW)
+    scene.node.give(drafts=Drafts())
+    scene.grant(Right.VIEW)
     await tab.enter(await signed(tab))
     body = {"settings": {"minCandidates": 4}, "account": OPERATOR}
     assert (await tab.ask(CLUSTERPOLICIES.path(name="cluster", subresource="draft"), "POST", body=body)).status == 200
     assert asked == [VIEWER.address]
 
 
-async def test_it_is_off_unless_it_is_set(door: Door) -> None:
-    door.door._settings = load_settings(door.settings.directory, {"VEIL_CONSOLE_LISTEN": ""})
-    assert await door.door.open() == ""
+async def test_it_is_off_unless_it_is_set(scene: Scene) -> None:
+    scene.listener._settings = load_settings(scene.settings.directory, {"VEIL_CONSOLE_LISTEN": ""})
+    assert await scene.listener.open() == ""
 
 
-async def test_a_certificate_that_is_none_is_said(door: Door, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_certificate_that_is_none_is_said(scene: Scene, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "cert.pem").write_text("nothing")
-    door.door._settings = load_settings(tmp_path, {"VEIL_CONSOLE_CERTIFICATE": str(tmp_path / "cert.pem")})
+    scene.listener._settings = load_settings(tmp_path, {"VEIL_CONSOLE_CERTIFICATE": str(tmp_path / "cert.pem")})
     with pytest.raises(ConfigInvalid, match=r"VEIL_CONSOLE_CERTIFICATE.*cert\.pem"):
-        await door.door.open()
+        await scene.listener.open()
 
 
 def test_texts_are_as_wallets_expect_them_and_nobody_fills_a_list_with_them() -> None:
@@ -163,17 +163,17 @@ def test_texts_are_as_wallets_expect_them_and_nobody_fills_a_list_with_them() ->
     assert "may change and run everything" in texts.make(OPERATOR, "node.example:8443")[1]
 
 
-async def test_the_access_log_says_who_came_in_and_what_was_done(door: Door, tab: Tab) -> None:
+async def test_the_access_log_says_who_came_in_and_what_was_done(scene: Scene, tab: Tab) -> None:
     for _ in range(3):
         await tab.enter({"token": "wrong"})
-    await tab.enter({"token": door.endpoint.token().reveal().decode()})
+    await tab.enter({"token": scene.endpoint.token().reveal().decode()})
     await tab.ask(WORKLOADS.path("default"), "POST", body=a_workload("new"))
     await tab.ask(WORKLOADS.path("default"))
-    door.grant(Right.VIEW)
+    scene.grant(Right.VIEW)
     await tab.enter(await signed(tab))
     path = PODS.path("default", "web-1-0", "exec")
     await tab.ask(f"{path}?command=cat&command=secret-words")
-    text = (door.node.socket.parent / "access.log").read_text()
+    text = (scene.node.socket.parent / "access.log").read_text()
     events = [json.loads(line) for line in text.splitlines()]
     told = [(event["verb"], event["user"]["username"], event.get("responseStatus", {}).get("code")) for event in events]
     assert told == [

@@ -11,7 +11,7 @@ from eth_account.messages import encode_defunct
 from eth_account.signers.local import LocalAccount
 
 from tests.unit.console.tab import Tab
-from tests.unit.node.access.console_listener import OTHER, SPACE, Door, opened
+from tests.unit.node.access.console_listener import OTHER, SPACE, Scene, opened
 from tests.unit.node.world import OPERATOR
 from veil.api.streams import logs as api_logs
 from veil.chain.records import Right
@@ -26,17 +26,17 @@ VIEWERS: dict[str, LocalAccount] = {namespace: Account.create() for namespace in
 
 
 @pytest.fixture
-async def door(tmp_path: Path) -> AsyncIterator[Door]:
-    async with opened(tmp_path) as door:
-        row = door.world.projection.object(KINDS["Namespace"], object_id("default", ""))
+async def scene(tmp_path: Path) -> AsyncIterator[Scene]:
+    async with opened(tmp_path) as scene:
+        row = scene.world.projection.object(KINDS["Namespace"], object_id("default", ""))
         assert row is not None
-        door.world.anchor("Namespace", object_id(OTHER, ""), row.envelope)
+        scene.world.anchor("Namespace", object_id(OTHER, ""), row.envelope)
         for space, namespace in ((SPACE, "default"), (object_id(OTHER, "")[:16], OTHER)):
             viewer = Address(VIEWERS[namespace].address)
-            door.world.write(lambda writer, of=space, to=viewer: writer.put_rights(of, OPERATOR, to, int(Right.VIEW)))
+            scene.world.write(lambda writer, of=space, to=viewer: writer.put_rights(of, OPERATOR, to, int(Right.VIEW)))
             manifest = {"apiVersion": "veil.dev/v1alpha1", "kind": "Namespace", "metadata": {"name": namespace}, "spec": {}}
-            door.node.store.put(manifest)
-        yield door
+            scene.node.store.put(manifest)
+        yield scene
 
 
 async def signed(tab: Tab, account: LocalAccount) -> dict[str, str]:
@@ -50,9 +50,9 @@ async def seen(tab: Tab) -> set[str]:
     return {one["metadata"]["namespace"] for one in listed["items"]}
 
 
-async def test_two_who_sign_in_at_once_see_each_what_is_theirs(door: Door) -> None:
-    address = await door.door.open()
-    async with Tab(address, door.trusted) as first, Tab(address, door.trusted) as second:
+async def test_two_who_sign_in_at_once_see_each_what_is_theirs(scene: Scene) -> None:
+    address = await scene.listener.open()
+    async with Tab(address, scene.trusted) as first, Tab(address, scene.trusted) as second:
         tabs = {"default": first, OTHER: second}
         proofs = {namespace: await signed(tab, VIEWERS[namespace]) for namespace, tab in tabs.items()}
         answers = await asyncio.gather(*(tab.enter(proofs[namespace]) for namespace, tab in tabs.items()))
@@ -60,22 +60,22 @@ async def test_two_who_sign_in_at_once_see_each_what_is_theirs(door: Door) -> No
         assert {namespace: await seen(tab) for namespace, tab in tabs.items()} == {one: {one} for one in tabs}
 
 
-async def test_one_account_has_one_socket_however_often_it_comes(door: Door) -> None:
+async def test_one_account_has_one_socket_however_often_it_comes(scene: Scene) -> None:
     accounts = [Address(one.address) for one in VIEWERS.values()] * 3
-    sockets = await asyncio.gather(*map(door.door._guests.door, accounts))
+    sockets = await asyncio.gather(*map(scene.listener._guests.socket_of, accounts))
     assert sockets == sockets[:2] * 3
     assert len({*sockets}) == 2
 
 
-async def test_a_log_that_is_followed_ends_with_the_right_to_view_it(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
+async def test_a_log_that_is_followed_ends_with_the_right_to_view_it(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
     """Before its next line, and soon where nothing more comes."""
     monkeypatch.setattr(api_logs, "LOOK_S", 0.05)
-    logs, account = door.node.logs, Address(VIEWERS["default"].address)
-    socket = await door.door._guests.door(account)
+    logs, account = scene.node.logs, Address(VIEWERS["default"].address)
+    socket = await scene.listener._guests.socket_of(account)
     path = f"http://node{INSTANCES.path('default', 'web-1-0')}/log?follow=true"
 
     def let(right: Right) -> None:
-        door.world.write(lambda writer: writer.put_rights(SPACE, OPERATOR, account, int(right)))
+        scene.world.write(lambda writer: writer.put_rights(SPACE, OPERATOR, account, int(right)))
 
     for speaks in (True, False):
         let(Right.VIEW)
@@ -93,23 +93,23 @@ async def test_a_log_that_is_followed_ends_with_the_right_to_view_it(door: Door,
             assert (await session.get(path)).status == 404
 
 
-async def test_a_guest_is_told_no_figures_of_the_node(door: Door) -> None:
-    socket = await door.door._guests.door(Address(VIEWERS["default"].address))
+async def test_a_guest_is_told_no_figures_of_the_node(scene: Scene) -> None:
+    socket = await scene.listener._guests.socket_of(Address(VIEWERS["default"].address))
     async with aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(socket))) as session:
         assert (await session.get("http://node/metrics")).status == 403
         assert (await session.get("http://node/readyz")).status == 200
 
 
-async def test_of_too_many_guests_one_without_a_session_leaves_its_socket(door: Door, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(guests, "DOORS_MAX", 1)
+async def test_of_too_many_guests_one_without_a_session_leaves_its_socket(scene: Scene, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(guests, "GUESTS_MAX", 1)
     first, second = (Address(one.address) for one in VIEWERS.values())
-    mine = door.door._guests
+    mine = scene.listener._guests
     mine.visiting = lambda: {first}
-    path = await mine.door(first)
-    with pytest.raises(Forbidden, match="DOORS_MAX=1"):
-        await mine.door(second)
+    path = await mine.socket_of(first)
+    with pytest.raises(Forbidden, match="GUESTS_MAX=1"):
+        await mine.socket_of(second)
     mine.visiting = tuple
-    other = await mine.door(second)
+    other = await mine.socket_of(second)
     assert (path.exists(), other.exists()) == (False, True)
-    assert await mine.door(first) == path
+    assert await mine.socket_of(first) == path
     assert (path.exists(), other.exists()) == (True, False)

@@ -1,4 +1,4 @@
-"""Nodes whose services nobody can dial: who waits for whom, and at whose door."""
+"""Nodes whose services nobody can dial: who waits for whom, and at whose address."""
 
 import asyncio
 from pathlib import Path
@@ -11,7 +11,7 @@ from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.peers.callbacks import MEETING, TOKENS_MAX, WANTED, WANTED_S, Calling
 from veil.node.peers.member import LocalMember
-from veil.node.peers.reachability import DOOR_S, Reachability
+from veil.node.peers.reachability import ADDRESS_S, Reachability
 from veil.services.meeting import TOKEN_S, read_token
 from veil.services.state import ServiceAddress, StateFile
 from veil.services.supervisor import Running
@@ -53,7 +53,7 @@ class Site:
 
 
 class Three:
-    """Members that all talk over the mesh; the doors of ``open`` take connections."""
+    """Members that all talk over the mesh; the addresses in ``open`` take connections."""
 
     def __init__(self, directory: Path) -> None:
         self.directory = directory
@@ -80,25 +80,25 @@ async def three(tmp_path: Path) -> Three:
 
 
 async def found(site: Site, other: Site) -> ServiceAddress:
-    (door,) = await site.reachability.find([other.identity.peer_id])
-    return door
+    (address,) = await site.reachability.find([other.identity.peer_id])
+    return address
 
 
 async def test_who_can_be_dialled_is_not_called(three: Three) -> None:
     seeker, other, _ = three.sites
     three.open |= {"10.0.0.1"}
-    door = await found(seeker, other)
-    assert (door.hosts, door.token) == (("10.0.0.1",), b"")
+    address = await found(seeker, other)
+    assert (address.hosts, address.token) == (("10.0.0.1",), b"")
     assert other.meetings() == []
 
 
-async def test_who_cannot_waits_at_the_door_of_who_seeks_it(three: Three) -> None:
+async def test_who_cannot_waits_at_the_address_of_who_seeks_it(three: Three) -> None:
     seeker, waiter, _ = three.sites
     three.open |= {"10.0.0.0", "10.0.0.2"}
-    door = await found(seeker, waiter)
-    assert door.hosts == ()
-    assert waiter.meetings() == [(seeker.identity.peer_id, ("10.0.0.0",), PORT, door.token)]
-    pair = read_token(seeker.identity, three.world.chain.cluster, door.token, LoopClock().now_s())
+    address = await found(seeker, waiter)
+    assert address.hosts == ()
+    assert waiter.meetings() == [(seeker.identity.peer_id, ("10.0.0.0",), PORT, address.token)]
+    pair = read_token(seeker.identity, three.world.chain.cluster, address.token, LoopClock().now_s())
     assert pair == (seeker.identity.peer_id, waiter.identity.peer_id)
     assert seeker.reachability.closed == []
 
@@ -106,30 +106,30 @@ async def test_who_cannot_waits_at_the_door_of_who_seeks_it(three: Three) -> Non
 async def test_two_that_cannot_meet_at_a_third(three: Three) -> None:
     seeker, waiter, third = three.sites
     three.open |= {"10.0.0.2"}
-    door = await found(seeker, waiter)
-    assert (door.hosts, door.port) == (("10.0.0.2",), PORT)
-    assert waiter.meetings() == [(seeker.identity.peer_id, ("10.0.0.2",), PORT, door.token)]
-    pair = read_token(third.identity, three.world.chain.cluster, door.token, LoopClock().now_s())
+    address = await found(seeker, waiter)
+    assert (address.hosts, address.port) == (("10.0.0.2",), PORT)
+    assert waiter.meetings() == [(seeker.identity.peer_id, ("10.0.0.2",), PORT, address.token)]
+    pair = read_token(third.identity, three.world.chain.cluster, address.token, LoopClock().now_s())
     assert pair == (seeker.identity.peer_id, waiter.identity.peer_id)
     back = await found(waiter, seeker)
-    assert back.token != door.token, "either way has its own"
+    assert back.token != address.token, "either way has its own"
 
 
-async def test_a_place_is_kept_until_its_token_grows_old_and_left_when_its_door_closes(three: Three) -> None:
+async def test_a_place_is_kept_until_its_token_grows_old_and_left_when_its_port_closes(three: Three) -> None:
     seeker, waiter, _ = three.sites
     three.open |= {"10.0.0.0", "10.0.0.2"}
     first = await found(seeker, waiter)
-    await asyncio.sleep(DOOR_S + 1)
+    await asyncio.sleep(ADDRESS_S + 1)
     assert await found(seeker, waiter) == first
     await asyncio.sleep(TOKEN_S / 2)
     second = await found(seeker, waiter)
     assert second.hosts == ()
     assert second.token != first.token
     three.open.remove("10.0.0.0")
-    await asyncio.sleep(DOOR_S + 1)
+    await asyncio.sleep(ADDRESS_S + 1)
     assert (await found(seeker, waiter)).hosts == ("10.0.0.2",)
     three.open.clear()
-    await asyncio.sleep(DOOR_S + 1)
+    await asyncio.sleep(ADDRESS_S + 1)
     await found(seeker, waiter)
     assert seeker.reachability.closed == ["node1 (10.0.0.1:4002)"]
 
@@ -158,7 +158,7 @@ async def test_meetings_are_remembered_with_members_alone_and_only_so_many_of_ea
     assert len(third.calling._tokens[seeker.identity.peer_id]) == TOKENS_MAX
 
 
-async def test_nobody_is_led_to_what_is_no_door_of_a_member(three: Three) -> None:
+async def test_nobody_is_led_to_what_is_no_address_of_a_member(three: Three) -> None:
     """Neither to another port of a member's machine, nor back to this one."""
     seeker, waiter, third = three.sites
     three.open |= {"10.0.0.0", "10.0.0.2", "localhost", "127.0.0.1"}

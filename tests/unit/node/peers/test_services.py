@@ -131,7 +131,7 @@ async def test_a_node_learns_where_the_others_of_its_namespace_are(scene: Scene)
     assert set(state.members) == {world.identity.peer_id, world.other.peer_id}
     assert state.spaces[0].homes == (world.identity.peer_id,)
     assert state.spaces[0].ticket
-    assert [(door.peer, door.hosts, door.port) for door in state.doors] == [(world.identity.peer_id, ("10.0.0.1",), 4002)]
+    assert [(one.peer, one.hosts, one.port) for one in state.doors] == [(world.identity.peer_id, ("10.0.0.1",), 4002)]
     assert set(state.addresses) == {"default/hello", "default/hello/hello-0", "default/hello/hello-1"}
 
 
