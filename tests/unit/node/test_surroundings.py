@@ -1,4 +1,4 @@
-"""What stands around a node's parts: its listeners, its conditions, its child process, its settings, its waiting to be started."""
+"""What stands around a node's parts: its listeners, conditions, child process and settings, its waiting to be started."""
 
 import asyncio
 import json

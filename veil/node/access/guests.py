@@ -1,6 +1,6 @@
 """Accounts that the registry lets look into this node: its operator, who may view a namespace that is here, who holds a role.
 
-Each guest has a listener of its own to the API, a socket in this node's directory, so that whatever serves them can ask for nothing
+Each guest has a socket of its own to the API, in this node's directory, so that whatever serves them can ask for nothing
 that they may not see. Rights are looked up in the registry's present state at each object.
 """
 

@@ -139,7 +139,7 @@ class Calling:
         return row is not None and row.is_member
 
     def _place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
-        """Makes a place at this node's own address. The same token for a while, so that a node that waits need not begin again."""
+        """Makes a place at this node's own address. The token stays for a while, so that a waiting node need not begin again."""
         port, now_s = self._running.port if self._running is not None else 0, self._clock.now_s()
         if not port:
             return ()
