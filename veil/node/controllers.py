@@ -1,17 +1,18 @@
-"""The node starts the process of its controllers (``controllers/launch.py``), and starts it again when it ends."""
+"""The node runs its controllers (``controllers/``) in a child process, and shows them the objects that it is in charge of."""
 
 import asyncio
 import contextlib
 import logging
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from importlib import resources
 from pathlib import Path
 
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
 from veil.loops import Backoff
-from veil.types import Address
+from veil.node.instances.wanted_replicas import Coordinates, object_of
+from veil.types import Address, Obj
 
 log = logging.getLogger(__name__)
 
@@ -19,6 +20,13 @@ RESTART_FIRST_S = 0.5
 RESTART_MAX_S = 30.0
 STABLE_S = 30.0
 STOP_GRACE_S = 5.0
+
+
+def visible_to_controllers(obj: Obj, coordinates: Coordinates, acts: Callable[[Obj], bool] = lambda source: True) -> bool:
+    """True for Workloads and Instances coordinated here, GitSources and CronJobs that this node ``acts`` for, and other kinds."""
+    if obj["kind"] in ("GitSource", "CronJob"):
+        return acts(obj)
+    return obj["kind"] not in ("Workload", "Instance") or coordinates(object_of(obj))
 
 
 def launcher_path() -> Path:

@@ -17,8 +17,8 @@ from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.gitops.sources import SOURCES_S
 from veil.node.hours import is_within
-from veil.node.instances.desired import desired_instances
-from veil.node.instances.wanted import drop_foreign_instances, ending_replicas, wanted_replicas
+from veil.node.instances.desired_instances import desired_instances
+from veil.node.instances.wanted_replicas import drop_foreign_instances, ending_replicas, wanted_replicas
 from veil.node.loop import LevelLoop
 from veil.node.membership import members_of
 from veil.node.parts.assembly import NodeParts
@@ -85,7 +85,7 @@ class Duties:
             ("words of what does not run", caught_up(protocols.words.sync), WORDS_S),
             (Duty.SOURCES, caught_up(protocols.sources.sync), SOURCES_S),
             (Duty.ENDINGS, caught_up(upkeep.endings.sync), RESYNC_S),
-            (Duty.EVERYWHERE, caught_up(upkeep.everywhere.sync), RESYNC_S),
+            (Duty.EVERYWHERE, caught_up(upkeep.replica_counts.sync), RESYNC_S),
             (Duty.DATA, caught_up(upkeep.claim_places.sync), RESYNC_S),
             ("pressure", parts.supply.pressures.sync, PRESSURE_S),
             ("GPUs", parts.supply.gpus.sync, GPUS_S),

@@ -17,8 +17,8 @@ from veil.errors import ConfigInvalid
 from veil.identity import peer_id_text
 from veil.loops import kept_up
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
+from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties, Work
-from veil.node.instances.wanted import visible_to_controllers
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation

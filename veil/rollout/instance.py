@@ -1,4 +1,4 @@
-"""Between objects as the API serves them and the values that the plan works on."""
+"""Turns objects as the API serves them into the values that the plan works on."""
 
 from collections.abc import Iterable
 from dataclasses import replace
@@ -11,16 +11,16 @@ from veil.rollout.strategy import StrategyType, strategy_of
 from veil.types import Obj
 
 PORT_TAKEN = "PortTaken"
-"""The reason of an Instance whose port another one on its node publishes."""
+"""An Instance has this reason when another one on its node publishes its port."""
 
 API_VERSION = "veil.dev/v1alpha1"
 
 STOPPED = "veil.dev/stopped"
-"""The finalizer of Instances whose successors wait until nothing of them runs: their objects are there until then."""
+"""This finalizer keeps an Instance's object until nothing of it runs, where its successor waits for that."""
 
 
 def desired_of(workload: Obj) -> Desired:
-    """What a Workload asks for; nothing at all once it is being deleted.
+    """Returns what a Workload asks for; nothing at all once it is being deleted.
 
     Its generation is that of the template, as the API annotates it; where nothing says so, the object's own.
     """
@@ -43,36 +43,36 @@ def desired_of(workload: Obj) -> Desired:
 
 
 def seen(workload: Obj, instances: Iterable[Obj], now_s: float) -> tuple[Desired, list[Observed]]:
-    """Both sides of the plan. An Instance that has not been ready for ``minReadySeconds`` counts as one that is not."""
+    """Returns both sides of the plan. An Instance counts as ready once it has been so for ``minReadySeconds``."""
     return desired_of(workload), [settled(workload, obj, now_s) for obj in instances]
 
 
 def settled(workload: Obj, instance: Obj, now_s: float) -> Observed:
-    """One Instance, which is ready once it has been so for long enough."""
+    """Returns an Instance as the plan sees it: ready once it has been so for long enough."""
     one = observed_of(instance)
     return replace(one, ready=False) if one.ready and settles_s(workload, instance) > now_s else one
 
 
 def settles_s(workload: Obj, instance: Obj) -> float:
-    """When an Instance that is ready will have been so for long enough; 0 for any other, and where nothing is asked for."""
+    """Returns when a ready Instance will have been so for long enough; 0 for any other, and without ``minReadySeconds``."""
     least_s = int((workload.get("spec") or {}).get("minReadySeconds", 0))
     return _ready_since_s(instance) + least_s if least_s and observed_of(instance).ready else 0.0
 
 
 def _ready_since_s(instance: Obj) -> float:
-    """0 where nothing says so."""
+    """Returns since when an Instance is ready; 0 where no condition says so."""
     conditions = (instance.get("status") or {}).get("conditions") or []
     since = next((one["lastTransitionTime"] for one in conditions if one["type"] == "Ready"), "")
     return datetime.fromisoformat(since).timestamp() if since else 0.0
 
 
 def _one_after_the_other(spec: Obj) -> bool:
-    """Whether an old Instance has to have stopped before its successor begins."""
+    """True if an old Instance has to have stopped before its successor begins."""
     return bool(spec.get("ordered")) or strategy_of(spec).type is StrategyType.RECREATE
 
 
 def observed_of(instance: Obj) -> Observed:
-    """One Instance as the plan sees it; one that is being deleted counts as Terminating whatever its last report said."""
+    """Returns an Instance as the plan sees it; one that is being deleted is Terminating whatever its last report said."""
     metadata, spec, status = instance["metadata"], instance["spec"], instance.get("status") or {}
     return Observed(
         name=metadata["name"],
@@ -86,7 +86,7 @@ def observed_of(instance: Obj) -> Observed:
 
 
 def new_instance(workload: Obj, generation: int, replica: int) -> Obj:
-    """The Instance object of a replica of a template generation, without status."""
+    """Returns the Instance object of a replica of a template generation, without status."""
     metadata = workload["metadata"]
     name = metadata["name"]
     owner = {"apiVersion": API_VERSION, "kind": "Workload", "name": name, "uid": metadata.get("uid", ""), "controller": True}

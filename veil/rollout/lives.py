@@ -1,4 +1,4 @@
-"""Which pod an Instance is seen as: another one each time that its replica has begun anew, there or on another node. Pure.
+"""An Instance is shown as a new pod each time that its replica has begun anew, there or on another node. Pure.
 
 A replica keeps its name and its Instance. Kubernetes' tools take a pod that is deleted, or that moves, for the end of one object
 and the beginning of another. Each home node finds out for itself, from what winners say, when that is.
@@ -10,26 +10,26 @@ from veil.types import rfc3339
 from veil.wire.placement.rounds import InstanceStatus
 
 BEGUN_ANEW = "veil.dev/begun-anew"
-"""The annotation of an Instance that says when it began anew."""
+"""This annotation says when an Instance began anew."""
 
 ENDING_SINCE = "veil.dev/ending-since"
-"""The same while the old one ends."""
+"""This annotation says since when the old pod ends."""
 
 RUNS_SINCE = "veil.dev/runs-since"
-"""Where and since when the present one runs."""
+"""This annotation says where and since when the present pod runs."""
 
 _COUNTED = "*"
-"""Behind it once somebody here has seen its end: what runs next is no further one."""
+"""This mark follows RUNS_SINCE once this node has seen that pod end, so that the next start is not counted again."""
 
 
 def ended(annotations: Mapping[str, str], now: str) -> dict[str, str | None]:
-    """What is to be changed of them when the old one has ended here, at ``now``."""
+    """Returns the changes to the annotations when the old pod has ended here, at ``now``."""
     known = annotations.get(RUNS_SINCE)
     return {ENDING_SINCE: None, BEGUN_ANEW: now, **({RUNS_SINCE: known.rstrip(_COUNTED) + _COUNTED} if known else {})}
 
 
 def heard(annotations: Mapping[str, str], peer: str, status: InstanceStatus) -> dict[str, str | None]:
-    """What is to be changed of them when ``peer`` says this of it.
+    """Returns the changes to the annotations when ``peer`` reports ``status`` of the Instance.
 
     All of its containers run then, so that a later start without a restart is one of the whole.
     """

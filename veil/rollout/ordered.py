@@ -1,4 +1,4 @@
-"""Replicas that are known by their number: they begin, end and are replaced one after the other. Pure.
+"""Replicas that are known by their number begin, end and are replaced one after the other. Pure.
 
 Each pass says at most one thing to do, unless all may begin at once. A replica is there until nothing of it runs, so two of one
 number are never asked for, and whatever belongs to that number has one user.
@@ -11,13 +11,13 @@ from veil.rollout.plan import TERMINATING, Desired, Observed, RolloutStep, plan
 
 
 def next_step(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
-    """Of any Workload."""
+    """Returns the next step for any Workload, ordered or not."""
     return ordered_plan(desired, observed) if desired.ordered and not desired.ends else plan(desired, observed)
 
 
 def ordered_plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
-    """The next step. A replica too many ends, the highest first. One that is missing begins, the lowest first, once all below it
-    are ready. Then those of an old template end, the highest first."""
+    """Returns the next step. A replica too many ends, the highest first. One that is missing begins, the lowest first, once all
+    below it are ready. Then those of an old template end, the highest first."""
     there = {replica: [one for one in observed if one.replica == replica] for replica in range(desired.replicas)}
     too_many = [one for one in observed if one.replica >= desired.replicas]
     if desired.parallel:
@@ -44,8 +44,8 @@ def ordered_plan(desired: Desired, observed: Collection[Observed]) -> RolloutSte
 
 
 def is_outdated(desired: Desired, one: Observed) -> bool:
-    """Whether another template is to take its place. One that is left with an old one has that on its node alone, and gets the
-    new one where it loses the node."""
+    """True if another template is to replace the Instance. One that is left with an old one has that on its node alone, and gets
+    the new one where it loses the node."""
     return one.generation != desired.generation and (one.replica >= desired.partition or not one.node)
 
 
@@ -56,7 +56,7 @@ def _rightful(desired: Desired, twins: Collection[Observed]) -> Observed:
 
 
 def _end_highest(instances: Collection[Observed]) -> RolloutStep:
-    """None while another one ends."""
+    """Returns the step that ends the highest replica; an empty one while another replica ends."""
     if not instances or any(one.phase == TERMINATING for one in instances):
         return RolloutStep()
     return RolloutStep(remove=(max(instances, key=lambda one: (one.replica, -one.generation)).name,))

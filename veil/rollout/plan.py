@@ -1,4 +1,4 @@
-"""Which Instances to create and which to remove next, given what is there now.
+"""Plans which Instances to create and which to remove next, given what is there now.
 
 One pass says one next step; applied again and again to what it led to, it comes to rest exactly when the desired replicas of
 the desired (template) generation are the only ones left. Removals are meant to be done before creations. A Workload that is being
@@ -22,29 +22,29 @@ SUCCEEDED, FAILED = "Succeeded", "Failed"
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Desired:
-    """What the Workload asks for now. ``generation`` is that of its template."""
+    """Says what the Workload asks for now. ``generation`` is that of its template."""
 
     generation: int
     replicas: int
     strategy: Strategy = field(default_factory=Strategy)
     ends: bool = False
-    """Whether its instances are to end by themselves."""
+    """True if its instances are to end by themselves."""
     paused: bool = False
     parallelism: int | None = None
-    """Of work that is to end: how many run at a time; None for all."""
+    """How many replicas of work that is to end run at a time; None for all."""
     ordered: bool = False
-    """Whether its Instances are known by their number (:mod:`veil.rollout.ordered`)."""
+    """True if its Instances are known by their number (:mod:`veil.rollout.ordered`)."""
     parallel: bool = False
-    """Whether those begin and end at once. A new template still replaces one after the other."""
+    """True if ordered Instances begin and end at once. A new template still replaces one after the other."""
     partition: int = 0
-    """Those with a lower number keep the template that they run."""
+    """Replicas with a lower number keep the template that they run."""
     is_over: bool = False
-    """Whether the chain says that this work has ended."""
+    """True if the chain says that this work has ended."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Observed:
-    """One Instance that is there. ``phase`` is the status' phase, empty before the first report."""
+    """Describes one Instance that is there. ``phase`` is the status' phase, empty before the first report."""
 
     name: str
     generation: int
@@ -53,7 +53,7 @@ class Observed:
     ready: bool = False
     node: str = ""
     waits_for_port: bool = False
-    """Whether another Instance on its node has a port that it publishes."""
+    """True if another Instance on its node has a port that it publishes."""
 
     @property
     def succeeded(self) -> bool:
@@ -65,18 +65,18 @@ class Observed:
 
     @property
     def has_ended(self) -> bool:
-        """For good."""
+        """True if the Instance has ended for good."""
         return self.succeeded or self.failed
 
     @property
     def available(self) -> bool:
-        """Does its work, or has done it (a finished run of a Workload that does not restart)."""
+        """True if the Instance does its work, or has done it (a finished run of a Workload that does not restart)."""
         return self.phase != TERMINATING and (self.ready or self.succeeded)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RolloutStep:
-    """The next step: ``remove`` first, then ``create`` (pairs of generation and replica)."""
+    """A step does ``remove`` first, then ``create`` (pairs of generation and replica)."""
 
     create: tuple[tuple[int, int], ...] = ()
     remove: tuple[str, ...] = ()
@@ -86,7 +86,7 @@ class RolloutStep:
 
 
 def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
-    """The next step from ``observed`` towards ``desired``; an empty Plan when there is nothing to do now."""
+    """Returns the next step from ``observed`` towards ``desired``; an empty one when there is nothing to do now."""
     current = [one for one in observed if one.generation == desired.generation]
     old = [one for one in observed if one.generation != desired.generation]
     keep = [one for one in current if one.replica < desired.replicas]
@@ -128,13 +128,13 @@ def _highest_first(one: Observed) -> tuple[int, int]:
 
 
 def _in_the_way(keep: list[Observed], old: list[Observed]) -> list[Observed]:
-    """The old Instances that have the port for which a new one on the same node waits: nobody else can let go of it."""
+    """Returns the old Instances that hold the port for which a new one on the same node waits."""
     waiting = {one.node for one in keep if one.waits_for_port} - {""}
     return [one for one in old if one.node in waiting]
 
 
 def _replaceable(desired: Desired, keep: list[Observed], old: list[Observed]) -> list[Observed]:
-    """The old Instances that nobody misses, those that serve nothing first.
+    """Returns the old Instances that can be spared, those that serve nothing first.
 
     The two bounds are those of Kubernetes' Deployment controller (``reconcileOldReplicaSets``): one that does not serve now may
     only have lost its last report, so it too stays until a new one is available or there are more than enough.

@@ -1,4 +1,4 @@
-"""What a CronJob begins and what it forgets, given its schedule and its runs so far. Pure.
+"""Decides what a CronJob begins and what it forgets, given its schedule and its runs so far. Pure.
 
 One pass says what is to be done now; a run that is due stays due until one has begun for that time or a later one. So a run that
 had to wait, or was missed while no home node was alive, begins late, and of several that were missed only the last.
@@ -15,7 +15,7 @@ MINUTE_S = 60
 
 
 class Run(NamedTuple):
-    """One Workload that a CronJob has begun."""
+    """A run is one Workload that a CronJob has begun."""
 
     name: str
     uid: str
@@ -29,19 +29,19 @@ class Run(NamedTuple):
 
 
 class Step(NamedTuple):
-    """``remove`` first, then ``begin``: the time for which a run is due."""
+    """A step does ``remove`` first, then begins the run that is due at ``begin_s``."""
 
     remove: tuple[Run, ...] = ()
     begin_s: int | None = None
 
 
 def run_name(cronjob: str, due_s: int) -> str:
-    """One name for one time: two nodes that think it their turn begin one run. As Kubernetes has it."""
+    """Returns one name for one time, as Kubernetes does: two nodes that think it their turn begin one run."""
     return f"{cronjob}-{due_s // MINUTE_S}"
 
 
 def run_of(workload: Obj) -> Run:
-    """A Workload with a CronJob's label, as the plan sees it."""
+    """Returns a Workload with a CronJob's label as the plan sees it."""
     metadata, said = workload["metadata"], workload.get("status") or {}
     true = {one["type"] for one in said.get("conditions") or () if one["status"] == "True"}
     minutes = metadata["name"].rpartition("-")[2]
@@ -56,7 +56,7 @@ def run_of(workload: Obj) -> Run:
 
 
 def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> Step:
-    """The next step. ``since_s``: what was due up to then was seen to, or is nobody's affair."""
+    """Returns the next step. What was due up to ``since_s`` has been seen to, or is left out."""
     forgotten = [
         *_over(spec.get("successfulJobsHistoryLimit", 3), [run for run in runs if run.succeeded]),
         *_over(spec.get("failedJobsHistoryLimit", 1), [run for run in runs if run.failed and not run.succeeded]),
@@ -72,12 +72,12 @@ def step(spec: Obj, runs: Collection[Run], *, since_s: float, now_s: float) -> S
 
 
 def _over(kept: int, runs: list[Run]) -> list[Run]:
-    """The oldest of ``runs``, of which so many are kept."""
+    """Returns ``runs`` without the newest ``kept`` ones."""
     return sorted(runs, key=lambda run: run.due_s)[: max(0, len(runs) - kept)]
 
 
 def status(cronjob: Obj, runs: Collection[Obj]) -> Obj:
-    """What is said of a CronJob: its own notes, and its runs as this node has them."""
+    """Returns a CronJob's status: its own notes, and its runs as this node has them."""
     known = dict(cronjob.get("status") or {})
     seen = [(run_of(one), one) for one in runs]
     times = [rfc3339(run.due_s) for run, _ in seen if run.due_s] + [known.get("lastScheduleTime", "")]

@@ -1,4 +1,4 @@
-"""A Workload's status, computed from its Instances. The conditions are what a user reads and what ``veil wait`` waits for.
+"""Computes a Workload's status from its Instances. The conditions are what a user reads and what ``veil wait`` waits for.
 
 Reasons are stable identifiers. A reason that came with an Instance (from the placement round or from the node that runs it)
 is shown as it is; among several, the one that keeps the most replicas back is shown.
@@ -30,23 +30,23 @@ NOT_ENDED = "NotEnded"
 PAUSED = "Paused"
 
 CONDITIONS = ("Placed", "Available", "Progressing")
-"""The types written here; others (such as UnderReplicated) belong to other parts and are kept as they are."""
+"""These types are written here; others (such as UnderReplicated) belong to other parts and are kept as they are."""
 
 OF_WORK = ("Complete", "Failed")
-"""Those that only work has which is to end."""
+"""Only work that is to end has these conditions."""
 
 
 @dataclass(frozen=True, slots=True)
 class _Verdict:
     true: bool | None
-    """None: not known here."""
+    """None means that this node does not know."""
     reason: str
     message: str
 
 
 def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, Any]:
-    """The whole status of ``workload``. ``now`` (RFC 3339) dates the conditions that change, and says who has been ready for
-    ``minReadySeconds``; nothing else depends on it.
+    """Returns the whole status of ``workload``. ``now`` (RFC 3339) dates the conditions that change, and says who has been ready
+    for ``minReadySeconds``; nothing else depends on it.
 
     The generation that it observes is the Workload's own; which Instances are up to date is a matter of the template's.
     The same input with another ``now`` gives the same status as before, so that it may be recomputed at any time.
@@ -91,7 +91,7 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
 
 
 def withheld_status(workload: Obj, now: str) -> dict[str, Any]:
-    """The status of ``workload`` on a node that is not told how its replicas fare: no counts, and conditions that say so."""
+    """Returns the status on a node that is not told how the replicas fare: no counts, and conditions that say so."""
     verdict = _Verdict(None, WITHHELD, "only home nodes of its namespace know, and nodes whose operator may view it")
     before, generation = workload.get("status") or {}, int(workload["metadata"]["generation"])
     verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
@@ -144,7 +144,7 @@ def _available(instances: list[Obj], current: list[Obj], replicas: int, is_avail
 
 
 def _of_work(found: WorkTally) -> dict[str, _Verdict]:
-    """As a Job's: whether it is done, and whether it never will be. Only of a workload that is to end."""
+    """Returns a Job's conditions for a workload that is to end: whether it is done, and whether it never will be."""
     said = f"{found.succeeded} of {found.wanted} replicas have ended well"
     done = _done(found) if found.is_complete else NOT_ENDED
     failed = _Verdict(True, found.reason, f"{said}, and {found.failed} failed for good")
@@ -161,7 +161,7 @@ def _done(found: WorkTally) -> str:
 
 
 def _over(found: WorkTally) -> dict[str, _Verdict]:
-    """What the chain says, whatever has become of the Instances."""
+    """Returns the conditions that the chain's record gives, whatever has become of the Instances."""
     if not found.failed:
         well = "all have ended well" if found.succeeded >= found.wanted else "enough have ended well"
         return dict.fromkeys(CONDITIONS, _Verdict(True, _done(found), f"{found.wanted} replicas asked for, {well}"))
@@ -188,7 +188,7 @@ def _progressing(
 
 
 def _worst(waiting: Iterable[Obj], default: str) -> tuple[str, str]:
-    """The reason that most of ``waiting`` give, and the words that came with it. Ties go to the alphabet."""
+    """Returns the reason that most of ``waiting`` give, and its message. Ties go to the alphabet."""
     told = [one.get("status") or {} for one in waiting]
     counted = Counter(str(status["reason"]) for status in told if status.get("reason"))
     if not counted:

@@ -1,4 +1,4 @@
-"""How one generation follows another: the figures of a Workload's ``spec.strategy``.
+"""Reads a Workload's ``spec.strategy``, which says how one generation follows another.
 
 The figures have Kubernetes' names and meanings; the defaults favour availability: nothing that serves is removed before its
 successor is ready.
@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import Any
 
 DEFAULT_SURGE_PERCENT = 25
-"""As in Kubernetes' Deployment, rounded up: at least one."""
+"""The default is that of Kubernetes' Deployment, and is rounded up: at least one."""
 
 
 class StrategyType(StrEnum):
@@ -33,7 +33,7 @@ class Strategy:
 
 
 def strategy_of(spec: dict[str, Any]) -> Strategy:
-    """The strategy of a validated Workload ``spec``; what is absent has its default."""
+    """Returns the strategy of a validated Workload ``spec``; what is absent has its default."""
     given = spec.get("strategy") or {}
     replicas = int(spec.get("replicas", 1))
     kind = StrategyType(given.get("type", StrategyType.ROLLING_UPDATE))

@@ -1,4 +1,4 @@
-"""How work fares that is to end, as a Kubernetes Job: what of it is done, and whether anything is left to do.
+"""Counts the replicas of work that is to end, as for a Kubernetes Job: what is done, and whether anything is left to do.
 
 Once the chain has it that the work has ended, that counts, and not what is still heard of Instances: their nodes may have left.
 """
@@ -18,16 +18,16 @@ SUCCESS_POLICY = "SuccessPolicy"
 
 
 class WorkTally(NamedTuple):
-    """Of the replicas of the newest template."""
+    """Counts the replicas of the newest template."""
 
     wanted: int
     active: int
     succeeded: int
     failed: int
     reason: str = ""
-    """Why those that failed did."""
+    """Says why the failed replicas failed."""
     is_enough: bool = False
-    """Whether its successPolicy is content with those that ended well."""
+    """True if the replicas that ended well satisfy the successPolicy."""
 
     @property
     def is_complete(self) -> bool:
@@ -35,7 +35,7 @@ class WorkTally(NamedTuple):
 
 
 def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
-    """Of all ``instances`` of ``workload``."""
+    """Returns the tally over all ``instances`` of ``workload``."""
     desired, record = desired_of(workload), ended(workload)
     seen = [(observed_of(one), one.get("status") or {}) for one in instances]
     current = [(one, status) for one, status in seen if one.generation == desired.generation and one.replica < desired.replicas]
@@ -53,7 +53,7 @@ def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
 
 
 def result(workload: Obj, instances: list[Obj]) -> str:
-    """How the work has ended, as a condition's reason; empty while something is left to do, or may be."""
+    """Returns how the work has ended, as a condition's reason; empty while something is left to do, or may be."""
     desired, found = desired_of(workload), tally(workload, instances)
     if not desired.ends or not desired.replicas:
         return ""

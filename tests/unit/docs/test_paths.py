@@ -9,7 +9,7 @@ NAMED = re.compile(rf"`((?:{FOLDERS})/(?:[^`\s]*/|[^`\s]*\.(?:json|md|py|sol|yam
 
 
 def test_every_path_that_a_page_names_exists() -> None:
-    pages = [ROOT / "README.md", ROOT / "tests" / "README.md", *(ROOT / "docs").rglob("*.md")]
+    pages = [ROOT / "README.md", ROOT / "controllers" / "README.md", ROOT / "tests" / "README.md", *(ROOT / "docs").rglob("*.md")]
     named = {(page.name, path) for page in pages for path in NAMED.findall(page.read_text())}
     assert len(named) >= 50
     assert not {(page, path) for page, path in named if not any(ROOT.glob(path))}

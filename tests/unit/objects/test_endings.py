@@ -9,7 +9,7 @@ from tests.doubles.api import a_workload, an_instance
 from tests.doubles.clocks import HandClock
 from tests.unit.objects.world import HELLO, cluster, envelope_of, valid
 from veil.manifest.ending import ended
-from veil.node.instances.endings import Endings
+from veil.node.records.endings import Endings
 from veil.objects.contents import Contents
 from veil.objects.reader import ChainReader
 from veil.rollout.instance import desired_of

@@ -1,4 +1,4 @@
-"""What happened to Instances, as Kubernetes' Events, kept by each node that shows the Instance.
+"""Each node that shows an Instance keeps what happened to it, as Kubernetes' Events.
 
 They are notes for people: made out of the changes of a status as they are heard, so what comes and goes between two renewals is
 not among them. Nothing depends on them. There is a bound for each Instance and one for all, and none is older than an hour.
@@ -9,11 +9,11 @@ from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
 
 PER_INSTANCE_MAX = 16
-"""The oldest goes first. The same again counts up and takes no further place."""
+"""The oldest event goes first. One that repeats counts up and takes no further place."""
 
 TOTAL_MAX = 4096
 TTL_S = 3600.0
-"""As long as Kubernetes keeps them."""
+"""Events are kept as long as Kubernetes keeps them."""
 
 PRUNE_EVERY_S = 30.0
 
@@ -39,11 +39,11 @@ USUAL = {
     "Retired",
     "Released",
 }
-"""Reasons of the way of every Instance; any other is a warning."""
+"""Every Instance passes through these reasons; any other is a warning."""
 
 
 class InstanceEvents:
-    """Implements nothing: :class:`veil.node.instances.reports.InstanceReports` tells it of changes."""
+    """Keeps the Events; :class:`veil.node.instances.reports.InstanceReports` reports the changes to it."""
 
     def __init__(self, store: ObjectStore, clock: Clock) -> None:
         self._store = store
@@ -52,7 +52,7 @@ class InstanceEvents:
         self._names = self._by_instance()
 
     def _by_instance(self) -> dict[tuple[str, str], list[str]]:
-        """The events' names by namespace and name of what they are of, the oldest first."""
+        """Returns the events' names by namespace and name of their object, the oldest first."""
         found: dict[tuple[str, str], list[str]] = {}
         for event in sorted(self._store.list("Event"), key=_last):
             of = event["metadata"]["namespace"], event["involvedObject"]["name"]
@@ -60,12 +60,12 @@ class InstanceEvents:
         return found
 
     def changed(self, instance: Obj, before: Obj, after: Obj) -> None:
-        """The status of ``instance`` was ``before`` and is ``after``."""
+        """Notes that the status of ``instance`` was ``before`` and is ``after``."""
         for reason, message in told(before, after):
             self.note(instance, reason, message, after.get("node", ""), usual=reason in USUAL or reason == "Placed")
 
     def prune(self) -> None:
-        """Forget what is too old, and the oldest of too many. Called often, does something now and then."""
+        """Forgets what is too old, and the oldest of too many. Called often, does something now and then."""
         now_s = self._clock.now_s()
         if now_s - self._pruned_s < PRUNE_EVERY_S:
             return
@@ -79,7 +79,7 @@ class InstanceEvents:
         self._names = self._by_instance()
 
     def note(self, of: Obj, reason: str, message: str, node: str, *, usual: bool) -> None:
-        """What happened to ``of``, on ``node``. What is not ``usual`` is a warning."""
+        """Notes what happened to ``of``, on ``node``. What is not ``usual`` is a warning."""
         metadata, now_s = of["metadata"], self._clock.now_s()
         namespace, names = metadata["namespace"], self._names.setdefault((metadata["namespace"], metadata["name"]), [])
         known = sorted((one for name in names if (one := self._store.find("Event", namespace, name))), key=_last)
@@ -94,7 +94,7 @@ class InstanceEvents:
 
 
 def told(before: Obj, after: Obj) -> list[tuple[str, str]]:
-    """Reasons and messages of what is worth a note in this change."""
+    """Returns reasons and messages of what is worth a note in this change."""
     found = []
     placement, known = after.get("placement") or {}, before.get("placement") or {}
     if placement and (not known or placement.get("leaf") != known.get("leaf")):

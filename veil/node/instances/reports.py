@@ -1,4 +1,4 @@
-"""Instances as this node hears of them: from its own controllers, from winners' renewals, from the coordinator's words.
+"""The node shows Instances as it hears of them: from its controllers, from winners' renewals, from the coordinator.
 
 On the coordinator an Instance object exists because the controllers made it; on a home node it appears with the first report.
 Both show the same status. The workload's status is computed here from its Instances, by one pure function.
@@ -34,7 +34,7 @@ from veil.wire.steering import SHORT_PLACE_CHARS
 log = logging.getLogger(__name__)
 
 SILENT_RENEWALS = 3
-"""Renewals that a replica which is not asked for any more may miss before it is left out: while it ends, its winner says so."""
+"""A replica that is not asked for may miss so many renewals before it is left out: while it ends, its winner says so."""
 
 LOST = "nothing was heard of it for a lease; if its node is gone, it is placed again"
 
@@ -61,16 +61,16 @@ class InstanceReports:
         self._heard_s: dict[tuple[str, str], float] = {}
         self._said: dict[ObjectId, dict[tuple[int, int], tuple[InstanceStatus, AnyBound | None]]] = {}
         self._words: dict[ReplicaKey, tuple[str, str]] = {}
-        """Reasons, and what goes for the message with them: the winner's words to those who may read them."""
+        """Holds each reason with the winner's words, which serve as its message on nodes that may read them."""
         self._computed: dict[tuple[str, str], list[str]] = {}
-        """The versions of each workload and its Instances when its status was last computed, whether they are shown, and how many
-        had been ready for long enough."""
+        """Holds the versions of each workload and its Instances when its status was last computed, whether they are shown, and
+        how many had been ready for long enough."""
         self.events = InstanceEvents(store, clock)
 
     def report(
         self, wanted: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None
     ) -> None:
-        """Show this state of a replica. Unknown workloads are ignored: their envelope has not arrived, or is gone."""
+        """Shows this state of a replica. Unknown workloads are ignored: their envelope has not arrived, or is gone."""
         live = self._find(wanted, generation, replica)
         if live is None:
             live = self._create(wanted, generation, replica) if self._shows(wanted) else None
@@ -92,12 +92,12 @@ class InstanceReports:
         self._said.setdefault(of, {})[spec["generation"], spec["replica"]] = (status, bound)
 
     def said_of(self, wanted: ObjectId) -> dict[tuple[int, int], tuple[InstanceStatus, AnyBound | None]]:
-        """What was last said of each replica that is shown, by generation and number."""
+        """Returns what was last said of each replica that is shown, by generation and number."""
         said = self._said.get(wanted, {})
         return {one: (self._in_full(_replica(wanted, one), status), bound) for one, (status, bound) in said.items()}
 
     def troubled(self) -> dict[ReplicaKey, tuple[PeerId, InstanceStatus]]:
-        """What does not run as it should where it is placed, and on which node."""
+        """Returns what does not run as it should where it is placed, and on which node."""
         return {
             _replica(of, one): (PeerId(bound.leaf.peer), status)
             for of, said in self._said.items()
@@ -106,7 +106,7 @@ class InstanceReports:
         }
 
     def explain(self, key: ReplicaKey, reason: str, words: str) -> None:
-        """Show ``words`` for as long as ``reason`` is what its winner says."""
+        """Shows ``words`` for as long as ``reason`` is what its winner says."""
         before, self._words[key] = self._words.get(key), (reason, words)
         status, bound = self._said.get(key.object_id, {}).get((key.generation, key.replica), (None, None))
         live = self._find(*key)
@@ -129,7 +129,7 @@ class InstanceReports:
             self._store.delete("Instance", *_key(live))
 
     def drop_unheard(self, coordinates: Callable[[ObjectId], bool], hears: Callable[[ObjectId], bool]) -> None:
-        """Of what another node coordinates: leave out what nobody asks for and nobody speaks of, and call nothing running that
+        """Drops replicas of other coordinators that no node asks for or reports, and shows none as running that
         was silent for a lease. ``hears``: whether winners renew here. What was shown before this node started has a few
         renewals to be heard in."""
         now_s, known = self._clock.monotonic_s(), {}
@@ -164,7 +164,7 @@ class InstanceReports:
         return record is None or not WorkOutcome(*record).covers(spec["generation"], found[1].replicas)
 
     def _find(self, wanted: ObjectId, generation: Generation, replica: int) -> Obj | None:
-        """By its name; where the workload's envelope is gone already, by what an Instance is of."""
+        """Finds an Instance by its name; where the workload's envelope is gone already, by its workload's ID."""
         found = self._workload(wanted)
         if found is not None:
             name = instance_name(found[1].name, generation, replica)
@@ -185,7 +185,7 @@ class InstanceReports:
         return None if workload is None else new_instance(workload, generation, replica)
 
     def refresh_workloads(self) -> None:
-        """Recompute the status of every workload that has changed, or one of whose Instances has."""
+        """Recomputes the status of every workload that has changed, or one of whose Instances has."""
         instances: dict[tuple[str, str], list[Obj]] = {}
         for obj in self._store.list("Instance"):
             key = (obj["metadata"]["namespace"], obj["spec"]["workload"])

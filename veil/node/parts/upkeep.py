@@ -13,9 +13,6 @@ from veil.manifest.references import Objects
 from veil.node.channel import ChannelSwitch
 from veil.node.controllers import ControllersChild
 from veil.node.epochs.facts import sealing_keys
-from veil.node.instances.claim_places import ClaimPlaces
-from veil.node.instances.endings import Endings
-from veil.node.instances.everywhere import Everywhere
 from veil.node.membership import Introduction, Membership, MeshAddresses
 from veil.node.offers import offers_of
 from veil.node.parts.cluster_state import ClusterState
@@ -24,6 +21,9 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.protocols import PeerProtocols
 from veil.node.parts.supply import Supply
+from veil.node.records.claim_places import ClaimPlaces
+from veil.node.records.endings import Endings
+from veil.node.records.replica_counts import ReplicaCounts
 from veil.node.runtimes import registries_of
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
@@ -45,7 +45,7 @@ class Upkeep:
     endings: Endings
     claim_places: ClaimPlaces
     claims_on_disk: Claims
-    everywhere: Everywhere
+    replica_counts: ReplicaCounts
     membership: Membership
 
 
@@ -81,7 +81,7 @@ def make_upkeep(
         endings=Endings(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete),
         claim_places=ClaimPlaces(store, acts=acts, apply=writer.apply),
         claims_on_disk=Claims(directory / CLAIMS, base.clock),
-        everywhere=Everywhere(store, state.view, acts=acts, apply=writer.apply),
+        replica_counts=ReplicaCounts(store, state.view, acts=acts, apply=writer.apply),
         membership=_membership(base, state, keys, supply, work),
     )
 

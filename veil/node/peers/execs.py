@@ -18,7 +18,7 @@ from veil.client.answers import error_of_class
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
-from veil.node.instances.placed import placed
+from veil.node.instances.location import placed
 from veil.node.peers.shares import MemberSlots
 from veil.runtime.ports import ExecSession
 from veil.types import Generation, Obj, ObjectId, PeerId, Random, ReplicaKey

@@ -15,7 +15,7 @@ from veil.api.streams.logs import ENDED
 from veil.errors import NotFound, VeilError
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
-from veil.node.instances.placed import placed
+from veil.node.instances.location import placed
 from veil.node.peers.shares import MemberSlots
 from veil.types import Generation, LogOptions, Obj, ObjectId, PeerId, Random, ReplicaKey
 from veil.wire.codec import decode, encode

@@ -22,7 +22,7 @@ from veil.manifest.network.node_ports import OPENS
 from veil.manifest.network.service_faults import ServiceFault, fault_of
 from veil.manifest.network.services import Listed, listed, node_ports_of, opens_unlisted
 from veil.mesh.ports import PeerState
-from veil.node.instances import reachable
+from veil.node.instances import name_conditions
 from veil.node.instances.reports import InstanceReports
 from veil.node.membership import members_of
 from veil.node.peers.member import LocalMember
@@ -198,35 +198,35 @@ class ServiceDirectory:
             wanted, is_entered = own | others, called in entered
             is_open = is_entered and bool(own) and own <= ports
             status: Obj = {"loadBalancer": {"ingress": hosts}} if is_open and hosts else {}
-            said = {reachable.REACHABLE: self._reached(obj), reachable.ENTRANCE: None}
+            said = {name_conditions.REACHABLE: self._reached(obj), name_conditions.ENTRANCE: None}
             if is_entered and wanted and (wanted <= ports or now_s - self._entered_s[called] > OPENED_S):
-                said[reachable.ENTRANCE] = reachable.of_entrance(
+                said[name_conditions.ENTRANCE] = name_conditions.of_entrance(
                     wanted, ports, {one: taken[one] for one in wanted & taken.keys()}
                 )
             if is_entered:
                 taken = dict.fromkeys(wanted, "/".join(called)) | taken
             self._say(obj, status, said)
         for obj in self._store.list("Workload"):
-            self._say(obj, obj.get("status") or {}, {reachable.REACHABLE: self._reached(obj)})
+            self._say(obj, obj.get("status") or {}, {name_conditions.REACHABLE: self._reached(obj)})
 
-    def _say(self, obj: Obj, status: Obj, said: Mapping[str, reachable.NameCondition | None]) -> None:
+    def _say(self, obj: Obj, status: Obj, said: Mapping[str, name_conditions.NameCondition | None]) -> None:
         before = obj.get("status") or {}
         kept = {"conditions": before["conditions"]} if "conditions" in before else {}
-        status = reachable.with_conditions(status | kept, said, rfc3339(self._clock.now_s()))
+        status = name_conditions.with_conditions(status | kept, said, rfc3339(self._clock.now_s()))
         if before != status:
             self._store.put({**obj, "status": status})
 
-    def _reached(self, obj: Obj) -> reachable.NameCondition | None:
+    def _reached(self, obj: Obj) -> name_conditions.NameCondition | None:
         """Whether a Service's or a workload's name leads anywhere; None where it has no name, or this node cannot tell."""
         namespace, name = str(obj["metadata"]["namespace"]), str(obj["metadata"]["name"])
         of = object_id(namespace, "")[:16]
         if self._identity.peer_id not in self._projection.namespace(of).homes:
-            return reachable.of_silence(namespace) if namespace in self._silent else None
+            return name_conditions.of_silence(namespace) if namespace in self._silent else None
         written = self._read(of)
         if (found := written.services.get(name)) is None or (obj["kind"] == "Workload" and is_to_end(obj.get("spec") or {})):
             return None
         ready = sum(len(self._ready(object_id(namespace, one.workload), found.unready)) for one in found.workloads)
-        return reachable.of_name(name, ready, written.faults.get(name) if obj["kind"] == "Service" else None)
+        return name_conditions.of_name(name, ready, written.faults.get(name) if obj["kind"] == "Service" else None)
 
     def _entered(self) -> dict[tuple[str, str], Obj]:
         """Services that clients from outside reach here, by namespace and name: this is a home node, and their owner's."""

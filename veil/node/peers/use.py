@@ -13,7 +13,7 @@ from veil.agent.machine.use import Measuring, Used
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
-from veil.node.instances.placed import placed
+from veil.node.instances.location import placed
 from veil.types import Generation, Obj, ObjectId, PeerId, ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id

@@ -1,6 +1,6 @@
-"""Workloads with a replica on each node: how many that are.
+"""A home node records how many replicas a Workload has that is to run on every node.
 
-The first home node that is alive counts the nodes that may run one and writes the number, as anybody may who scales. Rounds see
+The first home node that is alive counts the nodes that may run one and writes the number, as a user does who scales. Rounds see
 to the rest: at most one replica is on a node. A node that runs one counts also when it takes nothing new any more, or the replica
 of another node would end in its place.
 """
@@ -8,7 +8,7 @@ of another node would end in its place.
 from collections.abc import Awaitable, Callable
 
 from veil.identity import parse_peer_id
-from veil.node.instances.looking import look_at
+from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted
 from veil.placement.ports import ClusterView
 from veil.placement.rules.eligibility import anchored, eligible
@@ -18,8 +18,8 @@ from veil.types import Obj, PeerId
 from veil.wire.objects import REPLICAS_MAX, object_id
 
 
-class Everywhere:
-    """``acts``: whether this node is in charge of a workload; ``apply`` is the writer's. :meth:`sync` is level-triggered."""
+class ReplicaCounts:
+    """Writes the counts. ``acts`` says whether this node is in charge of a workload; ``apply`` is the writer's."""
 
     def __init__(
         self,
@@ -35,7 +35,7 @@ class Everywhere:
         self._apply = apply
 
     async def sync(self) -> None:
-        """One look at all of them."""
+        """Looks at all such workloads once."""
         mine = [one for one in self._store.list("Workload") if one["spec"].get("everyNode") and self._acts(one)]
         await look_at(mine, self._look, for_what="on how many nodes it is to be")
 
@@ -45,12 +45,12 @@ class Everywhere:
             await self._apply(Admitted.of({**workload, "spec": {**workload["spec"], "replicas": count}}), workload)
 
     def _count(self, workload: Obj) -> int | None:
-        """None while the chain has no such workload here."""
+        """Returns the number of replicas; None while the chain has no such workload here."""
         found = anchored(self._view, object_id(workload["metadata"]["namespace"], workload["metadata"]["name"]))
         return None if found is None else min(REPLICAS_MAX, len(eligible(self._view, found.envelope) | self._holders(workload)))
 
     def _holders(self, workload: Obj) -> set[PeerId]:
-        """Members that run a replica of the present template."""
+        """Returns the members that run a replica of the present template."""
         generation, name = desired_of(workload).generation, workload["metadata"]["name"]
         members = {
             row.peer for row in self._view.nodes() if row.status in ("Active", "Cordoned") and row.down_incarnation is None

@@ -1,38 +1,31 @@
-"""From Instance objects to what placement is asked for, and which objects this node's controllers are in charge of."""
+"""Turns Instance objects into the replicas that placement is asked for."""
 
 from collections.abc import Callable, Iterator
 from typing import Any
 
 from veil.placement.ports import WantedReplica
 from veil.store.objects import ObjectStore
-from veil.types import Generation, Obj, ObjectId, ReplicaKey
+from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import object_id
 
 Coordinates = Callable[[ObjectId], bool]
-"""Whether this node coordinates an object's shard right now."""
+"""True if this node coordinates an object's shard right now."""
 
 
 def object_of(obj: dict[str, Any]) -> ObjectId:
-    """The workload that a Workload or Instance object is (of)."""
+    """Returns the ID of a Workload, or of an Instance's Workload."""
     metadata = obj["metadata"]
     name = metadata["name"] if obj["kind"] == "Workload" else obj["spec"]["workload"]
     return object_id(metadata.get("namespace", ""), name)
 
 
-def visible_to_controllers(obj: Obj, coordinates: Coordinates, acts: Callable[[Obj], bool] = lambda source: True) -> bool:
-    """Workloads and Instances of the shards coordinated here, GitSources and CronJobs for which this node ``acts``; all else."""
-    if obj["kind"] in ("GitSource", "CronJob"):
-        return acts(obj)
-    return obj["kind"] not in ("Workload", "Instance") or coordinates(object_of(obj))
-
-
 def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
-    """Every replica with an Instance object here, of the shards coordinated here, but for those that end."""
+    """Returns every replica with an Instance object here, of the shards coordinated here, but for those that end."""
     return [one for one, ends in _replicas(store, coordinates) if not ends]
 
 
 def ending_replicas(store: ObjectStore, coordinates: Coordinates) -> list[ReplicaKey]:
-    """Those whose objects were deleted and stay until nothing of them runs: their successors wait for that."""
+    """Returns the replicas whose objects were deleted and stay until nothing of them runs: their successors wait for that."""
     return [one.key for one, ends in _replicas(store, coordinates) if ends]
 
 
@@ -46,7 +39,7 @@ def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[Wa
 
 
 def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool]) -> None:
-    """Forget Instances that are neither this node's to place nor its users' to see: another node coordinates them now.
+    """Forgets Instances that are neither this node's to place nor its users' to see: another node coordinates them now.
 
     Whether one is to end is that node's affair, too.
     """

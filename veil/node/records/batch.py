@@ -1,4 +1,4 @@
-"""How a home node goes through the objects that it is in charge of: all at the same moment, as what is written then shares a
+"""A home node looks at all objects that it is in charge of at the same moment, so that what it writes shares a
 transaction. One after the other, each would wait for a block of its own."""
 
 import asyncio
@@ -12,7 +12,7 @@ log = logging.getLogger(__name__)
 
 
 async def look_at(objects: Iterable[Obj], look: Callable[[Obj], Awaitable[None]], *, for_what: str) -> None:
-    """``look`` at each. What fails for one is said as ``for_what``, holds up no other, and is tried again with the next look."""
+    """Calls ``look`` for each. A failure is logged with ``for_what``, holds up no other, and waits for the next look."""
     ends = await asyncio.gather(*(_look(obj, look, for_what) for obj in objects), return_exceptions=True)
     for unforeseen in filter(None, ends):
         raise unforeseen

@@ -6,8 +6,8 @@ import pytest
 
 from tests.unit.node.world import World
 from veil.identity import Identity, peer_id_text
-from veil.node.instances.claim_places import ClaimPlaces
-from veil.node.instances.everywhere import Everywhere
+from veil.node.records.claim_places import ClaimPlaces
+from veil.node.records.replica_counts import ReplicaCounts
 from veil.types import Obj
 from veil.wire.steering import place_of
 
@@ -30,24 +30,24 @@ async def test_the_number_follows_the_nodes() -> None:
     live = world.store.get("Workload", "default", "hello")
     world.store.put({**live, "spec": {**live["spec"], "everyNode": True}})
     mine = [False]
-    everywhere = Everywhere(world.store, world.view, acts=lambda of: mine[0], apply=apply)
-    await everywhere.sync()
+    replica_counts = ReplicaCounts(world.store, world.view, acts=lambda of: mine[0], apply=apply)
+    await replica_counts.sync()
     assert counted == [], "another home node acts"
     mine[0] = True
-    await everywhere.sync()
-    await everywhere.sync()
+    await replica_counts.sync()
+    await replica_counts.sync()
     assert counted == [2]
     world.register(third, name="node-3", rv=3)
-    await everywhere.sync()
+    await replica_counts.sync()
     assert counted == [2, 3]
     instance = {"metadata": {"name": "hello-1-0", "namespace": "default"}, "kind": "Instance", "apiVersion": "veil.dev/v1alpha1"}
     instance |= {"spec": {"workload": "hello", "generation": 1, "replica": 0}, "status": {"peer": peer_id_text(third.peer_id)}}
     world.store.put(instance)
     world.register(third, name="node-3", status="Cordoned", rv=3)
-    await everywhere.sync()
+    await replica_counts.sync()
     assert counted == [2, 3], "it runs on there, and another node's must not end in its place"
     world.register(third, name="node-3", status="Gone", rv=3)
-    await everywhere.sync()
+    await replica_counts.sync()
     assert counted == [2, 3, 2]
 
 

@@ -1,4 +1,4 @@
-"""Where an Instance runs, as its object says."""
+"""An Instance's object says where it runs."""
 
 from veil.errors import NotFound
 from veil.identity import parse_peer_id
@@ -7,7 +7,7 @@ from veil.wire.objects import object_id
 
 
 def placed(instance: Obj) -> tuple[PeerId, ReplicaKey]:
-    """The winner that runs ``instance`` and how its agent calls it. Raises NotFound while it is placed nowhere."""
+    """Returns the winner that runs ``instance`` and how its agent calls it. Raises NotFound while it is placed nowhere."""
     metadata, spec = instance["metadata"], instance["spec"]
     peer = instance.get("status", {}).get("peer", "")
     if not peer:

@@ -1,4 +1,4 @@
-"""Work that has ended: the chain gets to know it, and what nobody wants to keep is deleted. So are runs whose CronJob is gone.
+"""A home node records that work has ended, and deletes work whose time to live is over or whose CronJob is gone.
 
 The first home node that is alive does it, because it hears how replicas fare and its operator may write in the namespace. Until
 the record is on the chain, work whose node leaves is done again.
@@ -7,7 +7,7 @@ the record is on the chain, work whose node leaves is done again.
 from collections.abc import Awaitable, Callable
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended, is_to_end
-from veil.node.instances.looking import look_at
+from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import desired_of
 from veil.rollout.runs import LABEL_CRONJOB, run_name, run_of
@@ -17,10 +17,7 @@ from veil.types import Clock, Obj
 
 
 class Endings:
-    """``acts``: whether this node is in charge of a workload; ``apply`` and ``delete`` are the writer's.
-
-    :meth:`sync` is level-triggered.
-    """
+    """Writes the records. ``acts`` is true for a workload in this node's charge; ``apply`` and ``delete`` are the writer's."""
 
     def __init__(
         self,
@@ -38,7 +35,7 @@ class Endings:
         self._delete = delete
 
     async def sync(self) -> None:
-        """One look at all work."""
+        """Looks at all work once."""
         work = [workload for workload in self._store.list("Workload") if is_to_end(workload["spec"]) and self._acts(workload)]
         instances: dict[tuple[str, str], list[Obj]] = {}
         for one in self._store.list("Instance") if work else ():
@@ -55,7 +52,7 @@ class Endings:
         await look_at([one for one in work if one not in left], look, for_what="how it ended")
 
     def _is_left(self, workload: Obj) -> bool:
-        """Whether it is a run of a CronJob that is not there any more."""
+        """True if it is a run of a CronJob that is not there any more."""
         metadata, run = workload["metadata"], run_of(workload)
         cronjob = (metadata.get("labels") or {}).get(LABEL_CRONJOB, "")
         is_run = bool(cronjob) and run_name(cronjob, run.due_s) == run.name

@@ -1,7 +1,7 @@
-"""Where data is: written down once a replica that has some begins on a node, so that it stays there.
+"""A home node records where data is once a replica that has some begins on a node, so that it stays there.
 
 The first home node that is alive does it. A StatefulSet's replicas have a place each; what one writes before that is lost if its
-node leaves within these seconds. Whoever names PersistentVolumeClaims is where they are: on the node that is to run the first
+node leaves within these seconds. A workload runs where its PersistentVolumeClaims are: on the node that is to run the first
 that names one. It begins only where the chain says that its claims are, so two that name one at the same time cannot begin on
 different nodes: the node of the second one gives it away.
 """
@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable, Iterable
 from veil.identity import parse_peer_id
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims
 from veil.manifest.steering import PLACES, common_place, has_data, names_claims, places_of, same_places
-from veil.node.instances.looking import look_at
+from veil.node.records.batch import look_at
 from veil.objects.canonical import Admitted
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.objects import ObjectStore
@@ -20,7 +20,7 @@ from veil.wire.steering import APART, Places, place_of
 
 
 class ClaimPlaces:
-    """``acts``: whether this node is in charge of a workload; ``apply`` is the writer's. :meth:`sync` is level-triggered."""
+    """Writes the places. ``acts`` says whether this node is in charge of a workload; ``apply`` is the writer's."""
 
     def __init__(
         self, store: ObjectStore, *, acts: Callable[[Obj], bool], apply: Callable[[Admitted, Obj | None], Awaitable[Obj]]
@@ -30,7 +30,7 @@ class ClaimPlaces:
         self._apply = apply
 
     async def sync(self) -> None:
-        """One look at all workloads with data, and at the claims that they name."""
+        """Looks once at all workloads with data, and at the claims that they name."""
         mine = [one for one in self._store.list("Workload") if has_data(one["spec"]) and self._acts(one)]
         new = self._new_places(one for one in mine if names_claims(one["spec"]))
 
@@ -52,7 +52,7 @@ class ClaimPlaces:
     # claims that are named
 
     def _new_places(self, workloads: Iterable[Obj]) -> dict[tuple[str, str], str]:
-        """Of claims that have none yet, by namespace and name."""
+        """Returns places for the claims that have none yet, by namespace and name."""
         new: dict[tuple[str, str], str] = {}
         for workload in workloads:
             named = [(workload["metadata"]["namespace"], claim["metadata"]["name"]) for claim in self._claims(workload)]
@@ -63,20 +63,20 @@ class ClaimPlaces:
         return new
 
     def _claims(self, workload: Obj) -> list[Obj]:
-        """Those that it names and that are there."""
+        """Returns the claims that the workload names and that exist."""
         names = named_claims(workload["spec"].get("template") or {})
         found = [self._store.find(KIND, workload["metadata"]["namespace"], name) for name in names]
         return [claim for claim in found if claim is not None]
 
     def _place_of_claims(self, workload: Obj) -> Places | None:
-        """None: nothing is to be written. New claims may have taken the place of old ones, and be on no node."""
+        """Returns where its claims are; None if nothing is to be written. New claims may replace old ones and be on no node."""
         if not (claims := self._claims(workload)):
             return None
         place = common_place([place for claim in claims for place in places_of(claim)])
         return (place,) * max(1, desired_of(workload).replicas) if place else ()
 
     def _first(self, workload: Obj) -> str:
-        """The node that is to run the first of its replicas that has one."""
+        """Returns the node that is to run the first of its replicas that has one."""
         generation = desired_of(workload).generation
         mine = [one for one in self._begun(workload) if observed_of(one).generation == generation]
         mine.sort(key=lambda one: int(one["spec"]["replica"]))
@@ -85,7 +85,7 @@ class ClaimPlaces:
     # claims that belong to a replica
 
     def _places(self, workload: Obj) -> Places:
-        """Those that are known, and of the others where they run."""
+        """Returns each replica's recorded place, or else where it runs."""
         found, replicas = dict(enumerate(places_of(workload))), desired_of(workload).replicas
         for instance in self._begun(workload):
             if (replica := int(instance["spec"]["replica"])) < replicas:
@@ -93,7 +93,7 @@ class ClaimPlaces:
         return tuple(found.get(replica, "") for replica in range(max(found, default=-1) + 1))
 
     def _begun(self, workload: Obj) -> list[Obj]:
-        """Its Instances that have a node, and have not ended."""
+        """Returns the workload's Instances that have a node, and have not ended."""
         listed = self._store.list("Instance", workload["metadata"]["namespace"])
         mine = [one for one in listed if one["spec"]["workload"] == workload["metadata"]["name"]]
         placed = [one for one in mine if (one.get("status") or {}).get("peer")]  # nobody has said anything of a new one

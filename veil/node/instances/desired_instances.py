@@ -1,4 +1,4 @@
-"""From bindings to what the agent runs.
+"""Turns bindings into what the agent runs.
 
 A binding in the journal has everything that its replica needs (template and exact resources), so a node that comes back without
 a mesh, or after the workload moved on to another template, still knows what its containers are. Until the projection has
@@ -36,7 +36,7 @@ def desired_instances(
     owns: Callable[[ObjectId], bool] = lambda object_id: False,
     here: str = "",
 ) -> dict[ReplicaKey, DesiredInstance]:
-    """The replicas that are bound or promised here and whose workload exists, as the agent wants them.
+    """Returns the replicas that are bound or promised here and whose workload exists, as the agent wants them.
 
     ``permit``: what is allowed with those that are bound. ``owns``: whether a workload's namespace is this node's operator's.
     ``here``: what the chain says of claims that are on this node.
@@ -73,7 +73,7 @@ def _named_claims(template: dict[str, Any]) -> list[dict[str, Any]]:
 
 
 def _is_at(place: str, claim: dict[str, Any], namespace: str, projection: Projection) -> bool:
-    """Whether the claim, and no other one of that name, has its data there."""
+    """True if the claim, and no other one of that name, has its data there."""
     row = projection.object(KINDS["PersistentVolumeClaim"], object_id(namespace, str(claim["name"])))
     envelope = envelope_of(row) if row is not None and row.envelope else None
     is_same = envelope is not None and envelope.uid.hex() == claim.get("uid")
@@ -81,7 +81,7 @@ def _is_at(place: str, claim: dict[str, Any], namespace: str, projection: Projec
 
 
 def _template(binding: Binding) -> dict[str, Any]:
-    """Empty when there is none in what the owner published: the agent then says that it cannot be run."""
+    """Returns the binding's template; empty if the owner published none, and the agent then says that it cannot be run."""
     try:
         spec = decode(binding.template, Body, max_bytes=BODY_MAX_BYTES).spec
         own = with_given_labels(spec["template"], binding.workload, binding.key.replica)

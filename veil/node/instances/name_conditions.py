@@ -1,4 +1,4 @@
-"""Whether names lead anywhere, told in conditions of Workloads and Services. Pure.
+"""Conditions of Workloads and Services say whether their names lead anywhere. Pure.
 
 Home nodes know who is ready. Another node knows only whether they have answered it.
 """
@@ -20,7 +20,7 @@ ENTRANCE_TAKEN = "EntranceTaken"
 
 
 class NameCondition(NamedTuple):
-    """A condition."""
+    """Holds a condition without its type and time."""
 
     true: bool
     reason: str
@@ -28,7 +28,7 @@ class NameCondition(NamedTuple):
 
 
 def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCondition:
-    """``ready`` replicas take connections behind it. A fault is told before that: nobody gets ready by waiting for it."""
+    """Returns the condition of a name with ``ready`` replicas behind it. A fault comes first: waiting does not mend it."""
     if fault is not None:
         return NameCondition(False, fault.reason, fault.message)
     if ready:
@@ -37,14 +37,14 @@ def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCon
 
 
 def of_silence(namespace: str) -> NameCondition:
-    """Where no home node answers this one."""
+    """Returns the condition for a namespace whose home nodes do not answer this node."""
     return NameCondition(
         False, HOMES_SILENT, f"no home node of {namespace} answers: names lead to whom the last one named, for an hour"
     )
 
 
 def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping[int, str]) -> NameCondition:
-    """Of the ports of this machine that a Service wants; ``others`` are Services that have one already."""
+    """Returns the condition of the host ports that a Service wants; ``others`` are Services that have one already."""
     taken = sorted(set(wanted) - set(open_) | (others.keys() & set(wanted)))
     if not taken:
         return NameCondition(True, PORTS_OPEN, f"at port {', '.join(map(str, sorted(wanted)))} of this machine")
@@ -53,7 +53,7 @@ def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping
 
 
 def with_conditions(status: Obj, said: Mapping[str, NameCondition | None], now: str) -> Obj:
-    """``status`` with these conditions, None for one that is not there. Others stay, and so does the time of what held before."""
+    """Returns ``status`` with these conditions; None removes one. Others stay, and so does the time of what held before."""
     before = {entry["type"]: entry for entry in status.get("conditions") or []}
     kept = [entry for kind, entry in before.items() if kind not in said]
     for kind, one in said.items():
