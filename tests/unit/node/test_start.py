@@ -1,0 +1,64 @@
+"""A node that does not get through its start closes what it has opened, and one that does has a loop for every duty."""
+
+import asyncio
+import logging
+from collections.abc import Iterator
+from pathlib import Path
+from unittest.mock import AsyncMock, Mock
+
+import pytest
+
+from tests.unit.access.whole_node import whole_node
+from veil.errors import ChainUnavailable, ConfigInvalid, MeshUnavailable
+from veil.node import node
+from veil.node.duties import Duties
+from veil.node.parts.circles import Duty
+
+
+@pytest.fixture
+def base(monkeypatch: pytest.MonkeyPatch) -> Iterator[Mock]:
+    made = Mock(chain=AsyncMock(), signer=AsyncMock(), runtime=AsyncMock(), faults=logging.NullHandler())
+    monkeypatch.setattr(node, "make_foundation", lambda settings: made)
+    yield made
+    logging.getLogger().removeHandler(made.faults)
+
+
+def closed(base: Mock) -> list[str]:
+    return [name.removesuffix(".close") for name, _, _ in base.mock_calls if name.endswith(".close")]
+
+
+async def test_a_node_that_is_stopped_while_it_waits_for_the_chain_closes_what_it_has(base: Mock) -> None:
+    stop = asyncio.Event()
+
+    async def away() -> None:
+        stop.set()
+        raise ChainUnavailable("away")
+
+    base.chain.start.side_effect = away
+    await node.run_node(Mock(), stop)
+    assert closed(base) == ["chain", "journal"]
+    base.runtime.start_driver.assert_not_called()
+
+
+async def test_a_part_that_refuses_its_settings_leaves_nothing_open(base: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(node, "make_parts", Mock(side_effect=ConfigInvalid("too many labels")))
+    with pytest.raises(ConfigInvalid, match="too many labels"):
+        await node.run_node(Mock(), asyncio.Event())
+    assert closed(base) == ["runtime", "chain", "journal"]
+
+
+async def test_a_mesh_that_does_not_start_ends_all_parts_once(base: Mock, monkeypatch: pytest.MonkeyPatch) -> None:
+    parts, close_parts = Mock(), AsyncMock()
+    parts.base.settings.otlp_endpoint = ""
+    parts.state.mesh.start = AsyncMock(side_effect=MeshUnavailable("the port is taken"))
+    monkeypatch.setattr(node, "make_parts", lambda *_: parts)
+    monkeypatch.setattr(node, "close_parts", close_parts)
+    with pytest.raises(MeshUnavailable, match="the port is taken"):
+        await node.run_node(Mock(), asyncio.Event())
+    close_parts.assert_awaited_once_with(parts)
+    assert closed(base) == []
+
+
+async def test_every_duty_that_can_be_woken_has_its_loop(tmp_path: Path) -> None:
+    async with whole_node(tmp_path) as whole:
+        assert set(Duty) <= Duties(whole.node).loops().keys()
