@@ -1,4 +1,4 @@
-"""Request bodies: bounded, JSON (or YAML for apply patches, or one of the few protobuf messages of kubectl)."""
+"""Request bodies are bounded, and are JSON, YAML for apply patches, or one of the few protobuf messages of kubectl."""
 
 from typing import Any
 
@@ -17,7 +17,7 @@ def media_type(request: web.Request) -> str:
 
 
 async def read(request: web.Request) -> Any:
-    """The value that the body encodes; None when there is no body. Raises InvalidInput."""
+    """Returns the value that the body encodes; None when there is no body. Raises InvalidInput."""
     form = media_type(request)
     raw = await request.read()
     if form == protobuf.MEDIA_TYPE:

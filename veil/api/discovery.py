@@ -1,4 +1,4 @@
-"""What clients ask first: which groups, versions and kinds there are, and what may be done with them.
+"""Discovery tells clients which groups, versions and kinds there are, and what may be done with them.
 
 Documents are made once. kopf waits forever unless ``namespaces`` is in v1; old clients ask with a trailing slash; a short name
 in two groups makes kubectl warn, so only Kubernetes' own kinds have ``ns``, ``no`` and the like.
@@ -22,7 +22,7 @@ _PATCH_VERBS = ["get", "list", "patch", "update", "watch"]
 
 
 def documents(kinds: Iterable[Kind] = KINDS) -> dict[str, Obj]:
-    """Every discovery document by its path."""
+    """Returns every discovery document by its path."""
     versions: dict[str, list[Kind]] = {}
     for kind in kinds:
         versions.setdefault(kind.resource.api_version, []).append(kind)
@@ -47,7 +47,7 @@ def documents(kinds: Iterable[Kind] = KINDS) -> dict[str, Obj]:
 
 
 def verbs_of(kind: Kind) -> list[str]:
-    """What may be done with a kind by those who may do most with it."""
+    """Returns the verbs that the callers with the most rights may use on a kind."""
     if kind.view:
         more = ["patch", "update"] if kind.cordons else []
         return _ALL_VERBS if kind == POD else sorted([*_READ_VERBS, *more])
@@ -55,7 +55,7 @@ def verbs_of(kind: Kind) -> list[str]:
 
 
 def entries_of(kind: Kind) -> list[Obj]:
-    """It and its subresources."""
+    """Returns the discovery entries of a kind and of its subresources."""
     resource = kind.resource
     shared = {"singularName": "", "namespaced": resource.namespaced, "kind": resource.kind}
     entries: list[Obj] = [

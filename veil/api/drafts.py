@@ -1,4 +1,4 @@
-"""Changes of the cluster's policy that somebody else signs: a browser's wallet, or a multisig. Nothing is sent from here."""
+"""The API drafts changes of the cluster's policy for a browser's wallet or a multisig to sign. Nothing is sent from here."""
 
 from typing import Any, Literal, Protocol
 
@@ -15,7 +15,7 @@ PATH = CLUSTERPOLICIES.path(name=POLICY_NAME, subresource="draft")
 
 
 class ImageChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Which images may run besides, or no longer; or every one again."""
+    """Says which images may run besides, or no longer; or that every one may again."""
 
     allow: tuple[str, ...] = ()
     refuse: tuple[str, ...] = ()
@@ -23,7 +23,7 @@ class ImageChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class SettingsChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What is to be something else, by the fields of :class:`veil.wire.policy.ClusterPolicy` and as its objects call them."""
+    """Says which settings change, by the fields of :class:`veil.wire.policy.ClusterPolicy` and as its objects call them."""
 
     profile: Literal["default", "precise"] | None = None
     finality: Literal["latest", "safe", "finalized"] | None = None
@@ -38,7 +38,7 @@ class SettingsChange(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class _Wanted(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """``account``: who will sign, if that is known. The registry is asked then whether it may."""
+    """Holds a request for a draft. ``account`` will sign it, if that is known. The registry is asked then whether it may."""
 
     images: ImageChange | None = None
     settings: SettingsChange | None = None
@@ -46,15 +46,18 @@ class _Wanted(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class DraftSource(Protocol):
-    """Implemented by :class:`veil.node.drafts.PolicyDrafts`."""
+    """Drafts changes of the policy. Implemented by :class:`veil.node.drafts.PolicyDrafts`."""
 
     async def draft(self, change: ImageChange | SettingsChange, account: Address | None) -> Obj:
-        """The call, and what the policy says after it. Raises InvalidInput, Forbidden (``account`` may not), Unavailable."""
+        """Returns the call, and what the policy says after it.
+
+        Raises InvalidInput, Forbidden (``account`` may not), Unavailable.
+        """
         ...
 
 
 async def respond(source: DraftSource, body: Any) -> Obj:
-    """Raises InvalidInput, and what the source raises."""
+    """Returns the draft that ``body`` asks for. Raises InvalidInput, and what the source raises."""
     try:
         wanted = msgspec.convert(body, _Wanted)
     except msgspec.ValidationError as error:

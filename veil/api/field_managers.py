@@ -1,4 +1,4 @@
-"""Server-side apply: an object's fields belong to those who applied them.
+"""Server-side apply gives each field of an object to the manager that applied it.
 
 Maps are granular, and so are lists whose items have a key, such as containers and their variables; every other list is one field.
 Whoever changes an applied field by other means owns it from then on, and the next apply of another value is a conflict. `veil
@@ -34,7 +34,7 @@ _METADATA = ("labels", "annotations", "finalizers", "ownerReferences")
 
 
 def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str) -> Obj:
-    """The object after ``manager`` applied ``applied``: its fields set, those it no longer applies removed.
+    """Returns the object after ``manager`` applied ``applied``: its fields set, those it no longer applies removed.
 
     Raises Rejected (409, Conflict) with one cause for each field that another manager applied with another value, unless
     ``force``, which takes those fields over.
@@ -65,7 +65,7 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
 
 
 def noted(live: Obj, new: Obj, *, manager: str, now: str) -> list[Obj]:
-    """The managedFields of ``new``, by which ``manager`` replaces ``live`` otherwise than by an apply.
+    """Returns the managedFields of ``new``, by which ``manager`` replaces ``live`` otherwise than by an apply.
 
     An entry of `veil` has another name than that of `veil apply`, by which --prune knows what it may remove.
     """

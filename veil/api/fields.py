@@ -1,4 +1,5 @@
-"""Which fields a selector may name. One that no object can have matches nothing, which looks like an answer.
+"""A field selector may name only fields that objects can have. One that no object can have matches nothing, which looks like an
+answer.
 
 Kubernetes' own kinds that are views here have the fields that Kubernetes selects them by; all others have those of their schema.
 """

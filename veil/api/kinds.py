@@ -1,4 +1,4 @@
-"""What the API serves of each kind: its columns, and who may write it.
+"""This table says what the API serves of each kind: its columns, and who may write it.
 
 Kinds held by the chain are written to the chain (:mod:`veil.objects.writer`); Instances are written by this node's controllers
 only; Nodes and Placements are projections, of which the controllers may write status, annotations and finalizers. Pods are a
@@ -14,12 +14,14 @@ from veil.manifest.validation.validate import NEEDLESS
 
 @dataclass(frozen=True, slots=True)
 class Column:
-    """A printer column. ``path`` is dotted; ``condition:X`` means the status of condition X, ``reason:X`` its reason,
-    ``ratio:a,b`` prints ``a/b`` (``?/b`` where a status lacks a), ``took:a,b`` the time from a to b or to now, ``count:path`` a
-    length, ``short:path`` the first and last characters of an identifier, ``commit:path`` the first ones of a commit's,
-    ``values:path`` what a map has without its keys, ``ports:path`` and ``addresses:path`` those of a Service,
-    ``subsets:path`` and ``endpoints:path`` what is behind it, ``hosts:path`` those of an Ingress. Priority 1 is shown with
-    ``-o wide`` only."""
+    """Describes a printer column.
+
+    ``path`` is dotted; ``condition:X`` means the status of condition X, ``reason:X`` its reason, ``ratio:a,b`` prints ``a/b``
+    (``?/b`` where a status lacks a), ``took:a,b`` the time from a to b or to now, ``count:path`` a length, ``short:path`` the
+    first and last characters of an identifier, ``commit:path`` the first ones of a commit's, ``values:path`` what a map has
+    without its keys, ``ports:path`` and ``addresses:path`` those of a Service, ``subsets:path`` and ``endpoints:path`` what is
+    behind it, ``hosts:path`` those of an Ingress. Priority 1 is shown with ``-o wide`` only.
+    """
 
     name: str
     path: str
@@ -30,7 +32,7 @@ class Column:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Kind:
-    """One served kind. ``stored`` is the kind under which the object store has it."""
+    """Describes one served kind. ``stored`` is the kind under which the object store has it."""
 
     resource: Resource
     stored: str
@@ -433,7 +435,7 @@ KINDS = (
 
 
 def find_kind(group: str, version: str, plural: str) -> Kind | None:
-    """The kind served under a path, or None."""
+    """Returns the kind served under a path, or None."""
     for kind in KINDS:
         resource = kind.resource
         if (resource.group, resource.version, resource.plural) == (group, version, plural):

@@ -1,4 +1,4 @@
-"""What the API needs of the rest of the node: a way to write chain-held objects, and logs."""
+"""These ports say what the API needs of the rest of the node: a way to write chain-held objects, logs, commands, audits."""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ class ObjectWriter(Protocol):
     """Writes objects whose truth is on the chain. Implemented by :class:`veil.objects.writer.ChainWriter`."""
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
-        """Create the object (``live`` None) or bring ``live`` to it.
+        """Creates the object (``live`` None) or brings ``live`` to it.
 
         Gives back the object as it is anchored: spec, labels, uid and generation; what is local to the node is not in it.
         Returns once this node has seen it on the chain. Raises Conflict, Forbidden, LimitExceeded, Unavailable.
@@ -28,11 +28,11 @@ class ObjectWriter(Protocol):
         ...
 
     async def release(self, obj: Obj) -> None:
-        """Take the finalizer from an object that is being deleted, so that it is gone. Raises Forbidden, Unavailable."""
+        """Takes the finalizer from an object that is being deleted, so that it is gone. Raises Forbidden, Unavailable."""
         ...
 
     async def cordon(self, node: Obj, *, unschedulable: bool) -> None:
-        """Keep new replicas off ``node``, or let them come again. Returns once this node has seen it on the chain.
+        """Keeps new replicas off ``node``, or lets them come again. Returns once this node has seen it on the chain.
 
         Raises Conflict (the node is not in a state for that), Forbidden (another operator's), Unavailable.
         """
@@ -44,39 +44,45 @@ class Drainer(Protocol):
 
     @property
     def name(self) -> str:
-        """This node's own."""
+        """Returns this node's name."""
         ...
 
     def leaving(self) -> list[Obj]:
-        """What would have to leave it with a drain, by ``namespace`` and ``name``."""
+        """Returns what would have to leave this node with a drain, by ``namespace`` and ``name``."""
         ...
 
     def drain(self, node: Obj) -> Obj:
-        """Go on with it for a while; asked again and again. Gives back what is ``left``. Raises Conflict, Forbidden."""
+        """Goes on with the drain for a while, and returns what is ``left``.
+
+        Clients ask again and again. Raises Conflict, Forbidden.
+        """
         ...
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:
-        """End one Instance, ``at_once`` without its grace period. Raises NotFound when nothing of it is here, Conflict."""
+        """Ends one Instance, ``at_once`` without its grace period. Raises NotFound when nothing of it is here, Conflict."""
         ...
 
 
 class LogSource(Protocol):
-    """The logs of one Instance, wherever it runs."""
+    """Reads the logs of one Instance, wherever it runs."""
 
     def logs(self, instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
-        """Raises NotFound, Forbidden, Unavailable, at the latest before the first piece."""
+        """Yields the log in pieces. Raises NotFound, Forbidden, Unavailable, at the latest before the first piece."""
         ...
 
 
 class ExecSource(Protocol):
-    """Commands in an Instance's containers and connections to its ports, wherever it runs."""
+    """Opens commands in an Instance's containers and connections to its ports, wherever it runs."""
 
     async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
-        """``container`` empty: the only one. Raises NotFound, Forbidden, InvalidInput, ContainerFailed, Unavailable."""
+        """Starts a command in ``container``, or in the only one if that is empty.
+
+        Raises NotFound, Forbidden, InvalidInput, ContainerFailed, Unavailable.
+        """
         ...
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None) -> ExecSession:
-        """End it and begin it anew where it is. What is given back ends when the old one has.
+        """Ends the Instance and begins it anew where it is. What is given back ends when the old one has.
 
         ``grace_s``: the most that its containers are given; None for what their template says. Raises NotFound while it is
         placed nowhere, Forbidden, Unavailable.
@@ -84,7 +90,10 @@ class ExecSource(Protocol):
         ...
 
     async def open_port(self, instance: Obj, port: int) -> ExecSession:
-        """A TCP connection. Raises NotFound, Forbidden, ContainerFailed (nothing listens there), Unavailable."""
+        """Opens a TCP connection to the Instance's ``port``.
+
+        Raises NotFound, Forbidden, ContainerFailed (nothing listens there), Unavailable.
+        """
         ...
 
 
@@ -92,19 +101,22 @@ class Auditor(Protocol):
     """Checks placements afterwards. ``name``: of a Placement, also one that is too old to be listed."""
 
     async def audit(self, name: str, *, ask_contract: bool = False) -> Obj:
-        """The report; with what the contract itself says, if that is asked for. Raises NotFound, InvalidInput."""
+        """Returns the report, with what the contract itself says if that is asked for. Raises NotFound, InvalidInput."""
         ...
 
     async def transcript(self, name: str) -> Obj:
-        """What this node itself keeps of the placement's round. Raises NotFound, InvalidInput, DigestMismatch."""
+        """Returns what this node itself keeps of the placement's round. Raises NotFound, InvalidInput, DigestMismatch."""
         ...
 
 
 class Previewer(Protocol):
-    """What the newest commit of a GitSource would change. Implemented by :class:`veil.node.gitops.previews.Previews`."""
+    """Works out what the newest commit of a GitSource would change.
+
+    Implemented by :class:`veil.node.gitops.previews.Previews`.
+    """
 
     async def preview(self, namespace: str, name: str) -> Obj:
-        """The commit, and each object before and after it. Raises NotFound, Forbidden, and what keeps a sync back."""
+        """Returns the commit, and each object before and after it. Raises NotFound, Forbidden, and what keeps a sync back."""
         ...
 
 
@@ -119,5 +131,5 @@ class Caller:
 
     @property
     def username(self) -> str:
-        """As the access log has it."""
+        """Returns the caller's name in the access log."""
         return self.name

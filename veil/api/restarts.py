@@ -1,4 +1,4 @@
-"""Instances that begin anew because somebody asked for it: by `veil restart`, or because a pod was deleted.
+"""Instances begin anew at a user's request: by `veil restart`, or because a pod was deleted.
 
 Who deletes a pod expects another one in its place. Here the replica keeps its name and its node, so that the view of it becomes
 another pod (:mod:`veil.rollout.lives`) once nothing of the old one runs. Until then it is shown as being deleted.
@@ -20,7 +20,7 @@ log = logging.getLogger(__name__)
 
 
 class PodRestarts:
-    """Those that are under way on behalf of this node's users."""
+    """Follows the restarts that are under way on behalf of this node's users."""
 
     def __init__(self, store: ObjectStore, execs: ExecSource, clock: Clock) -> None:
         self._store = store
@@ -29,7 +29,8 @@ class PodRestarts:
         self._tasks: set[asyncio.Task[None]] = set()
 
     async def replace(self, instance: Obj, *, grace_s: int | None) -> None:
-        """For who deletes a pod. `kubectl drain` does that, too, and waits for pods to be gone from the node.
+        """Restarts the Instance of a pod that a client deletes. `kubectl drain` does that, too, and waits for pods to be gone
+        from the node.
 
         Raises Conflict where they are to leave it, and as :meth:`begin`.
         """
@@ -54,7 +55,7 @@ class PodRestarts:
         task.add_done_callback(self._tasks.discard)
 
     async def close(self) -> None:
-        """What was begun goes on."""
+        """Stops following restarts; those that were begun go on."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)

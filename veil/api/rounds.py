@@ -1,4 +1,4 @@
-"""The placement rounds of a workload, those that placed nothing among them."""
+"""The API lists the placement rounds of a workload, those that placed nothing among them."""
 
 from typing import Protocol
 
@@ -9,10 +9,10 @@ PATH = f"{WORKLOADS.prefix}/namespaces/{{namespace}}/{WORKLOADS.plural}/{{name}}
 
 
 class RoundSource(Protocol):
-    """Implemented by :class:`veil.node.peers.rounds.MeshRounds`."""
+    """Gathers the rounds of a workload. Implemented by :class:`veil.node.peers.rounds.MeshRounds`."""
 
     async def rounds(self, namespace: str, workload: str) -> list[Obj]:
-        """The newest first."""
+        """Returns the workload's rounds, the newest first."""
         ...
 
 

@@ -55,7 +55,7 @@ class ApiServer:
         self._measuring: asyncio.Task[None] | None = None
 
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:
-        """For people and tools, with a bearer token. Gives back the port (``port`` 0: one that was free)."""
+        """Listens for people and tools with a bearer token. Returns the port (``port`` 0: one that was free)."""
         caller = Caller(name="users")
         app, at = application(self._backend(caller), *self._noted(caller), authentication.bearer(token)), WebPort(context)
         at.watch(app)
@@ -67,35 +67,35 @@ class ApiServer:
             raise ConfigInvalid(f"the API cannot listen on {host}:{port}: {error}", hint="set VEIL_API_LISTEN") from error
 
     async def listen_unix(self, path: Path) -> None:
-        """For this machine: who may open the socket (mode 0600) is let in."""
+        """Listens for this machine, and lets in every process that may open the socket (mode 0600)."""
         caller = Caller(name="local")
         await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True))
 
     async def listen_controllers(self, path: Path, visible: Callable[[Obj], bool]) -> None:
-        """For this node's controllers. After a change of what ``visible`` says call :meth:`reset_watches`."""
+        """Listens for this node's controllers. After a change of what ``visible`` says call :meth:`reset_watches`."""
         backend = self._backend(Caller(name="controllers", controllers=True, visible=visible))
         self._controllers.append(backend)
         await self._listen(path, backend)
 
     async def listen_guest(self, path: Path, account: Address, visible: Callable[[Obj], bool]) -> None:
-        """For an account that may look: at what is ``visible`` to it, and nothing else."""
+        """Listens for an account that may look at what is ``visible`` to it, and do nothing else."""
         caller = Guest(name="guest", visible=visible, account=account)
         await self._listen(path, self._backend(caller), *self._noted(caller, by_socket=True), looking_only)
 
     async def close_guest(self, path: Path) -> None:
-        """Nobody comes in by that socket any more."""
+        """Closes a guest's socket and removes it."""
         if (runner := self._sockets.pop(path, None)) is not None:
             self._runners.remove(runner)
             await runner.cleanup()
             await asyncio.to_thread(path.unlink, missing_ok=True)
 
     def reset_watches(self) -> None:
-        """This node is in charge of other objects now: the controllers' watches end, so that they list again."""
+        """Ends the controllers' watches, so that they list again: this node is in charge of other objects now."""
         for backend in self._controllers:
             backend.reset.fire()
 
     async def close(self) -> None:
-        """End watches and logs, finish what is under way, remove the sockets."""
+        """Ends watches and logs, finishes what is under way, and removes the sockets."""
         self._closing.fire()
         if self._measuring is not None:
             self._measuring.cancel()
@@ -147,7 +147,7 @@ class ApiServer:
 
 
 def bind_private(path: Path) -> socket.socket:
-    """A unix socket that its owner alone can open; it gets its mode before it listens. Raises ConfigInvalid."""
+    """Returns a unix socket that its owner alone can open; it gets its mode before it listens. Raises ConfigInvalid."""
     if len(os.fsencode(path)) > SOCKET_PATH_MAX_BYTES:
         raise ConfigInvalid(
             f"{path}: longer than SOCKET_PATH_MAX_BYTES={SOCKET_PATH_MAX_BYTES}", hint="use a directory with a shorter path"

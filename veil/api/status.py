@@ -1,4 +1,4 @@
-"""Errors as Kubernetes Status documents, which kubectl prints in its own words.
+"""Errors become Kubernetes Status documents, which kubectl prints in its own words.
 
 An error of the house keeps its class name as ``reason`` unless Kubernetes has a word of its own for it; its hint follows the
 message in brackets for kubectl, and stands alone in a cause for Veil's client (:mod:`veil.client.answers`).
@@ -15,7 +15,7 @@ from veil.types import Obj
 
 
 class Rejected(VeilError):
-    """A refusal that only HTTP has a word for: its code and its Status reason."""
+    """Stands for a refusal that only HTTP has a word for, with its code and its Status reason."""
 
     def __init__(
         self, code: int, status_reason: str, message: str, *, hint: str = "", causes: Sequence[Obj] = (), aloud: bool = False
@@ -45,7 +45,7 @@ _CODES: tuple[tuple[type[VeilError], int, str], ...] = (
 
 
 def code_and_reason(error: VeilError) -> tuple[int, str]:
-    """The HTTP code and the Status reason of an error."""
+    """Returns the HTTP code and the Status reason of an error."""
     if isinstance(error, Rejected):
         return error.code, error.status_reason
     code, reason = next((code, reason) for kind, code, reason in _CODES if isinstance(error, kind))
@@ -53,7 +53,7 @@ def code_and_reason(error: VeilError) -> tuple[int, str]:
 
 
 def status_of(error: VeilError, details: Obj | None = None) -> Obj:
-    """The Status document. ``details`` are the name, group and kind that the request was about."""
+    """Returns the Status document. ``details`` are the name, group and kind that the request was about."""
     code, reason = code_and_reason(error)
     causes: list[Obj] = list(error.causes) if isinstance(error, Rejected) else []
     message = error.message

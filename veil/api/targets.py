@@ -1,4 +1,4 @@
-"""What a request is about: kind, namespace, name, subresource and options, read from its path and query."""
+"""A request's path and query say what it is about: kind, namespace, name, subresource and options."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -37,7 +37,7 @@ _NOWHERE = Rejected(404, "NotFound", "the server could not find the requested re
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RequestTarget:
-    """A collection (empty ``name``), an object or its subresource."""
+    """Names a collection (empty ``name``), an object or its subresource."""
 
     kind: Kind
     namespace: str = ""
@@ -46,14 +46,14 @@ class RequestTarget:
 
     @property
     def details(self) -> Obj:
-        """What a Status says it is about."""
+        """Returns what a Status says it is about."""
         named = {"name": self.name} if self.name else {}
         return named | {"group": self.kind.resource.group, "kind": self.kind.resource.plural}
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Options:
-    """How to write. An empty ``manager`` is taken from the user agent by the caller."""
+    """Says how to write. An empty ``manager`` is taken from the user agent by the caller."""
 
     dry_run: bool = False
     manager: str = ""
@@ -62,7 +62,7 @@ class Options:
 
 
 def parse_target(raw_path: str) -> RequestTarget:
-    """The target of a path such as ``/apis/veil.dev/v1alpha1/namespaces/a/workloads/b``. Raises Rejected (404)."""
+    """Returns the target of a path such as ``/apis/veil.dev/v1alpha1/namespaces/a/workloads/b``. Raises Rejected (404)."""
     parts = [unquote(part) for part in raw_path.strip("/").split("/")]
     if parts[:1] == ["api"] and len(parts) > 2:
         group, version, rest = "", parts[1], parts[2:]
@@ -93,7 +93,7 @@ def _subresources(kind: Kind) -> tuple[str, ...]:
 
 
 def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
-    """Raises InvalidInput for options that are not Kubernetes'."""
+    """Returns the options in ``query``. Raises InvalidInput for options that are not Kubernetes'."""
     dry_run, validation = query.get("dryRun", ""), _VALIDATIONS.get(query.get("fieldValidation") or "Strict")
     if dry_run not in ("", "All"):
         raise InvalidInput(f"dryRun: {dry_run!r}: the only value is All")
@@ -106,5 +106,5 @@ def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
 
 
 def is_true(text: str) -> bool:
-    """Some clients write truth with a capital letter."""
+    """True if a query's ``text`` means yes; some clients write that with a capital letter."""
     return text.lower() in ("true", "1")

@@ -1,4 +1,4 @@
-"""What is to change of the registry, and from when on: until then who disagrees can leave."""
+"""The API shows what is to change of the registry, and from when on: until then a member that disagrees can leave."""
 
 from typing import Protocol
 
@@ -10,10 +10,10 @@ PATH = CLUSTERPOLICIES.path(name=POLICY_NAME, subresource="scheduled")
 
 
 class ScheduleSource(Protocol):
-    """Implemented by :class:`veil.node.timelock_queue.TimelockQueue`."""
+    """Reads the timelock's queue. Implemented by :class:`veil.node.timelock_queue.TimelockQueue`."""
 
     async def scheduled(self) -> list[Obj]:
-        """Soonest first. Raises ChainUnavailable, Untrusted."""
+        """Returns the scheduled changes, the soonest first. Raises ChainUnavailable, Untrusted."""
         ...
 
 

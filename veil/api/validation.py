@@ -1,4 +1,4 @@
-"""What a write to a chain-held object must pass before anything of it leaves this node.
+"""A write to a chain-held object must pass these checks before anything of it leaves this node.
 
 The kinds' schemas decide (:mod:`veil.manifest.validation.validate`). Unknown fields are errors, unless the client asked to be
 warned (then they are dropped, and it is told) or to have them ignored.
@@ -22,8 +22,8 @@ from veil.types import Obj
 def admissible(
     new: Obj, live: Obj | None, validation: Validation, *, form: KubernetesForm | None = None
 ) -> tuple[Admitted, tuple[str, ...]]:
-    """What is to be anchored of ``new``; warnings for the client, who wrote it in ``form``. What ``live`` asked for in vain
-    already is no news.
+    """Returns what is to be anchored of ``new``, and warnings for the client, who wrote it in ``form``. What ``live`` asked for
+    in vain already is no news.
 
     Raises ManifestInvalid, Forbidden.
     """

@@ -1,4 +1,5 @@
-"""What a request does to the store: get, list, create, update, patch, delete, with Kubernetes' rules and without HTTP.
+"""The verbs do to the store what a request asks for: get, list, create, update, patch, delete, with Kubernetes' rules and without
+HTTP.
 
 Spec and labels of chain-held kinds go through the :class:`~veil.api.ports.ObjectWriter`; annotations, finalizers, owner
 references, field managers and status are this node's own and go straight into the store; what was applied from a GitSource is
@@ -54,7 +55,7 @@ _SERVERS_METADATA = ("uid", "creationTimestamp", "deletionTimestamp", "generatio
 
 @dataclass(frozen=True, slots=True)
 class Written:
-    """The object after a write, as it is served; what the caller should be warned of."""
+    """Holds the object after a write, as it is served, and what the caller should be warned of."""
 
     object: Obj
     created: bool = False
@@ -62,7 +63,7 @@ class Written:
 
 
 class Verbs:
-    """The verbs of one node's API, for every kind and caller."""
+    """Carries out the verbs of one node's API, for every kind and caller."""
 
     def __init__(self, store: ObjectStore, writer: ObjectWriter, clock: Clock, random: Random) -> None:
         self._store = store
@@ -73,18 +74,18 @@ class Verbs:
     # reading
 
     def read(self, caller: Caller, target: RequestTarget) -> Obj:
-        """Raises NotFound."""
+        """Returns one object as ``caller`` sees it. Raises NotFound."""
         if target.kind == POD and (meant := self.bare_pod(target)) and not self.instance_of(target):
             return self._shown(caller, BARE_POD, self._live(caller, meant))
         return self._shown(caller, target.kind, self._live(caller, target))
 
     def instance_of(self, target: RequestTarget) -> Obj | None:
-        """The Instance that a pod shows, by any of its names."""
+        """Returns the Instance that a pod shows, by any of its names."""
         found = self._store.find("Instance", target.namespace, target.name)
         return found or pod_names.called(self._store, target.namespace, target.name)
 
     def bare_pod(self, target: RequestTarget) -> RequestTarget | None:
-        """``target``, a pod, as what people have written, if nobody owns it."""
+        """Returns the pod ``target`` as the object that people wrote, if no workload owns it."""
         found = self._store.find(BARE_POD.stored, target.namespace, target.name)
         return replace(target, kind=BARE_POD) if found is not None and is_shown(BARE_POD, found) else None
 
@@ -95,20 +96,25 @@ class Verbs:
         return as_written(shown) if is_ours and not caller.controllers else shown
 
     def select(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
-        """The objects of a collection that the query's selectors match. Raises InvalidInput."""
+        """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""
         match, kind = self.matcher(caller, target, query), target.kind
         listed = self._store.list(kind.stored, target.namespace or None)
         return [self.listed(caller, kind, obj, query) for obj in listed if match(obj)]
 
     def listed(self, caller: Caller, kind: Kind, obj: Obj, query: Mapping[str, str]) -> Obj:
-        """A stored object as a list or watch shows it. A pod has the name by which it was selected: clients look for that."""
+        """Returns a stored object as a list or watch shows it.
+
+        A pod has the name by which it was selected: clients look for that.
+        """
         shown = served(caller, kind, obj, self._store)
         asked = _BY_NAME.search(query.get("fieldSelector", "")) if kind.resource == PODS else None
         return _renamed(shown, asked[1]) if asked else shown
 
     def matcher(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> Match:
-        """Whether a stored object belongs to a list or watch. Fields are those that its reader sees, and labels
-        of a view, too."""
+        """Returns a test of whether a stored object belongs to a list or watch.
+
+        Fields are those that its reader sees, and labels of a view, too.
+        """
         labels, fields = query.get("labelSelector", ""), query.get("fieldSelector", "")
         check_fields(target.kind, fields)
         of_stored = selector(namespace=target.namespace, name=target.name, labels="" if target.kind.view else labels)
@@ -126,7 +132,9 @@ class Verbs:
         return lambda obj: matches(obj) and of_served(served(caller, target.kind, obj, self._store))
 
     def concerned(self, target: RequestTarget, query: Mapping[str, str]) -> Match:
-        """Whether a stored object that a list or watch has not seen can ever have belonged to it, whatever has changed since."""
+        """Returns a test of whether a stored object that a list or watch has not seen can ever have belonged to it, whatever has
+        changed since.
+        """
         match = selector(namespace=target.namespace, name=target.name, fields=lasting(query.get("fieldSelector", "")))
         if target.kind.resource == PODS:
             return lambda obj: match(obj) or any(match(_renamed(obj, name)) for name in pod_names.possible(obj))
@@ -149,7 +157,7 @@ class Verbs:
     # writing
 
     async def create(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
-        """Raises AlreadyExists besides what every write raises."""
+        """Creates the object. Raises AlreadyExists besides what every write raises."""
         kind = target.kind
         rights.check_create(caller, kind)
         obj = self._named(target, _object(kind, stored(kind, body)))
@@ -163,14 +171,14 @@ class Verbs:
         return await self._write(caller, kind, None, obj, options)
 
     async def update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
-        """Replace the object; with a status subresource only its status."""
+        """Replaces the object; with a status subresource only its status."""
         live = self._live(caller, target)
         if target.kind == BARE_POD and (instance := self.instance_of(target)) is not None:
             body = _without_node(body, served(caller, POD, instance, self._store))
         return await self._replace(caller, target, live, _object(target.kind, stored(target.kind, body)), options)
 
     async def patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
-        """Change the object by a patch of media type ``form``; a server-side apply creates it when it is missing."""
+        """Changes the object by a patch of media type ``form``; a server-side apply creates it when it is missing."""
         kind = target.kind
         if form == APPLY:
             return await self._apply(caller, target, change, options)
@@ -204,7 +212,7 @@ class Verbs:
         return await self._write(caller, kind, None, new, options)
 
     def deletable(self, caller: Caller, target: RequestTarget, preconditions: Mapping[str, str]) -> Obj:
-        """The stored object, if ``caller`` may delete it and it is the one that is meant.
+        """Returns the stored object, if ``caller`` may delete it and it is the one that is meant.
 
         Raises NotFound, Forbidden, Rejected, Conflict.
         """
@@ -217,7 +225,7 @@ class Verbs:
         return live
 
     async def delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
-        """Gives back the object as it was. An object with finalizers stays until they are gone."""
+        """Deletes the object, and returns it as it was. An object with finalizers stays until they are gone."""
         kind, live = target.kind, self.deletable(caller, target, preconditions)
         if options.dry_run:
             return live
@@ -387,7 +395,7 @@ class Verbs:
 
 
 def patched(form: str, obj: Obj, change: object, *, strategic: bool = False) -> Obj:
-    """``obj`` after a patch of media type ``form``. Raises Rejected (415), InvalidInput."""
+    """Returns ``obj`` after a patch of media type ``form``. Raises Rejected (415), InvalidInput."""
     if form == MERGE:
         merged: Obj = patches.merge(obj, change)
         return merged

@@ -1,4 +1,4 @@
-"""Watches: every change of a kind as a line of JSON, or as a message of a WebSocket, for as long as the client listens.
+"""A watch sends every change of a kind as a line of JSON, or as a message of a WebSocket, for as long as the client listens.
 
 A watch ends when its time is over, when the server closes, and, for the controllers, when this node is put in charge of
 other objects: then objects that are no longer theirs are reported as deleted and the watch ends with 410, so that they list
@@ -33,7 +33,7 @@ Show = Callable[[Obj], Obj]
 
 
 class Signal:
-    """Something that happens now and then; those who wait for the next time get an event of their own."""
+    """Announces something that happens now and then; each next time has an event of its own."""
 
     def __init__(self) -> None:
         self.next = asyncio.Event()
@@ -44,7 +44,7 @@ class Signal:
 
 
 class Watch:
-    """One client's watch: which lines it is sent. ``show`` makes of a stored object what is sent.
+    """Decides which lines one client's watch is sent. ``show`` makes of a stored object what is sent.
 
     Of an object that is not ``concerned`` the client never had anything, so nothing is said of it. One that gets another
     ``identity`` is to the client the end of one object and the beginning of another.
@@ -77,7 +77,7 @@ class Watch:
         """Of what is sent under another name than it is stored: that name, and what was sent last."""
 
     async def lines(self, closing: asyncio.Event, reset: asyncio.Event) -> AsyncIterator[bytes]:
-        """The lines, in batches. Ends with ``closing``, after ``timeout_s``, or with an ERROR line."""
+        """Yields the lines, in batches. Ends with ``closing``, after ``timeout_s``, or with an ERROR line."""
         try:
             since = self._store.resource_version if not self._since else self._since
             first = self._first(since)
@@ -179,7 +179,7 @@ class Watch:
 
 
 async def respond(request: web.Request, watch: Watch, closing: asyncio.Event, reset: asyncio.Event) -> web.StreamResponse:
-    """Send a watch's lines until it ends or the client goes away."""
+    """Sends a watch's lines until it ends or the client goes away."""
     if request.headers.get("Upgrade", "").lower() == "websocket":
         return await _respond_by_socket(request, watch.lines(closing, reset))
     response = web.StreamResponse(headers={"Content-Type": "application/json"})

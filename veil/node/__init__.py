@@ -1,1 +1,3 @@
-"""One node, composed of its parts. The only place that knows them all: :mod:`veil.node.node` makes and runs them."""
+"""This package composes one node, and is the only place that knows all its parts: :mod:`veil.node.parts` makes them, and
+:mod:`veil.node.node` runs them.
+"""

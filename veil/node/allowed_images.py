@@ -1,4 +1,4 @@
-"""Which images this node may run: what the registry says, with the list of them that the mesh keeps.
+"""The registry says which images this node may run, and the mesh keeps the list of them.
 
 The registry has a Merkle root over the manifests that are allowed, and the digest of their list. The list is fetched by that
 digest from whoever has it, kept here for others, and counts only if the root over it is the registry's. Until it is here,
@@ -27,13 +27,16 @@ _SHA256 = "sha256:"
 
 
 def image_name(image: str) -> Digest:
-    """Under what the registry keeps the manifest of an image's name. Raises ImageUnavailable for what is no name."""
+    """Returns the key under which the registry keeps the manifest of an image's name.
+
+    Raises ImageUnavailable for what is no name.
+    """
     full, _, _ = str(parse_reference(image)).partition("@")
     return Digest(keccak(full.encode()))
 
 
 class AllowedImages:
-    """Implements :class:`veil.agent.machine.image_pulls.ImagePolicy`."""
+    """Refuses images that the registry does not allow. Implements :class:`veil.agent.machine.image_pulls.ImagePolicy`."""
 
     def __init__(self, projection: Projection, mesh: Mesh) -> None:
         self._projection = projection
@@ -42,7 +45,7 @@ class AllowedImages:
         self._manifests: frozenset[bytes] = frozenset()
 
     async def sync(self) -> None:
-        """Fetch the list that the registry names now. Raises MeshUnavailable while nobody reachable has it."""
+        """Fetches the list that the registry names now. Raises MeshUnavailable while nobody reachable has it."""
         wanted = self._projection.images()
         if wanted is None or wanted.root == self._root:
             return
@@ -64,7 +67,7 @@ class AllowedImages:
 
     @property
     def root(self) -> Digest | None:
-        """Of the images that are allowed here; None while the list that the registry names is not here."""
+        """Returns the Merkle root of the images allowed here; None while the list that the registry names is not here."""
         wanted = self._projection.images()
         if wanted is None:
             return EVERY_IMAGE

@@ -1,4 +1,4 @@
-"""Reading the chain: the projection follows it, and says so when it does not.
+"""The node keeps its projection up with the chain, and says so when it cannot.
 
 A chain that is away is waited for below (:mod:`veil.chain.events.informer`), without an error. Some chains make no blocks while
 there are no transactions: what tells such a one from one that cannot be read is when the endpoint last answered.
@@ -56,7 +56,7 @@ class ChainFollower:
 
     @property
     def problem(self) -> str:
-        """What keeps the projection from being the chain's present state; empty for nothing."""
+        """Returns what keeps the projection from being the chain's present state; empty for nothing."""
         if self._error:
             return self._error
         if not self.caught_up:
@@ -66,7 +66,9 @@ class ChainFollower:
 
     @property
     def clock_problem(self) -> str:
-        """Whether this node's clock and the chain's differ; empty when not, or while :attr:`problem` says that nothing comes."""
+        """Returns in words how this node's clock and the chain's differ; empty if they do not, or while :attr:`problem` says that
+        nothing comes.
+        """
         if self.problem or abs(self._ahead_s) <= CLOCK_OFF_MAX_S:
             return ""
         if self._ahead_s > 0:
@@ -74,7 +76,7 @@ class ChainFollower:
         return f"the newest block is over {CLOCK_OFF_MAX_S} s old: this node's clock is ahead, or the RPC endpoint lags"
 
     async def run(self) -> None:
-        """For ever. A chain that contradicts itself is shown as the problem, until blocks come again."""
+        """Follows the chain for ever. A chain that contradicts itself is shown as the problem, until blocks come again."""
         end = self._projection.subscribe(self._heard)
         try:
             while True:

@@ -1,4 +1,4 @@
-"""The state channel's switch: it is on while the cluster's policy names a contract for it (:mod:`veil.channel`).
+"""The state channel is switched on while the cluster's policy names a contract for it (:mod:`veil.channel`).
 
 While it is off nothing of it is there, and objects are written to the chain as ever. A cluster that gives its channel up gets
 everything that was ahead of the chain onto it first: until then home nodes are busy with that, and nothing new is certified.
@@ -35,7 +35,7 @@ def _channel_named(policy: bytes) -> str:
 
 
 class ChannelSwitch:
-    """Implements :class:`veil.chain.ports.Objects`.
+    """Writes objects to the channel while there is one, else to the chain. Implements :class:`veil.chain.ports.Objects`.
 
     ``make`` gives the channel of a contract, with its file.
     """
@@ -65,11 +65,14 @@ class ChannelSwitch:
 
     @property
     def is_on(self) -> bool:
-        """Whether updates are certified now."""
+        """True if updates are certified now."""
         return self._channel is not None and self._channel.address == self._named()
 
     def look(self) -> None:
-        """The chain has moved, or the node begins: turn the channel on or off as the policy says. Costs nothing else."""
+        """Turns the channel on or off as the policy says, after the chain has moved or when the node begins.
+
+        Costs nothing else.
+        """
         if self._is_looking:
             return  # what begins changes the projection, which calls this
         self._is_looking = True

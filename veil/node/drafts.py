@@ -1,4 +1,4 @@
-"""Changes of the policy as calls of the registry, for whoever holds the role: this node's own account signs none of them."""
+"""The node drafts changes of the policy as calls of the registry, for a holder of the role: its own account signs none."""
 
 from eth_utils.address import is_address, to_checksum_address
 
@@ -20,7 +20,7 @@ FETCH_TIMEOUT_S = 5.0
 
 
 class PolicyDrafts:
-    """Implements :class:`veil.api.drafts.DraftSource`."""
+    """Drafts calls that change the policy. Implements :class:`veil.api.drafts.DraftSource`."""
 
     def __init__(self, chain: RegistryChain, projection: Projection, mesh: Mesh) -> None:
         self._chain = chain

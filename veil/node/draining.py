@@ -1,4 +1,4 @@
-"""How a node's own people are rid of what it runs: all of it moves to other nodes, or one replica ends.
+"""A node's own people can rid it of what it runs: all of it moves to other nodes, or one replica ends.
 
 A cordoned node is emptied one replica after the other, for as long as somebody asks for it, and any node outside its hours.
 Placement does the moving: a replica runs on here until another node is ready to take it over. This decides whose turn it is. A
@@ -30,7 +30,7 @@ LEFT_STATUSES = ("Leaving", "Gone")
 
 
 class HeldReplicas(Protocol):
-    """The part of the placement service that this uses."""
+    """Names the part of the placement service that draining uses."""
 
     def bindings(self) -> list[Binding]: ...
 
@@ -44,9 +44,9 @@ class HeldReplicas(Protocol):
 
 
 class Draining:
-    """Implements the API's Drainer. ``name`` and ``status`` give what the registry says of this node, ``belongs`` whether no
-    other node is to have the replicas of a workload that are here, ``astray`` whether another one has the data of a replica, and
-    ``given_up`` those that were ended because this node ran out of something.
+    """Decides whose turn it is to leave this node, as the API's Drainer. ``name`` and ``status`` give what the registry says of
+    this node, ``belongs`` whether no other node is to have the replicas of a workload that are here, ``astray`` whether another
+    one has the data of a replica, and ``given_up`` those that were ended because this node ran out of something.
 
     :meth:`sync` is level-triggered.
     """
@@ -79,11 +79,11 @@ class Draining:
         return self._name()
 
     def leaving(self) -> list[Obj]:
-        """Whether anybody asks for a drain or not."""
+        """Returns what would have to leave with a drain, whether one was asked for or not."""
         return [self._shown(one) for one in self._left()]
 
     def drain(self, node: Obj) -> Obj:
-        """Go on for :data:`ASKED_S`; gives back what is left to wait for. Raises Conflict, Forbidden.
+        """Goes on with the drain for :data:`ASKED_S`, and returns what is left to wait for. Raises Conflict, Forbidden.
 
         A node that has left ends everything by itself: of that, too, this tells what has not stopped yet.
         A node is drained by its own people, through its own API.
@@ -101,7 +101,7 @@ class Draining:
         return {"kind": "Drain", "apiVersion": "veil.dev/v1alpha1", "left": self.leaving()}
 
     def evict(self, namespace: str, name: str, *, at_once: bool) -> Obj:
-        """End one Instance here; another node takes it. Asked again it says the same until nothing of it is here: NotFound.
+        """Ends one Instance here; another node takes it. Asked again it says the same until nothing of it is here: NotFound.
 
         Raises Conflict for one that has ended for good: elsewhere it would run again.
         """
@@ -118,7 +118,10 @@ class Draining:
         return {"kind": "Eviction", "apiVersion": "veil.dev/v1alpha1", "namespace": namespace, "name": name}
 
     def sync(self, *, off_duty: bool) -> None:
-        """Give the next replica its turn, or end what nobody asks for any more. ``off_duty``: the node's hours are over."""
+        """Gives the next replica its turn, or ends a drain that is not asked for any more.
+
+        ``off_duty``: the node's hours are over.
+        """
         self._off_duty = off_duty
         self._take_turns()
 

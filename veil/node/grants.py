@@ -1,4 +1,4 @@
-"""What this node's machine gives to whose workloads, as its operator has said."""
+"""The operator decides what this node's machine gives to whose workloads."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -10,7 +10,10 @@ from veil.wire.needs import MachineNeeds
 
 
 class Grants:
-    """``owns``: whether a workload's namespace is the operator's own; ``paths`` are those that workloads may mount."""
+    """Applies the operator's consent.
+
+    ``owns`` tells whether a workload's namespace is the operator's own; ``paths`` are those that workloads may mount.
+    """
 
     def __init__(self, consent: Consent, *, paths: tuple[Path, ...], nfs: NfsMounts, owns: Callable[[ObjectId], bool]) -> None:
         self._consent = consent

@@ -1,4 +1,4 @@
-"""Whether Instances of other operators' namespaces could be given their images again, as this node's operator has set it."""
+"""The node checks whether its settings would give Instances of other operators' namespaces their images again."""
 
 import asyncio
 from collections.abc import Iterable
@@ -16,7 +16,10 @@ LOOK_S = 60.0
 
 
 class ImagesGiven:
-    """The operator's logins and the registries in its private networks are for its own namespaces, unless it shares them."""
+    """Checks the condition ImagesGiven.
+
+    The operator's logins and the registries in its private networks are for its own namespaces, unless it shares them.
+    """
 
     def __init__(self, standing: InstanceWarnings, registries: Registries, clock: Clock) -> None:
         self._standing = standing

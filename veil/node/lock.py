@@ -1,4 +1,4 @@
-"""One directory, one node: a lock that the kernel gives back when its process ends, however it ends."""
+"""One directory has one node, by a lock that the kernel gives back when its process ends, however it ends."""
 
 import fcntl
 import os

@@ -1,4 +1,4 @@
-"""How a node writes its log: as text or JSON, and never a flood.
+"""A node writes its log as text or JSON, and never as a flood.
 
 The same text is written once a second at most, and ever more rarely while it keeps coming. Of warnings and errors one place in
 the code has BURST lines at once and one a second after that. The next line of that place says how many were left out.
@@ -27,7 +27,7 @@ REMEMBERED = 1024
 
 
 def begin(level: str, form: str) -> None:
-    """Write this process's log to standard error. ``form``: ``text`` or ``json``."""
+    """Writes this process's log to standard error. ``form``: ``text`` or ``json``."""
     handler = logging.StreamHandler()
     handler.setFormatter(Json() if form == "json" else Lines(TEXT))
     handler.addFilter(Sparing())
@@ -35,7 +35,7 @@ def begin(level: str, form: str) -> None:
 
 
 class Json(logging.Formatter):
-    """One object a line."""
+    """Formats each record as one JSON object on one line."""
 
     def format(self, record: logging.LogRecord) -> str:
         fields = {
@@ -52,7 +52,7 @@ class Json(logging.Formatter):
 
 
 class _Text:
-    """One text of one logger."""
+    """Paces one text of one logger."""
 
     def __init__(self) -> None:
         self.shown_s = self.seen_s = float("-inf")
@@ -71,7 +71,7 @@ class _Text:
 
 
 class _Place:
-    """One statement that logs."""
+    """Paces one statement that logs."""
 
     def __init__(self, now_s: float) -> None:
         self.lines = float(BURST)

@@ -1,4 +1,4 @@
-"""Which container runtime the settings ask for, and how its containers get a network."""
+"""The settings say which container runtime a node uses, and how its containers get a network."""
 
 import asyncio
 from collections.abc import Callable, Iterable
@@ -33,14 +33,14 @@ WEIGHT_LEAST_PERCENT = 25
 
 
 def make_classes(settings: NodeSettings) -> RuntimeClasses:
-    """The runtime classes that this node offers. Raises ConfigInvalid."""
+    """Returns the runtime classes that this node offers. Raises ConfigInvalid."""
     if settings.runtimes and settings.runtime != "containerd":
         raise ConfigInvalid(f"VEIL_RUNTIMES: the {settings.runtime} runtime has no classes", hint="set VEIL_RUNTIME=containerd")
     return RuntimeClasses(offered_classes(settings.runtimes, settings.runtime_least, settings.directory / "runtimes"))
 
 
 def registries_of(settings: NodeSettings) -> Registries:
-    """What this node's operator gives of registries to workloads."""
+    """Returns what this node's operator gives of registries to workloads."""
     return Registries(
         logins=settings.registry_credentials,
         shared=settings.registry_credentials_shared == "yes",
@@ -49,7 +49,7 @@ def registries_of(settings: NodeSettings) -> Registries:
 
 
 def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *, for_containers: bool = True) -> Runtime:
-    """The driver, not started yet. One that is not ``for_containers`` makes none."""
+    """Returns the driver, not started yet. One that is not ``for_containers`` makes none."""
     if settings.runtime == "process":
         return ProcessRuntime(settings.directory / "processes")
     if settings.runtime == "docker":
@@ -77,7 +77,7 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
 
 
 async def leave_room(settings: NodeSettings, own_bytes: int, promised_milli: int) -> None:
-    """Let all containers together have what the node does not use itself, and as much weight as was promised to them."""
+    """Lets all containers together have what the node does not use itself, and as much weight as was promised to them."""
     if settings.runtime == "containerd":
         together = _together(settings, own_bytes)
         weight_percent = weight_of(promised_milli, measure_machine(settings.directory).cpu_milli)
@@ -85,7 +85,8 @@ async def leave_room(settings: NodeSettings, own_bytes: int, promised_milli: int
 
 
 def weight_of(promised_milli: int, machine_milli: int) -> int:
-    """Of all containers, in hundredths of another program's: as much as they were promised of the machine's processors. Pure.
+    """Returns the weight of all containers, in hundredths of another program's: as much as they were promised of the machine's
+    processors. Pure.
 
     Else a hundred small ones keep the machine's owner waiting. They are not kept waiting for long either.
     """
@@ -108,7 +109,7 @@ def _together(settings: NodeSettings, own_bytes: int = 0) -> SharedLimits:
 
 
 def most_given(settings: NodeSettings) -> Figures:
-    """What the operator gives at the most; 0 for no word of it."""
+    """Returns what the operator gives at the most; 0 for no word of it."""
     return Figures(
         cpu_milli=settings.capacity_cpus * 1000,
         memory_bytes=settings.capacity_memory_gib << 30,
@@ -118,19 +119,24 @@ def most_given(settings: NodeSettings) -> Figures:
 
 
 def daemon_socket(settings: NodeSettings) -> Path | None:
-    """Where the runtime's daemon listens, if it has one."""
+    """Returns where the runtime's daemon listens, if it has one."""
     return {"containerd": settings.containerd_socket, "docker": settings.docker_socket}.get(settings.runtime)
 
 
 def make_image_store(settings: NodeSettings) -> Runtime:
-    """The same for images alone, beside a node that runs: it sees no containers, whose output two drivers would write twice."""
+    """Returns a driver for images alone, beside a node that runs: it sees no containers, whose output two drivers would write
+    twice.
+    """
     if settings.runtime != "docker":
         return make_runtime(settings, for_containers=False)
     return DockerRuntime(settings.docker_socket, docker_files(settings.directory), namespace=f"veil-{settings.name}-images")
 
 
 def make_services(settings: NodeSettings, on_told: Callable[[], None]) -> Running | None:
-    """What serves Instances; None where they are not on links of the node's. It lives below their cgroup, and ends with them."""
+    """Returns what serves Instances; None where they are not on links of the node's.
+
+    It lives below their cgroup, and ends with them.
+    """
     if settings.runtime != "containerd":
         return None
     address, cgroup = str(gateway_of(settings.network_subnet)), f"{settings.cgroup_parent}/services"
@@ -138,7 +144,10 @@ def make_services(settings: NodeSettings, on_told: Callable[[], None]) -> Runnin
 
 
 def make_networks(settings: NodeSettings, services: Running | None = None) -> Networks | RuntimeNetworks | None:
-    """None for a runtime whose containers have the machine's network. The Docker API takes no namespace: it makes its own."""
+    """Returns what gives containers their networks; None for a runtime whose containers have the machine's.
+
+    The Docker API takes no namespace: it makes its own.
+    """
     if settings.runtime == "process":
         return None
     if settings.runtime == "docker":

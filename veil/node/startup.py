@@ -1,4 +1,4 @@
-"""Waiting for what is away when a node starts: it outlives its chain and its runtime, and need not start after them."""
+"""A node that starts waits for what is away: it outlives its chain and its runtime, and need not start after them."""
 
 import asyncio
 import logging
@@ -16,7 +16,7 @@ SAY_AGAIN_S = 30.0
 
 
 async def until_available(start: Callable[[], Coroutine[Any, Any, None]], stop: asyncio.Event) -> bool:
-    """Begin with ``start`` until it does not raise that something is away. False when ``stop`` was set meanwhile."""
+    """Calls ``start`` until it does not raise that something is away. Returns False if ``stop`` was set meanwhile."""
     starting = asyncio.create_task(_start_again(start))
     stopping = asyncio.create_task(stop.wait())
     try:

@@ -1,4 +1,4 @@
-"""What waits in the registry's timelock, asked of the chain when somebody wants to know."""
+"""The node asks the chain what waits in the registry's timelock when a user wants to know."""
 
 import asyncio
 
@@ -16,7 +16,7 @@ KEPT_S = 30.0
 
 
 class TimelockQueue:
-    """Implements :class:`veil.api.timelock_queue.ScheduleSource`."""
+    """Lists the scheduled changes. Implements :class:`veil.api.timelock_queue.ScheduleSource`."""
 
     def __init__(self, chain: RegistryChain, projection: Projection, clock: Clock) -> None:
         self._chain = chain

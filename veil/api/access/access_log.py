@@ -1,4 +1,4 @@
-"""What requests are noted in the access log: those that change something, open a way into a container, or are refused."""
+"""The access log notes requests that change something, open a way into a container, or are refused."""
 
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
@@ -15,7 +15,7 @@ _ASKED_AGAIN = ("drain", "evict", "eviction")
 
 
 def noting(log: AccessLog, caller: Caller, *, by_socket: bool) -> Middleware:
-    """Around what lets callers in, so that it hears of refusals, too."""
+    """Returns a middleware that notes requests in ``log``. It goes around authentication, so that it sees refusals, too."""
 
     @web.middleware
     async def note(request: web.Request, handler: Handler) -> web.StreamResponse:

@@ -1,4 +1,4 @@
-"""Who may talk to the API: over TLS whoever has the node's bearer token, over a unix socket whoever may open it."""
+"""The API admits callers over TLS by the node's bearer token, and over a unix socket by the socket's permissions."""
 
 import hmac
 import os
@@ -24,7 +24,7 @@ OPEN_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
 
 
 def ensure_token(path: Path) -> Secret:
-    """The node's bearer token; made when there is none, readable by its owner only. Raises ConfigInvalid."""
+    """Returns the node's bearer token, and makes one if there is none, readable by its owner only. Raises ConfigInvalid."""
     try:
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     except FileExistsError:
@@ -39,7 +39,7 @@ def ensure_token(path: Path) -> Secret:
 
 
 def bearer(token: Secret) -> Middleware:
-    """Lets nobody in without ``token``."""
+    """Returns a middleware that refuses requests without ``token``, except for OPEN_PATHS."""
     expected = b"Bearer " + token.reveal()
 
     @web.middleware
@@ -55,7 +55,7 @@ def bearer(token: Secret) -> Middleware:
 
 
 def rules(caller: Caller, asked: Obj) -> Obj:
-    """The answer to a SelfSubjectRulesReview: the same in every namespace, as far as this node knows."""
+    """Returns the answer to a SelfSubjectRulesReview: the same in every namespace, as far as this node knows."""
     found = []
     for kind in KINDS:
         for entry in entries_of(kind):
@@ -82,7 +82,7 @@ def myself(caller: Caller) -> Obj:
 
 
 def review(caller: Caller, asked: Obj) -> Obj:
-    """The answer to a SelfSubjectAccessReview."""
+    """Returns the answer to a SelfSubjectAccessReview."""
     spec = asked.get("spec") or {}
     wanted = spec.get("resourceAttributes") or {}
     group, plural, verb = wanted.get("group", ""), wanted.get("resource", ""), wanted.get("verb", "")

@@ -1,4 +1,4 @@
-"""Accounts that may look into a node, by the registry's word, and do nothing there.
+"""Guests are accounts that the registry lets look into a node, and do nothing there.
 
 They see what everybody can read on the chain, and what they have the right to view. Of the node itself they see no more than
 other members do.
@@ -30,7 +30,10 @@ class Guest(Caller):
 
 @web.middleware
 async def looking_only(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """What viewers read. A draft of the policy changes nothing: the registry says whether the account may send it."""
+    """Refuses everything but what viewers read.
+
+    A draft of the policy changes nothing: the registry says whether the account may send it.
+    """
     resource = request.match_info.route.resource
     content = ROUTES.get(resource.canonical) if resource is not None else None
     if content is not None and not reads((Party.VIEWER,), content):
@@ -41,13 +44,13 @@ async def looking_only(request: web.Request, handler: Handler) -> web.StreamResp
 
 
 def check_no_guest(caller: Caller, what: str) -> None:
-    """Raises Forbidden."""
+    """Raises Forbidden if ``caller`` is a guest."""
     if isinstance(caller, Guest):
         raise Forbidden(f"{what} is for the node's own people", hint=HINT)
 
 
 def as_seen(caller: Caller, obj: Obj) -> Obj:
-    """A Node without what it says of its own troubles."""
+    """Returns ``obj`` as ``caller`` sees it: a guest gets a Node without what it says of its own troubles."""
     if not isinstance(caller, Guest) or obj["kind"] != "Node":
         return obj
     status = obj.get("status") or {}

@@ -27,7 +27,7 @@ _VIEW_HINTS = {
 
 
 def check_create(caller: Caller, kind: Kind) -> None:
-    """Raises Rejected (405), Forbidden."""
+    """Raises Rejected (405) or Forbidden unless ``caller`` may create objects of ``kind``."""
     if kind.needless or (kind.controllers_note and caller.controllers):
         return
     _writable(kind)
@@ -43,7 +43,7 @@ def check_create(caller: Caller, kind: Kind) -> None:
 
 
 def check_delete(caller: Caller, kind: Kind) -> None:
-    """Raises Rejected (405), Forbidden."""
+    """Raises Rejected (405) or Forbidden unless ``caller`` may delete objects of ``kind``."""
     if kind.restarts:
         check_asks(caller, "restart")
     if kind.restarts or kind.needless:
@@ -61,7 +61,7 @@ def check_delete(caller: Caller, kind: Kind) -> None:
 
 
 def check_update(caller: Caller, kind: Kind, *, status: bool) -> None:
-    """Raises Rejected (405), Forbidden."""
+    """Raises Rejected (405) or Forbidden unless ``caller`` may update objects of ``kind``, or their ``status``."""
     if kind.needless or (kind.cordons and not status and not caller.controllers):
         return
     _writable(kind)
@@ -97,7 +97,10 @@ def check_cordon(before: Obj, after: Obj) -> None:
 
 
 def check_asks(caller: Caller, subresource: str) -> None:
-    """Raises Forbidden. Guests ask for what viewers read, controllers for nothing that only people need."""
+    """Raises Forbidden unless ``caller`` may ask for ``subresource``.
+
+    Guests ask for what viewers read, controllers for nothing that only people need.
+    """
     content = SUBRESOURCES[subresource]
     if not reads((Party.VIEWER,), content):
         check_no_guest(caller, subresource)
@@ -106,7 +109,7 @@ def check_asks(caller: Caller, subresource: str) -> None:
 
 
 def allowed(caller: Caller, kind: Kind, verb: str, subresource: str) -> bool:
-    """The answer to a SelfSubjectAccessReview."""
+    """True if ``caller`` may use ``verb`` on ``kind``; a SelfSubjectAccessReview gets this answer."""
     if kind == POD and verb in ("create", "update", "patch") and not subresource:
         kind = BARE_POD
     checks = {"create": check_create, "delete": check_delete, "deletecollection": check_delete}

@@ -1,4 +1,4 @@
-"""The certificates of a node's API: a CA of its own, and a server certificate that it renews by itself.
+"""A node's API has a CA of its own, and a server certificate that the node renews by itself.
 
 The CA goes into the kubeconfig; nothing outside trusts it. Keys are ECDSA P-256, files readable by their owner only.
 """
@@ -27,7 +27,7 @@ CLOCK_SKEW = timedelta(hours=1)
 
 @dataclass(frozen=True, slots=True)
 class ApiCertificates:
-    """Paths of the PEM files. ``ca`` is public and belongs into the kubeconfig."""
+    """Holds the paths of the PEM files. ``ca`` is public and belongs into the kubeconfig."""
 
     ca: Path
     certificate: Path
@@ -39,7 +39,10 @@ class ApiCertificates:
 
 
 def ensure_certificates(directory: Path, hosts: Sequence[str], clock: Clock) -> ApiCertificates:
-    """The certificates in ``directory``; what is missing, ends soon or is for other hosts is made. Raises ConfigInvalid."""
+    """Returns the certificates in ``directory``, and makes what is missing, ends soon or is for other hosts.
+
+    Raises ConfigInvalid.
+    """
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
     now = datetime.fromtimestamp(clock.now_s(), UTC)
     files = ApiCertificates(directory / "ca.crt", directory / "server.crt", directory / "server.key")
@@ -57,7 +60,7 @@ def ensure_certificates(directory: Path, hosts: Sequence[str], clock: Clock) -> 
 
 
 def server_context(files: ApiCertificates) -> ssl.SSLContext:
-    """For listening: TLS 1.2 or newer."""
+    """Returns a context for listening with TLS 1.2 or newer."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(files.certificate, files.key)

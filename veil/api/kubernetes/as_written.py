@@ -1,4 +1,4 @@
-"""Lists as their author wrote them, where they mean the same as those that are anchored.
+"""The API shows lists as their author wrote them, where they mean the same as those that are anchored.
 
 `kubectl apply` compares lists of kinds that it does not know as a whole. What is anchored has quantities in their shortest form
 and no defaults inside of lists, so that it would call each apply a change. It keeps what was applied last in an annotation: that
@@ -19,7 +19,10 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 def as_written(obj: Obj) -> Obj:
-    """``obj``, of one of our kinds and with all that this node may read of it."""
+    """Returns ``obj`` with its lists as they were last applied.
+
+    It must be of one of Veil's kinds, with all that this node may read of it.
+    """
     text = (obj["metadata"].get("annotations") or {}).get(LAST_APPLIED)
     if not text or not obj.get("spec"):
         return obj

@@ -1,4 +1,4 @@
-"""Nodes seen as Kubernetes Nodes, so that `kubectl get nodes`, `kubectl cordon` and tools that know only those work.
+"""The API shows Nodes as Kubernetes Nodes, so that `kubectl get nodes`, `kubectl cordon` and tools that know only those work.
 
 A view: nothing is stored. What a node can hold is known to nobody but itself, so there is no capacity in it.
 """
@@ -9,7 +9,7 @@ _KEPT = ("name", "uid", "creationTimestamp", "labels", "annotations", "resourceV
 
 
 def core_node(node: Obj) -> Obj:
-    """The ``v1`` Node that shows ``node``."""
+    """Returns the ``v1`` Node that shows ``node``."""
     status, spec = node.get("status") or {}, node.get("spec") or {}
     ready, reason = _ready(status)
     conditions = [item for item in status.get("conditions") or [] if item["type"] != "Ready"]

@@ -1,6 +1,7 @@
-"""What containers and ports have without saying so, as far as Kubernetes' tools read it: `kubectl describe` prints what it
-finds, and takes nothing for 0. What is stored has no defaults inside lists (:mod:`veil.objects.canonical`), and drops them
-when they come back.
+"""The API fills in the defaults of containers and ports, as far as Kubernetes' tools read them: `kubectl describe` prints what it
+finds, and takes nothing for 0.
+
+What is stored has no defaults inside lists (:mod:`veil.objects.canonical`), and drops them when they come back.
 """
 
 from functools import cache
@@ -14,8 +15,11 @@ _PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
 
 
 def with_defaults(obj: Obj) -> Obj:
-    """``obj`` with its pods' containers filled in: a Pod, or what has a template of pods; or with a Service's ports and its
-    address. It is not changed itself."""
+    """Returns ``obj`` with the defaults of its containers (a Pod, or what has a template of pods), or with a Service's ports and
+    address.
+
+    It is not changed itself.
+    """
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         return obj

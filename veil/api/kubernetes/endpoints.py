@@ -1,4 +1,4 @@
-"""Which pods are behind a Service: Kubernetes' Endpoints and EndpointSlices, made of Services and Instances.
+"""Kubernetes' Endpoints and EndpointSlices show which pods are behind a Service; they are made of Services and Instances.
 
 Each address is one by which Instances on this node reach that replica, at the Service's own ports. A watch of either reports
 changes of the Service alone: clients that need to know who is ready watch pods.
@@ -18,7 +18,7 @@ SERVICE_NAME = "kubernetes.io/service-name"
 
 
 def endpoints(service: Obj, store: ObjectStore) -> Obj:
-    """The ready pods behind ``service``, and those that are not ready."""
+    """Returns the Endpoints of ``service``: the ready pods behind it, and those that are not ready."""
     behind = _listed(service, store)
     found: dict[bool, list[Obj]] = {True: [], False: []}
     for address, instance in _replicas(service, behind, store):
@@ -31,7 +31,7 @@ def endpoints(service: Obj, store: ObjectStore) -> Obj:
 
 
 def endpoint_slice(service: Obj, store: ObjectStore) -> Obj:
-    """The same in the newer form: one for each Service."""
+    """Returns the pods behind ``service`` in the newer form, as one EndpointSlice."""
     behind, metadata = _listed(service, store), _metadata(service, "EndpointSlice")
     places = [
         {

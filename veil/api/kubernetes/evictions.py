@@ -1,4 +1,4 @@
-"""What `kubectl drain` asks for: that a pod leaves its node.
+"""`kubectl drain` asks by evictions that pods leave their node.
 
 It lists the node's pods first, and calls the node drained where there are none. A node shows the pods of namespaces whose home
 node it is: to who asks for those on itself it names the others, too, and it sends away who wants to drain another node.
@@ -38,7 +38,8 @@ class PodEvictions:
         self._leaving: dict[tuple[str, str], tuple[str, float]] = {}
 
     def also_there(self, fields: str, command: str, shown: list[Obj]) -> list[Obj]:
-        """Pods that are to leave this node with a drain, besides those that are ``shown``, for who selects by ``fields``.
+        """Returns the pods that are to leave this node with a drain, besides those ``shown``, for a client that selects by
+        ``fields``.
 
         Raises Forbidden for who drains another node: what runs there is not known here.
         """
@@ -56,7 +57,7 @@ class PodEvictions:
         return [_pod(one, node) for one in self._drainer.leaving() if (one["namespace"], one["name"]) not in known]
 
     def ask(self, namespace: str, name: str, instance: Obj | None) -> None:
-        """``instance`` is None for one that this node does not show.
+        """Answers one eviction, and goes on with the drain. ``instance`` is None for one that this node does not show.
 
         Always raises: Rejected with 429 while something is left, and with 404 at the end; Forbidden for another node, Conflict
         for one that is not cordoned.

@@ -1,4 +1,4 @@
-"""OpenAPI documents made from the JSON Schemas of the kinds: `kubectl explain` and field validation read them.
+"""OpenAPI documents are made from the JSON Schemas of the kinds: `kubectl explain` and field validation read them.
 
 OpenAPI 3.0 knows less than JSON Schema 2020-12: ``const`` becomes ``enum``, a list of types its first one (or
 Kubernetes' int-or-string). OpenAPI v2 is an empty protobuf document: with it old kubectl skips its own validation, and the
@@ -68,12 +68,12 @@ _OPTIONS = ("dryRun", "fieldManager", "fieldValidation")
 
 @cache
 def own_documents() -> dict[str, bytes]:
-    """Of everything that Veil serves. Made when somebody first asks."""
+    """Returns the documents of everything that Veil serves. They are made at the first request."""
     return documents({kind: schema(kind) for kind in SCHEMA_KINDS})
 
 
 def documents(schemas: Mapping[str, Obj], kinds: tuple[Kind, ...] = KINDS) -> dict[str, bytes]:
-    """Every document by its path below ``/openapi/v3``, as JSON text; "" is the index."""
+    """Returns every document by its path below ``/openapi/v3``, as JSON text; "" is the index."""
     versions: dict[str, list[Kind]] = {}
     for kind in kinds:
         versions.setdefault(kind.resource.prefix, []).append(kind)
@@ -106,7 +106,7 @@ def _name(kind: Kind) -> str:
 
 
 def definition(kind: Kind, schemas: Mapping[str, Obj]) -> Obj:
-    """The OpenAPI schema of one kind, with Kubernetes' own metadata in place of ours."""
+    """Returns the OpenAPI schema of one kind, with Kubernetes' own metadata in place of ours."""
     form = None if kind.stored == "Namespace" else form_of(kind.resource.api_version, kind.resource.kind)
     schema = form.schema() if form else schemas.get(kind.schema_name, {}) if kind.resource.group else {}
     body = _convert(schema, 0)

@@ -1,4 +1,4 @@
-"""By which names a pod is found: that of its Instance, and the one by which its programs know themselves.
+"""A pod is found by the name of its Instance, and by the name that its programs know themselves by.
 
 Replicas of a StatefulSet have a number, as db-0. A Pod that nobody owns has its own name, as web.
 """
@@ -9,7 +9,7 @@ from veil.types import Obj
 
 
 def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
-    """The Instance whose programs know themselves by ``name``, the newest."""
+    """Returns the newest Instance whose programs know themselves by ``name``."""
     workload, replica = store.find("Workload", namespace, name), "0"
     if workload is None or not is_bare(workload["spec"]):
         before, _, replica = name.rpartition("-")
@@ -22,13 +22,13 @@ def called(store: ObjectStore, namespace: str, name: str) -> Obj | None:
 
 
 def possible(instance: Obj) -> tuple[str, str]:
-    """The names that it may have besides that of its Instance."""
+    """Returns the names that a pod may have besides that of its Instance."""
     spec = instance["spec"]
     return f"{spec['workload']}-{spec['replica']}", str(spec["workload"])
 
 
 def others(store: ObjectStore, instance: Obj) -> list[str]:
-    """Those by which :func:`called` finds it."""
+    """Returns the names by which :func:`called` finds ``instance``."""
     metadata = instance["metadata"]
     found = {name: called(store, metadata["namespace"], name) for name in possible(instance)}
     return [name for name, one in found.items() if one is not None and one["metadata"]["name"] == metadata["name"]]

@@ -1,4 +1,4 @@
-"""Instances seen as Kubernetes Pods, so that `kubectl get pods`, `kubectl logs` and tools that know only Pods work.
+"""The API shows Instances as Kubernetes Pods, so that `kubectl get pods`, `kubectl logs` and tools that know only Pods work.
 
 A view: nothing is stored, nothing can be written. Fields named ``veil…`` in the status feed the printed columns.
 """
@@ -34,7 +34,7 @@ _PHASES = {"Pending": "Pending", "Creating": "Pending", "Running": "Running", "S
 
 
 def pod(instance: Obj, workload: Obj | None) -> Obj:
-    """The Pod that shows ``instance``; its containers come from the workload, where this node knows them."""
+    """Returns the Pod that shows ``instance``; its containers come from the workload, where this node knows them."""
     status: Obj = instance.get("status") or {}
     template: Obj = ((workload or {}).get("spec") or {}).get("template") or {}
     containers, inits = (
@@ -73,7 +73,7 @@ def pod(instance: Obj, workload: Obj | None) -> Obj:
 
 
 def identity(instance: Obj) -> str:
-    """The uid of its pod: another one each time that the Instance has begun anew."""
+    """Returns the uid of the Instance's pod, which changes each time that the Instance has begun anew."""
     metadata = instance["metadata"]
     begun = (metadata.get("annotations") or {}).get(BEGUN_ANEW)
     return str(uuid.uuid5(uuid.NAMESPACE_OID, f"{metadata['uid']}/{begun}")) if begun else str(metadata.get("uid", ""))

@@ -1,4 +1,5 @@
-"""The few Kubernetes protobuf bodies that kubectl sends although it takes JSON: what it creates, access reviews, options.
+"""This module decodes the few protobuf bodies that kubectl sends although it takes JSON: what it creates, access reviews,
+options.
 
 Only the fields that Veil reads are decoded, by hand: the messages are frozen (``generated.proto`` of k8s.io/api), and these
 small tables are less to keep than a code generator and its output. Replies are JSON.
@@ -148,7 +149,7 @@ _ENVELOPE: Fields = {1: ("type", {1: ("apiVersion", str), 2: ("kind", str)}), 2:
 
 
 def decode(data: bytes) -> Obj:
-    """The object in its JSON form. Raises InvalidInput for what is malformed or not one of these kinds."""
+    """Returns the object in its JSON form. Raises InvalidInput for what is malformed or not one of these kinds."""
     if not data.startswith(MAGIC):
         raise InvalidInput("the body is not Kubernetes protobuf", hint="send application/json")
     envelope = _message(data[len(MAGIC) :], _ENVELOPE)

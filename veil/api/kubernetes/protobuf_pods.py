@@ -1,4 +1,5 @@
-"""The protobuf messages of pods, as far as a Workload has what they say: `kubectl create job --from` sends whole templates.
+"""These tables describe the protobuf messages of pods, as far as a Workload has what they say: `kubectl create job --from` sends
+whole templates.
 
 The numbers are those of k8s.io/api/core/v1/generated.proto. A field that is not here is refused, so that nothing of a template
 gets lost on the way.

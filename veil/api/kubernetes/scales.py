@@ -1,4 +1,4 @@
-"""The subresource ``scale`` of a Workload: how many replicas, in the form in which Kubernetes' tools read and change that."""
+"""The subresource ``scale`` shows a Workload's number of replicas in the form in which Kubernetes' tools read and change it."""
 
 from veil.errors import InvalidInput
 from veil.rollout.names import LABEL_WORKLOAD
@@ -8,7 +8,7 @@ API_VERSION = "autoscaling/v1"
 
 
 def scale_of(workload: Obj) -> Obj:
-    """What `kubectl scale` and autoscalers see of ``workload``."""
+    """Returns what `kubectl scale` and autoscalers see of ``workload``."""
     metadata, status = workload["metadata"], workload.get("status") or {}
     shown = ("name", "namespace", "uid", "resourceVersion", "creationTimestamp")
     return {
@@ -21,7 +21,7 @@ def scale_of(workload: Obj) -> Obj:
 
 
 def change_of(scale: Obj) -> Obj:
-    """The merge patch of the workload that a written ``scale`` stands for. Raises InvalidInput."""
+    """Returns the merge patch of the workload that a written ``scale`` stands for. Raises InvalidInput."""
     spec, metadata = scale.get("spec"), scale.get("metadata")
     replicas = spec.get("replicas", 0) if isinstance(spec, dict) else None
     if isinstance(replicas, bool) or not isinstance(replicas, int):

@@ -1,4 +1,4 @@
-"""Objects as tables (``Accept: application/json;as=Table``): what kubectl prints comes from here.
+"""The API renders objects as the tables that kubectl prints (``Accept: application/json;as=Table``).
 
 https://kubernetes.io/docs/reference/using-api/api-concepts/#receiving-resources-as-tables
 """
@@ -17,7 +17,7 @@ COMMIT_CHARS = 7
 
 
 def table(kind: Kind, objects: Sequence[Obj], metadata: Obj, *, now_s: float, include: str = "Metadata") -> Obj:
-    """A Table of ``objects``. ``include`` (None, Metadata, Object) is what each row carries besides its cells."""
+    """Returns a Table of ``objects``. ``include`` (None, Metadata, Object) is what each row carries besides its cells."""
     columns = (_NAME, *kind.columns)
     return {
         "kind": "Table",
@@ -47,7 +47,7 @@ def _carried(obj: Obj, include: str) -> Obj:
 
 
 def cell(obj: Obj, column: Column, now_s: float) -> Any:
-    """The value of one column, as it is printed."""
+    """Returns the value of one column, as it is printed."""
     form, _, path = column.path.rpartition(":")
     if form in ("condition", "reason"):
         return _condition(obj, path).get("status" if form == "condition" else "reason", "Unknown" if form == "condition" else "")
@@ -105,7 +105,7 @@ def _condition(obj: Obj, kind: str) -> Obj:
 
 
 def shorten(text: str) -> str:
-    """An identifier by its first and last characters."""
+    """Shortens an identifier to its first and last characters."""
     return text if len(text) <= _SHORT_CHARS else f"{text[:8]}…{text[-8:]}"
 
 
@@ -118,7 +118,7 @@ def _seconds(timestamp: str, otherwise: float) -> float:
 
 
 def age(timestamp: str, now_s: float) -> str:
-    """How long ago, in the coarse units that kubectl uses."""
+    """Returns how long ago ``timestamp`` was, in the coarse units that kubectl uses."""
     then = _seconds(timestamp, float("nan"))
     if then != then:
         return "<invalid>"

@@ -1,4 +1,4 @@
-"""What Instances use, in the form of Kubernetes' metrics API: `veil top` and `kubectl top pods` read it.
+"""The API shows what Instances use in the form of Kubernetes' metrics API: `veil top` and `kubectl top pods` read it.
 
 https://github.com/kubernetes/metrics: PodMetrics of ``metrics.k8s.io/v1beta1``. There are no NodeMetrics: what a node has in use
 is nobody else's business.
@@ -18,19 +18,19 @@ WINDOW = "1s"
 
 
 class UseSource(Protocol):
-    """Implemented by :class:`veil.node.peers.use.MeshUse`."""
+    """Measures what Instances use. Implemented by :class:`veil.node.peers.use.MeshUse`."""
 
     async def used(self, instances: Sequence[Obj]) -> Mapping[tuple[str, str], InstanceUse]:
-        """By namespace and name; of what does not run, or cannot be asked, there is nothing."""
+        """Returns the use by namespace and name, without Instances that do not run or cannot be asked."""
         ...
 
     def is_own(self, instance: Obj) -> bool:
-        """Whether it belongs to the operator of the node that is asked."""
+        """True if the Instance belongs to the operator of the node that is asked."""
         ...
 
 
 def documents(groups: Obj) -> dict[str, Obj]:
-    """What discovery says besides; ``groups`` is the APIGroupList."""
+    """Returns the discovery documents that the metrics API adds; ``groups`` is the APIGroupList."""
     served = {"groupVersion": f"{GROUP}/{VERSION}", "version": VERSION}
     group = {"name": GROUP, "versions": [served], "preferredVersion": served}
     pods = {"name": "pods", "singularName": "", "namespaced": True, "kind": "PodMetrics", "verbs": ["get", "list"]}
@@ -42,7 +42,7 @@ def documents(groups: Obj) -> dict[str, Obj]:
 
 
 async def pod_metrics(source: UseSource, instances: Sequence[Obj], *, name: str, now_s: float) -> Obj:
-    """A list; with ``name`` one object. Raises NotFound for one that does not run."""
+    """Returns a PodMetricsList, or with ``name`` one PodMetrics. Raises NotFound for one that does not run."""
     used = await source.used(instances)
     found = [_metrics(one, use, now_s) for one in instances if (use := used.get(_key(one)))]
     if not name:

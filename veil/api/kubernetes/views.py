@@ -1,4 +1,4 @@
-"""From stored objects to served ones and back: Namespaces and Nodes under two groups, Instances as Pods."""
+"""Views turn stored objects into served ones and back: Namespaces and Nodes under two groups, Instances as Pods."""
 
 import msgspec
 
@@ -24,7 +24,10 @@ from veil.types import LABEL_WORKLOAD, Obj
 
 
 def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
-    """``obj`` as ``kind`` shows it to ``caller``. The stored object is not changed. Credentials are for controllers only."""
+    """Returns ``obj`` as ``kind`` shows it to ``caller``.
+
+    The stored object is not changed. Credentials are for controllers only.
+    """
     obj = as_seen(caller, obj)
     if kind == POD:
         of = store.find("Workload", obj["metadata"]["namespace"], str(obj["spec"].get("workload", "")))
@@ -84,7 +87,10 @@ def _runs(cronjob: Obj, store: ObjectStore) -> list[Obj]:
 
 
 def stored(kind: Kind, obj: Obj) -> Obj:
-    """A body sent to ``kind`` in the form in which it is validated and kept. Raises InvalidInput for one of another kind."""
+    """Returns a body sent to ``kind`` in the form in which it is validated and kept.
+
+    Raises InvalidInput for one of another kind.
+    """
     if kind.stored == "GitSource":
         return _without_copies(obj)
     wanted = (kind.resource.api_version, kind.resource.kind)
@@ -98,7 +104,7 @@ def stored(kind: Kind, obj: Obj) -> Obj:
 
 
 def is_shown(kind: Kind, obj: Obj) -> bool:
-    """Whether a stored object is one of ``kind``: several kinds share the Workloads out."""
+    """True if a stored object is one of ``kind``: several kinds share the Workloads out."""
     if kind.resource == REPLICASETS:
         return deployments.holds(obj["spec"]["workload"])
     if kind.resource == CONTROLLERREVISIONS:
@@ -108,7 +114,7 @@ def is_shown(kind: Kind, obj: Obj) -> bool:
 
 
 def also_about(event: Obj, store: ObjectStore) -> list[Obj]:
-    """An event of an Instance as one of its pod and of what owns that: clients look for it there."""
+    """Returns an Instance's event as events of its pod and of what owns that: clients look for it there."""
     about = event["involvedObject"]
     instance = store.find("Instance", about["namespace"], about["name"]) if about.get("kind") == "Instance" else None
     if instance is None:
@@ -125,12 +131,12 @@ def also_about(event: Obj, store: ObjectStore) -> list[Obj]:
 
 
 def identity_of(kind: Kind, obj: Obj) -> str:
-    """Its uid, as it is served."""
+    """Returns the object's uid, as it is served."""
     return identity(obj) if kind.resource == PODS else str(obj["metadata"].get("uid", ""))
 
 
 def written_as(kind: Kind) -> KubernetesForm | None:
-    """The form in which clients of ``kind`` write; None where that is the stored one."""
+    """Returns the form in which clients of ``kind`` write; None where that is the stored one."""
     return form_of(kind.resource.api_version, kind.resource.kind)
 
 

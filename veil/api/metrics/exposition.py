@@ -1,4 +1,4 @@
-"""What monitoring reads of a node, in Prometheus' form: what its objects say as figures, and what the node counts.
+"""Monitoring reads a node in Prometheus' form: what its objects say as figures, and what the node counts.
 
 As in every status, there is nothing of anybody's capacity or demand in it. None of it is told by member (:mod:`veil.metrics`).
 What containers use is told of the operator's own Instances alone, wherever they run.
@@ -34,7 +34,10 @@ _STATES = {"True": 1, "False": 0}
 
 
 class Metrics(Collector):
-    """``lacks``: what keeps the node from its work. ``pids``: the node's other processes, by name."""
+    """Collects a node's metrics.
+
+    ``lacks`` returns what keeps the node from its work. ``pids``: the node's other processes, by name.
+    """
 
     def __init__(
         self,
@@ -53,7 +56,7 @@ class Metrics(Collector):
         ProcessCollector(registry=self._registry)
 
     async def read(self) -> bytes:
-        """:meth:`text` of now: what containers use has to be asked for."""
+        """Asks what containers use, then returns :meth:`text`."""
         own = [one for one in self._store.list("Instance") if self._use is not None and self._use.is_own(one)]
         used: Mapping[tuple[str, str], InstanceUse] = {}
         if own and self._use is not None:
@@ -68,7 +71,7 @@ class Metrics(Collector):
         return generate_latest(self._registry) + generate_latest(metrics.REGISTRY)
 
     def describe(self) -> Iterable[Metric]:
-        """Asked when it is registered, before there is anything to collect."""
+        """Returns nothing: Prometheus asks at registration, before there is anything to collect."""
         return []
 
     def collect(self) -> Iterator[Metric]:

@@ -1,4 +1,6 @@
-"""How long the event loop leaves things waiting: whatever computes for long on it holds up rounds, renewals and answers."""
+"""A metric shows how long the event loop leaves things waiting: whatever computes for long on it holds up rounds, renewals and
+answers.
+"""
 
 import asyncio
 
@@ -8,7 +10,7 @@ PERIOD_S = 1.0
 
 
 async def measure_lag() -> None:
-    """For ever."""
+    """Measures the lag every PERIOD_S, for ever."""
     loop = asyncio.get_running_loop()
     while True:
         due_s = loop.time() + PERIOD_S

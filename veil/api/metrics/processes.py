@@ -1,4 +1,4 @@
-"""What the node's other processes take of the machine. The main one has Prometheus' own metrics."""
+"""These metrics show what the node's other processes take of the machine. The main one has Prometheus' own metrics."""
 
 from collections.abc import Iterator, Mapping
 
@@ -7,7 +7,7 @@ from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, Metri
 
 
 def processes(pids: Mapping[str, int]) -> Iterator[Metric]:
-    """``pids`` by name. One that has ended meanwhile is left out."""
+    """Yields the processor time and the memory of ``pids``, by name. One that has ended meanwhile is left out."""
     cpu = CounterMetricFamily("veil_process_cpu_seconds", "Processor time of a process of the node.", labels=["process"])
     memory = GaugeMetricFamily("veil_process_resident_memory_bytes", "Memory of a process of the node.", labels=["process"])
     for name, pid in sorted(pids.items()):

@@ -22,7 +22,7 @@ _VERBS = {"GET": "get", "POST": "create", "PUT": "update", "PATCH": "patch", "DE
 
 
 def reply(body: Any, code: int = 200, headers: Mapping[str, str] | None = None) -> web.Response:
-    """JSON."""
+    """Returns a response with ``body`` as JSON."""
     data = body if isinstance(body, bytes) else msgspec.json.encode(body)
     return web.Response(body=data, status=code, content_type="application/json", headers=headers)
 
@@ -34,7 +34,7 @@ def not_allowed() -> Rejected:
 
 @web.middleware
 async def as_status(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Errors of the house, and those of the HTTP library, as Status documents."""
+    """Turns Veil's errors, and those of the HTTP library, into Status documents."""
     try:
         return await handler(request)
     except VeilError as error:
@@ -50,7 +50,10 @@ async def as_status(request: web.Request, handler: Handler) -> web.StreamRespons
 
 @web.middleware
 async def timed(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Watches, logs and commands take as long as the client wishes: they are streams, and not counted."""
+    """Measures how long answers take.
+
+    Watches, logs and commands take as long as the client wishes: they are streams, and not counted.
+    """
     began_s = time.monotonic()
     response = await handler(request)
     target, verb = request.get(TARGET), _VERBS.get(request.method)
@@ -63,7 +66,7 @@ async def timed(request: web.Request, handler: Handler) -> web.StreamResponse:
 
 @web.middleware
 async def with_remarks(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """What was remarked while something was written, as warnings beside the answer."""
+    """Adds what was remarked during a write to the answer, as warnings."""
     if request.method == "GET":
         return await handler(request)
     with remarks_heard() as remarks:

@@ -1,4 +1,4 @@
-"""What a container says from now on, spoken with as a command is: for `kubectl attach`."""
+"""`kubectl attach` gets what a container writes from now on, in the form of a command's session."""
 
 from collections.abc import AsyncIterator
 
@@ -11,30 +11,30 @@ from veil.types import LogOptions, Obj
 
 
 async def attach(source: LogSource, instance: Obj, query: Query) -> ExecSession:
-    """Raises InvalidInput: nobody can be heard by a program that was begun without an input."""
+    """Returns a session that follows the container's log. Raises InvalidInput if the client sends input: the program has none."""
     if is_true(query.get("stdin", "")):
         raise InvalidInput("its containers have no input", hint="`kubectl exec -it POD -- sh` is a shell beside them")
     return AttachSession(source.logs(instance, LogOptions(container=query.get("container", ""), follow=True, tail_lines=0)))
 
 
 class AttachSession:
-    """Implements ExecSession. It has ended, with 0, when the container has."""
+    """Implements ExecSession over a log. It has ended, with 0, when the container has."""
 
     def __init__(self, pieces: AsyncIterator[bytes]) -> None:
         self._pieces = pieces
 
     async def write(self, data: bytes) -> None:
-        """There is nobody to read it."""
+        """Drops ``data``: the container has no input."""
 
     async def end_input(self) -> None:
-        """It has none."""
+        """Does nothing: the container has no input."""
 
     async def read(self) -> tuple[int, bytes] | None:
         piece = await anext(self._pieces, None)
         return None if piece is None else (1, piece)
 
     async def resize(self, columns: int, rows: int) -> None:
-        """It has no terminal."""
+        """Does nothing: the container has no terminal."""
 
     async def wait(self) -> int:
         return 0

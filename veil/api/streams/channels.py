@@ -1,4 +1,4 @@
-"""What a command and the person who asked for it say to each other: numbered channels, over a WebSocket or over SPDY.
+"""A command and its client talk on numbered channels, over a WebSocket or over SPDY.
 
 Source: Kubernetes' subprotocols v4 and v5.channel.k8s.io (remotecommand). In a WebSocket each message begins with its channel's
 number; in SPDY each channel is a stream, which its headers name.
@@ -32,13 +32,16 @@ _STREAMS = {"stdin": STDIN, "stdout": STDOUT, "stderr": STDERR, "error": ERROR, 
 
 
 class StreamChannels(Protocol):
-    """One client's."""
+    """Carries the channels of one client."""
 
     @property
     def response(self) -> web.StreamResponse: ...
 
     def hear(self) -> AsyncIterator[tuple[int, bytes | None]]:
-        """Channel and data, until the client goes; None where a channel's input has ended. Raises WireInvalid."""
+        """Yields channel and data until the client goes; the data is None where a channel's input has ended.
+
+        Raises WireInvalid.
+        """
         ...
 
     async def send(self, channel: int, data: bytes) -> None: ...
@@ -47,7 +50,7 @@ class StreamChannels(Protocol):
 
 
 async def open_channels(request: web.Request) -> StreamChannels:
-    """In the way that the client asks for. Raises Rejected, WireInvalid."""
+    """Opens the channels in the way that the client asks for. Raises Rejected, WireInvalid."""
     if spdy_upgrade.is_asked_for(request):
         wanted = {channel for name, channel in _STREAMS.items() if is_true(request.query.get(name, ""))}
         of_terminal = {RESIZE} if is_true(request.query.get("tty", "")) else set()
@@ -85,7 +88,7 @@ class _Messages:
 
 
 class _Streams:
-    """The client opens them; what is for one that it did not want is for nobody."""
+    """Carries channels as SPDY streams, which the client opens; output for one that it did not want is dropped."""
 
     def __init__(self, connection: spdy_upgrade.Upgraded) -> None:
         self.response = connection.response

@@ -1,4 +1,4 @@
-"""Commands in containers, as kubectl speaks with them.
+"""The API runs commands in containers, and speaks about them as kubectl does.
 
 The connection is made before the command is begun, so that an error reaches the person as what it is: on the channel for errors,
 as a Status.
@@ -30,7 +30,7 @@ Query = MultiMapping[str]
 async def respond(
     request: web.Request, begin: Callable[[Query], Awaitable[ExecSession]], closing: asyncio.Event
 ) -> web.StreamResponse:
-    """Speak with what ``begin`` makes of the query until it ends, the client goes, or the server closes. Raises Rejected."""
+    """Speaks with what ``begin`` makes of the query until it ends, the client goes, or the server closes. Raises Rejected."""
     channels = await open_channels(request)
     try:
         session = await begin(request.query)
@@ -52,7 +52,7 @@ async def respond(
 
 
 async def run(source: ExecSource, instance: Obj, query: Query) -> ExecSession:
-    """The command that the query asks for. Raises InvalidInput, and what ``source`` does."""
+    """Starts the command that the query asks for. Raises InvalidInput, and what ``source`` does."""
     command = query.getall("command", [])
     if not command or len(command) > COMMAND_MAX_WORDS:
         raise InvalidInput(f"command: 1 to COMMAND_MAX_WORDS={COMMAND_MAX_WORDS} words", hint="name one after --")

@@ -1,4 +1,4 @@
-"""Connections to ports of an Instance, in the two forms in which clients speak of them.
+"""The API forwards connections to an Instance's ports, in the two forms that clients speak.
 
 kubectl has one connection for all and speaks SPDY on it, since 1.31 inside of a WebSocket: for each of them a stream of data and
 one for what went wrong. Veil's and other clients have channels, named by each message's first byte: two for each port that the
@@ -46,7 +46,7 @@ Send = Callable[[bytes], Awaitable[None]]
 
 
 async def respond(request: web.Request, source: ExecSource, instance: Obj, closing: asyncio.Event) -> web.StreamResponse:
-    """Carry connections until the client goes, or the server closes. Raises Rejected, InvalidInput."""
+    """Carries connections until the client goes, or the server closes. Raises Rejected, InvalidInput."""
     if spdy_upgrade.is_asked_for(request):
         connection = await spdy_upgrade.upgrade(request, STREAMS)
         await _carry(_Streams(connection, source, instance), closing)
@@ -86,7 +86,7 @@ def _ports(request: web.Request) -> list[int]:
 
 
 class _Carried:
-    """One connection: what is for the container waits here until it is taken, in order. None is the end."""
+    """Carries one connection: what is for the container waits here until it is taken, in order. None is the end."""
 
     def __init__(self, send: Send) -> None:
         self._send = send
@@ -95,12 +95,12 @@ class _Carried:
         self._is_over = False
 
     async def give(self, data: bytes | None) -> None:
-        """What comes after the container's end is dropped."""
+        """Queues ``data`` for the container, and drops it after the container's end."""
         if not self._is_over:
             await self._given.put(data)
 
     async def run(self, opening: Awaitable[ExecSession]) -> None:
-        """To the container's end of it. Raises VeilError."""
+        """Carries the connection until the container ends it. Raises VeilError."""
         try:
             session = await opening
         except VeilError:
@@ -129,7 +129,7 @@ class _Carried:
 
 
 class _Channels:
-    """As many connections as ports were named. It ends with the last of them."""
+    """Carries one connection for each port that was named. It ends with the last of them."""
 
     def __init__(self, socket: web.WebSocketResponse, source: ExecSource, instance: Obj, ports: list[int]) -> None:
         self._socket = socket
@@ -179,7 +179,7 @@ class _Channels:
 
 
 class _Pipe(Protocol):
-    """What carries frames: iterating gives what the client sends, until it goes."""
+    """Carries frames: iterating gives what the client sends, until it goes."""
 
     def __aiter__(self) -> AsyncIterator[bytes]: ...
 
@@ -187,7 +187,7 @@ class _Pipe(Protocol):
 
 
 class _Messages:
-    """Implements _Pipe."""
+    """Implements _Pipe over a WebSocket."""
 
     def __init__(self, socket: web.WebSocketResponse) -> None:
         self._socket = socket
@@ -203,7 +203,7 @@ class _Messages:
 
 
 class _Streams:
-    """As many connections as the client opens. Each has two streams with one ``requestid``: errors first, then data."""
+    """Carries as many connections as the client opens. Each has two streams with one ``requestid``: errors first, then data."""
 
     def __init__(self, pipe: _Pipe, source: ExecSource, instance: Obj) -> None:
         self._send = pipe.send
@@ -217,7 +217,7 @@ class _Streams:
         self._tasks: dict[int, asyncio.Task[None]] = {}
 
     async def run(self) -> None:
-        """Raises WireInvalid."""
+        """Handles frames until the client goes. Raises WireInvalid."""
         async for data in self._pipe:
             for frame in self._frames.feed(data):
                 if frame.kind == spdy.GOAWAY:

@@ -1,4 +1,4 @@
-"""Logs of Instances and Pods over HTTP.
+"""The API serves the logs of Instances and Pods over HTTP.
 
 The answer begins with the first piece of log, so that an error before it is a proper Status, or after FIRST_PIECE_WAIT_S,
 so that a client that follows a silent container knows it is connected.
@@ -27,7 +27,7 @@ log = logging.getLogger(__name__)
 
 
 def open_logs(source: LogSource, instance: Obj, query: Mapping[str, str], clock: Clock) -> AsyncIterator[bytes]:
-    """The pieces that a request's query asks for. Raises InvalidInput."""
+    """Returns the pieces that a request's query asks for. Raises InvalidInput."""
     options = LogOptions(
         container=query.get("container", ""),
         follow=is_true(query.get("follow", "")),
@@ -42,7 +42,7 @@ def open_logs(source: LogSource, instance: Obj, query: Mapping[str, str], clock:
 async def respond(
     request: web.Request, pieces: AsyncIterator[bytes], closing: asyncio.Event, is_visible: Callable[[], bool] = lambda: True
 ) -> web.StreamResponse:
-    """Send the pieces until they or the client end, the server closes, or the log is not ``is_visible`` any more.
+    """Sends the pieces until they or the client end, the server closes, or the log is not ``is_visible`` any more.
 
     Raises what the source raises before the first.
     """

@@ -1,4 +1,4 @@
-"""Frames of SPDY 3.1, as far as kubectl uses them for commands and ports. No I/O happens here.
+"""This module reads and writes frames of SPDY 3.1, as far as kubectl uses them for commands and ports. No I/O happens here.
 
 Source: the SPDY protocol, draft 3.1 (framing layer and the dictionary of its headers).
 """
@@ -43,7 +43,7 @@ DICTIONARY = b"".join(struct.pack(">I", len(one)) + one.encode() for one in _PHR
 
 
 class SpdyFrame(NamedTuple):
-    """``stream`` is 0 where a frame is about the whole connection."""
+    """Holds one frame. ``stream`` is 0 where a frame is about the whole connection."""
 
     kind: int
     stream: int = 0
@@ -53,7 +53,7 @@ class SpdyFrame(NamedTuple):
 
 
 class Frames:
-    """One connection: bytes to frames and back. Headers of one direction are compressed as one text."""
+    """Turns the bytes of one connection into frames and back. Headers of one direction are compressed as one text."""
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -61,7 +61,7 @@ class Frames:
         self._deflate = zlib.compressobj(zdict=DICTIONARY)
 
     def feed(self, data: bytes) -> Iterator[SpdyFrame]:
-        """The frames that are whole by now. Raises WireInvalid."""
+        """Takes ``data``, and yields the frames that are whole by now. Raises WireInvalid."""
         self._buffer += data
         while len(self._buffer) >= 8:
             first, sized = struct.unpack_from(">II", self._buffer)
@@ -97,7 +97,7 @@ class Frames:
         return dict(zip(texts[::2], texts[1::2], strict=True))
 
     def reply(self, stream: int) -> bytes:
-        """That a stream was accepted."""
+        """Returns the frame that accepts a stream."""
         headers = self._deflate.compress(struct.pack(">I", 0)) + self._deflate.flush(zlib.Z_SYNC_FLUSH)
         return control(SYN_REPLY, struct.pack(">I", stream) + headers)
 

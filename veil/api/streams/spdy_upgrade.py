@@ -1,5 +1,4 @@
-"""Connections that go on in SPDY/3.1 after an HTTP request: what kubectl speaks that knows no WebSockets (before 1.30; for ports
-before 1.31).
+"""A kubectl that knows no WebSockets (before 1.30; for ports before 1.31) goes on in SPDY/3.1 after an HTTP request.
 
 aiohttp hands over what comes on such a connection as it is, and sends what is written after the headers as it is.
 """
@@ -26,14 +25,14 @@ def is_asked_for(request: web.Request) -> bool:
 
 
 class Upgraded:
-    """One connection. Made by :func:`upgrade`."""
+    """Carries the bytes of one connection that :func:`upgrade` has taken over."""
 
     def __init__(self, response: web.StreamResponse, reader: asyncio.StreamReader) -> None:
         self.response = response
         self._reader = reader
 
     async def read(self) -> bytes:
-        """What has come; nothing once the client has gone."""
+        """Returns what has come, or nothing once the client has gone."""
         try:
             return await self._reader.read(READ_MAX_BYTES)
         except ConnectionError:
@@ -44,12 +43,12 @@ class Upgraded:
             yield data
 
     async def send(self, data: bytes) -> None:
-        """Nobody hears it where the client has gone."""
+        """Sends ``data``, or drops it if the client has gone."""
         with suppress(ConnectionError):
             await self.response.write(data)
 
     async def close(self) -> None:
-        """Once the client has read all, and goes: a connection that is closed with something unread loses what was sent."""
+        """Waits until the client has read all, and goes: a connection closed with something unread loses what was sent."""
         with suppress(TimeoutError):
             async with asyncio.timeout(FAREWELL_S):
                 while await self.read():
@@ -57,7 +56,7 @@ class Upgraded:
 
 
 async def upgrade(request: web.Request, protocol: str) -> Upgraded:
-    """Raises Rejected for a client that does not speak ``protocol``."""
+    """Takes the request's connection over. Raises Rejected for a client that does not speak ``protocol``."""
     offered = [one.strip() for value in request.headers.getall(PROTOCOL_HEADER, []) for one in value.split(",")]
     if protocol not in offered:
         raise Rejected(400, "BadRequest", f"the connection needs {protocol}, not {', '.join(offered) or 'nothing'}")
@@ -74,7 +73,7 @@ async def upgrade(request: web.Request, protocol: str) -> Upgraded:
 
 
 class _Parser:
-    """What aiohttp asks of whoever takes a connection over."""
+    """Implements what aiohttp asks of a parser that takes a connection over."""
 
     def __init__(self, reader: asyncio.StreamReader) -> None:
         self._reader = reader

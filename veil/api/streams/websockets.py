@@ -1,4 +1,4 @@
-"""WebSockets of clients that may be busy with something else for long.
+"""WebSockets stay open for clients that are busy with something else for long.
 
 Programs answer pings only while they read, and a script may look at a command again after minutes. So an unanswered ping ends
 nothing, as with Kubernetes' own server: the connection ends once the client's machine no longer confirms what it is sent.
@@ -22,7 +22,7 @@ _LAST_CONFIRMED = slice(56, 60)
 
 
 class PatientSocket(web.WebSocketResponse):
-    """A WebSocket that pings its client, and ends only when TCP has lost it."""
+    """Pings its client, and ends only when TCP has lost it."""
 
     _pinging: asyncio.Task[None] | None = None
 
@@ -52,7 +52,7 @@ class PatientSocket(web.WebSocketResponse):
 
 
 def unconfirmed_s(transport: asyncio.BaseTransport) -> float:
-    """For how long the other machine has confirmed nothing; 0 on a Unix socket, which has no machine behind it."""
+    """Returns for how long the other machine has confirmed nothing; 0 on a Unix socket, which has no machine behind it."""
     connection = transport.get_extra_info("socket")
     if connection is None or connection.family == socket.AF_UNIX:
         return 0.0

@@ -19,7 +19,7 @@ log = logging.getLogger(__name__)
 
 
 class ConsoleListener:
-    """``words``: what reasons mean and what to do about them."""
+    """Serves the console for this node. ``words`` returns what reasons mean and what to do about them."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class ConsoleListener:
         self._console: Console | None = None
 
     async def open(self) -> str:
-        """Gives back where it is; empty where the operator wants none. Raises ConfigInvalid."""
+        """Begins to listen, and returns the console's address; empty where the operator wants none. Raises ConfigInvalid."""
         if self._settings.console_listen is None:
             return ""
         host, port = self._settings.console_listen

@@ -1,4 +1,5 @@
-"""Accounts that the registry lets look into this node: its operator, who may view a namespace that is here, who holds a role.
+"""The registry lets some accounts look into this node: its operator, the viewers of a namespace that is here, the holders of a
+role.
 
 Each guest has a socket of its own to the API, in this node's directory, so that whatever serves them can ask for nothing
 that they may not see. Rights are looked up in the registry's present state at each object.
@@ -21,7 +22,10 @@ GUESTS_MAX = 256
 
 
 class Guests:
-    """``operator``: of this node; it needs no socket. ``visiting`` gives the accounts that have a session."""
+    """Gives each guest its socket.
+
+    ``operator`` operates this node, and needs none. ``visiting`` gives the accounts that have a session.
+    """
 
     def __init__(
         self,
@@ -46,7 +50,7 @@ class Guests:
         return account.lower() == self.operator.lower()
 
     async def socket_of(self, account: Address) -> Path:
-        """The socket at which the API answers as ``account`` may see it. Raises Forbidden for one without any right."""
+        """Returns the socket at which the API answers as ``account`` may see it. Raises Forbidden for one without any right."""
         async with self._opening:  # of two that come at once for one account, the second finds the first one's
             path = self._sockets.pop(account, None) or await self._open(account)
             self._sockets[account] = path  # the last that was asked for

@@ -15,7 +15,7 @@ EVERYWHERE = ("0.0.0.0", "::")  # noqa: S104 - what is looked for, not listened 
 
 
 class Endpoint:
-    """Paths and secrets of one node's API below its directory."""
+    """Knows the paths and secrets of one node's API below its directory."""
 
     def __init__(self, settings: NodeSettings) -> None:
         self.directory = settings.directory / "api"
@@ -35,7 +35,7 @@ class Endpoint:
         self._last_said = ""
 
     def wanted_port(self) -> int:
-        """The configured port, else the one of the last start, so that kubeconfigs stay right over restarts."""
+        """Returns the configured port, else the one of the last start, so that kubeconfigs stay right over restarts."""
         if self.port:
             return self.port
         try:
@@ -44,21 +44,22 @@ class Endpoint:
             return 0
 
     def token(self) -> Secret:
-        """The bearer token; made at the first start."""
+        """Returns the bearer token, which is made at the first start."""
         return ensure_token(self.directory / "token")
 
     def certificates(self) -> ApiCertificates:
-        """A CA of the node's own and its certificate, which is the console's too."""
+        """Returns the node's own CA and its certificate, which is the console's too."""
         return ensure_certificates(self.directory, [*self.names(self.host), *self._console_names, "localhost"], SystemClock())
 
     def names(self, host: str) -> list[str]:
-        """How others may write this node where it listens at ``host``: the names that were set, then that, which may be
-        everywhere."""
+        """Returns the names that others may call this node by where it listens at ``host``: those that were set, then ``host``,
+        or all of the machine's addresses if that is a wildcard.
+        """
         here = [str(one) for one in machine_addresses()] if host in EVERYWHERE else [host]
         return [*self._names, *here] or ["127.0.0.1"]
 
     def announce(self, port: int, certificates: ApiCertificates) -> str:
-        """Write the port and the kubeconfig; gives back the URL."""
+        """Writes the port and the kubeconfig, and returns the URL."""
         host = self.names(self.host)[0]
         server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
         self._port_file.write_text(str(port))
@@ -67,7 +68,7 @@ class Endpoint:
         return server
 
     def say(self, server: str, pids: dict[str, int]) -> None:
-        """What `veil dev status` and service managers read. Raises StorageUnavailable."""
+        """Writes the file that `veil dev status` and service managers read. Raises StorageUnavailable."""
         text = json.dumps({"api": server, "pids": pids}) + "\n"
         if text == self._last_said:
             return

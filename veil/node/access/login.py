@@ -1,4 +1,4 @@
-"""How people get into this node's console: with its token, or with a signature of an account that has rights."""
+"""People log in to this node's console with its token, or with a signature of an account that has rights."""
 
 import hashlib
 import hmac
@@ -67,7 +67,7 @@ class NodeLogin:
 
 
 def signer_of(text: str, signature: str) -> Address | None:
-    """Who signed ``text`` as a message (EIP-191); None for what is no signature."""
+    """Returns the account that signed ``text`` as a message (EIP-191); None for what is no signature."""
     try:
         return Address(Account.recover_message(encode_defunct(text=text), signature=signature))
     except (ValueError, TypeError, BadSignature, ValidationError):

@@ -1,4 +1,4 @@
-"""Whether this node's own facts still reach the disk: a write to the journal, and room for the next ones.
+"""The node checks that its own facts still reach the disk: a write to the journal, and room for the next ones.
 
 A journal that takes no writes stops everything that has to be remembered before it is done (releases, reservations, starts),
 each with an error of its own; this says it in one place, before something fails if the disk is merely nearly full.
@@ -20,7 +20,7 @@ COUNTER = "disk-check"
 
 
 class DiskCheck:
-    """Level-triggered: :meth:`sync` looks; :attr:`problem` is what it found, empty for nothing."""
+    """Checks the journal's disk. :meth:`sync` is level-triggered; :attr:`problem` is what it found, empty for nothing."""
 
     def __init__(self, journal: Journal, directory: Path) -> None:
         self._journal = journal
@@ -28,7 +28,7 @@ class DiskCheck:
         self.problem = ""
 
     async def sync(self) -> None:
-        """Never raises: what is wrong is the answer."""
+        """Writes once and looks at the free room. It never raises: what is wrong goes into :attr:`problem`."""
         try:
             self._journal.counters.next(COUNTER)
             free_bytes = shutil.disk_usage(self._directory).free

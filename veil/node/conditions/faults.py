@@ -1,4 +1,4 @@
-"""Errors that nobody foresaw, wherever they were logged: a condition for ten minutes."""
+"""An unforeseen error shows as a condition for ten minutes, wherever it was logged."""
 
 import logging
 import time
@@ -15,7 +15,7 @@ PACKAGE = Path(__file__).parents[2]
 
 
 class Faults(logging.Handler):
-    """A handler for the root logger that writes nothing.
+    """Remembers the last unforeseen error, as a handler for the root logger that writes nothing.
 
     It hears of loops that are kept up (:mod:`veil.loops`), and of tasks whose result nobody took: asyncio logs those itself.
     """
@@ -36,7 +36,7 @@ class Faults(logging.Handler):
 
     @property
     def problem(self) -> str:
-        """The last one while it is news, else empty. Without the error's own words, which may quote anything."""
+        """Returns the last error while it is news, else empty. It leaves out the error's own words, which may quote anything."""
         which, count, last_s = self._last
         if self._clock() - last_s > SHOWN_S:
             return ""

@@ -1,4 +1,6 @@
-"""Whether the operator's account can pay for transactions: without them the node neither says where it is nor places anything."""
+"""The node checks that its operator's account can pay for transactions: without them it neither says where it is nor places
+anything.
+"""
 
 from veil import metrics
 from veil.chain.endpoints.failover import Endpoints
@@ -13,7 +15,7 @@ GAS_NEEDED = 300_000
 
 
 class Funds:
-    """Level-triggered. A chain whose gas costs nothing needs no ether."""
+    """Watches the operator's balance, level-triggered. A chain whose gas costs nothing needs no ether."""
 
     def __init__(self, endpoints: Endpoints, operator: Address, clock: Clock) -> None:
         self._endpoints = endpoints
@@ -23,7 +25,7 @@ class Funds:
         self.problem = ""
 
     async def sync(self) -> None:
-        """Raises ChainUnavailable."""
+        """Reads the balance, if that is due. Raises ChainUnavailable."""
         now_s = self._clock.monotonic_s()
         if not self.problem and now_s - self._looked_s < FUNDED_S:
             return

@@ -1,4 +1,4 @@
-"""This node's own conditions: each part that works, or why it does not, on its own Node object."""
+"""The node shows on its own Node object each of its parts that works, or why it does not."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ STARTING = "Starting"
 
 
 class ConditionVerdict(NamedTuple):
-    """What a check found, for parts that can be well or unwell in several ways."""
+    """Holds what a check found, for parts that can be well or unwell in several ways."""
 
     well: bool
     reason: str
@@ -26,7 +26,7 @@ Check = Callable[[], str | ConditionVerdict | Awaitable[str | ConditionVerdict]]
 
 @dataclass(frozen=True, slots=True)
 class Condition:
-    """One part of the node."""
+    """Describes one condition of the node, and how it is checked."""
 
     kind: str
     good: str
@@ -48,7 +48,7 @@ class Condition:
 
 
 class NodeHealth:
-    """Level-triggered: :meth:`sync` writes the conditions of this node's object, whose name ``name`` gives (empty: none yet).
+    """Writes the conditions of this node's object, whose name ``name`` gives (empty: none yet). :meth:`sync` is level-triggered.
 
     ``facts`` are further fields of its status.
     """
@@ -70,7 +70,9 @@ class NodeHealth:
         """What each check found last, by condition; empty until all were made once."""
 
     def begin(self) -> None:
-        """Called before anybody can ask: what an earlier run of this node found is not known to hold any more."""
+        """Sets the conditions to Unknown before any client can ask: what an earlier run of this node found is not known to hold
+        any more.
+        """
         node = self._store.find("Node", "", self._name())
         if node is None:
             return
@@ -84,7 +86,7 @@ class NodeHealth:
         self._store.put({**node, "status": {**node.get("status", {}), "conditions": conditions}})
 
     async def sync(self) -> None:
-        """Nothing to write on until the registry has this node under its name."""
+        """Runs all checks, and writes what they found once the registry has this node under its name."""
         verdicts = [(condition, await condition.verdict()) for condition in self._conditions]
         self.found = {condition.kind: verdict for condition, verdict in verdicts}
         node = self._store.find("Node", "", self._name())

@@ -1,4 +1,4 @@
-"""Whether other members reach this node where they are told to, by the word of those that tried."""
+"""The members that tried say whether they reach this node at the addresses that it publishes."""
 
 from collections.abc import Callable, Sequence
 
@@ -8,7 +8,7 @@ from veil.types import PeerId
 
 
 def judge(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
-    """``name``: what people call a member."""
+    """Returns the verdict of the condition Dialled. ``name`` returns what people call a member."""
     if not reach.told:
         return ConditionVerdict(
             False, "NotPublished", "peers are told of no address of this node, as it listens for its own machine alone"

@@ -1,4 +1,4 @@
-"""Whether the node can do its work, in one word for supervisors, and in the log what it waits for."""
+"""The node tells supervisors in one word whether it can do its work, and logs what it waits for."""
 
 import logging
 from collections.abc import Callable, Mapping
@@ -14,21 +14,24 @@ UNREAD = "ChainSynced"
 
 
 class Readiness:
-    """``found``: what the node's checks found last, by condition; empty until all were made once."""
+    """Sums the conditions up.
+
+    ``found`` returns what the node's checks found last, by condition; empty until all were made once.
+    """
 
     def __init__(self, found: Callable[[], Mapping[str, ConditionVerdict]]) -> None:
         self._found = found
         self._said: dict[str, str] | None = None
 
     def lacks(self) -> list[str]:
-        """A line for each thing that is missing: condition and reason, which anybody may read."""
+        """Returns a line for each thing that is missing: condition and reason, which need no token to be read."""
         found = self._found()
         if not found:
             return ["Starting"]
         return [f"{kind}: {found[kind].reason}" for kind in NEEDED if kind in found and not found[kind].well]
 
     def tell(self) -> None:
-        """Say in the log what has changed since the last call."""
+        """Logs what has changed since the last call."""
         if not (found := self._found()):
             return
         waits = {kind: found[kind].message for kind in NEEDED if kind in found and not found[kind].well}

@@ -1,1 +1,1 @@
-"""The key epochs that a running node works with: loaded, claimed for its journal, kept until they are retired."""
+"""A running node loads its key epochs, claims them for its journal, and keeps them until they are retired."""

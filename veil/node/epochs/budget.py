@@ -1,4 +1,4 @@
-"""How much of what a key epoch may decrypt this committee member has used: told before placement stops because of it."""
+"""A committee member reports how much of a key epoch's decryptions it has used, before placement stops because of it."""
 
 from collections.abc import Callable
 
@@ -12,7 +12,7 @@ WARN_PART = 0.8
 
 
 class DecryptionBudget:
-    """Of the epoch that this node works with, by its own journal."""
+    """Counts the decryptions of the epoch that this node works with, by its own journal."""
 
     def __init__(
         self, rounds: Rounds, key_epoch: Callable[[], KeyEpoch | None], decisions_per_candidate: Callable[[], int]
@@ -23,7 +23,10 @@ class DecryptionBudget:
 
     @property
     def problem(self) -> str:
-        """Which limit is nearly reached or reached; empty for none. The node asks every second, and so the metric is as new."""
+        """Returns which limit is nearly reached or reached; empty for none.
+
+        The node asks every second, and so the metric is as new.
+        """
         epoch = self._key_epoch()
         if epoch is None:
             metrics.DECISIONS_LEFT.clear()

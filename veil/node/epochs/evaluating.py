@@ -1,4 +1,4 @@
-"""A committee member's evaluator, kept running or, where it cannot be had, known to abstain.
+"""A committee member keeps its evaluator running, or abstains where it cannot have one.
 
 A machine whose evaluator gives other bits than the epoch's determinism classes cannot take part in decisions: its partial would
 belong to another ciphertext. Such a member withholds, and stays candidate and coordinator. It tries again from time to time,
@@ -29,7 +29,7 @@ _REASONS = {ClassUnreachable: "ClassUnreachable", EvaluatorMissing: "EvaluatorMi
 
 
 class MemberEvaluator:
-    """One child for one key epoch. Level-triggered: :meth:`keep_running` does what is missing."""
+    """Keeps one evaluator's process running for one key epoch. Level-triggered: :meth:`keep_running` does what is missing."""
 
     def __init__(self, child: ChildEvaluator) -> None:
         self.child = child
@@ -39,17 +39,17 @@ class MemberEvaluator:
 
     @property
     def pid(self) -> int:
-        """0 while there is none."""
+        """Returns the evaluator's process id; 0 while there is none."""
         return self.child.child_pid or 0
 
     @property
     def usable(self) -> ChildEvaluator | None:
-        """The evaluator to work with; None while this member abstains."""
+        """Returns the evaluator to work with; None while this member abstains."""
         return None if self._abstains is not None else self.child
 
     @property
     def verdict(self) -> ConditionVerdict:
-        """For the node's condition."""
+        """Returns the evaluator's state, for the node's condition."""
         if self._abstains is not None:
             reason = next((word for kind, word in _REASONS.items() if isinstance(self._abstains, kind)), "EvaluatorAway")
             return ConditionVerdict(False, reason, f"this member abstains: {self._abstains.message}")
@@ -58,7 +58,7 @@ class MemberEvaluator:
         return ConditionVerdict(True, "InClass")
 
     async def keep_running(self) -> None:
-        """Start a child that is not there, unless an attempt has failed lately. Failing is no error here.
+        """Starts a child that is not there, unless an attempt has failed lately. Failing is no error here.
 
         An attempt that fails leaves no process behind.
         """
@@ -79,5 +79,5 @@ class MemberEvaluator:
             self._abstains, self._pause_s = None, BUSY_RETRY_S
 
     async def close(self) -> None:
-        """End the child."""
+        """Ends the child."""
         await self.child.close()

@@ -1,4 +1,4 @@
-"""What others are told of the key epoch that a node works with."""
+"""Other parts learn here what they need of the key epoch that a node works with."""
 
 from veil.objects.sealing import EpochKeys
 from veil.placement.ports import EpochParts
@@ -6,7 +6,7 @@ from veil.types import Epoch, Obj, PeerId
 
 
 def facts_of(parts: EpochParts | None) -> Obj:
-    """What is public of it, for the status of the Node; without an epoch nothing."""
+    """Returns what is public of the epoch, for the status of the Node; without an epoch nothing."""
     if parts is None:
         return {"keyEpoch": {}}
     epoch = parts.key_epoch
@@ -15,7 +15,7 @@ def facts_of(parts: EpochParts | None) -> Obj:
 
 
 def sealing_keys(parts: EpochParts | None) -> EpochKeys | None:
-    """What sealing for it needs."""
+    """Returns what sealing for the epoch needs."""
     if parts is None:
         return None
     epoch = parts.key_epoch

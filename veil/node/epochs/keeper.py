@@ -1,4 +1,4 @@
-"""The key epochs that this node works with: the active one, the next one as soon as it is announced, the last one for a while.
+"""A node works with the active key epoch, with the next one as soon as it is announced, and with the last one for a while.
 
 The chain says which epoch is active (:meth:`veil.store.projection.Projection.active_epoch`). A newer one is loaded while the
 active one still works, so that nothing has to be fetched or started in the moment in which it takes over; the one before
@@ -33,7 +33,10 @@ FOR_GOOD = ("JournalLost", "ClassUnreachable")
 
 
 class EpochKeeper:
-    """Level-triggered: :meth:`sync` makes the chain's active epoch the working one, and prepares the next."""
+    """Keeps the key epochs loaded.
+
+    :meth:`sync` is level-triggered: it makes the chain's active epoch the working one, and prepares the next.
+    """
 
     def __init__(self, *, projection: Projection, loader: EpochLoader, on_parts: Callable[[EpochParts | None], None]) -> None:
         self._projection = projection
@@ -49,34 +52,35 @@ class EpochKeeper:
 
     @property
     def parts(self) -> EpochParts | None:
-        """Those of the active epoch."""
+        """Returns the parts of the active epoch."""
         return self._parts_of(self._working)
 
     @property
     def next_parts(self) -> EpochParts | None:
-        """Those of the epoch that is prepared; None while there is none or it is not complete."""
+        """Returns the parts of the epoch that is prepared; None while there is none or it is not complete."""
         return self._parts_of(self._next.digest) if self._next is not None else None
 
     @property
     def last_parts(self) -> EpochParts | None:
-        """Those of the epoch before, for OVERLAP_S after it was retired."""
+        """Returns the parts of the epoch before, for OVERLAP_S after it was retired."""
         return self._parts_of(self._last)
 
     @property
     def evaluator_pid(self) -> int:
-        """Of the active epoch's `veil-evald`; 0 while there is none."""
+        """Returns the process id of the active epoch's `veil-evald`; 0 while there is none."""
         working = self._loaded.get(self._working) if self._working is not None else None
         return working.member.pid if working is not None and working.member is not None else 0
 
     @property
     def fhe(self) -> ConditionVerdict:
-        """Whether this node does its share of evaluating and decrypting, or why it abstains."""
+        """Returns whether this node does its share of evaluating and decrypting, or why it abstains."""
         working = self._loaded.get(self._working) if self._working is not None else None
         return working.verdict if working is not None else ConditionVerdict(False, "EpochMissing", self.problem)
 
     @property
     def abstains(self) -> int:
-        """The active epoch while this member of its committee has nothing to check decisions with, until the next one; else 0.
+        """Returns the active epoch while this member of its committee has nothing to check decisions with, until the next one;
+        else 0.
 
         An evaluator that is away for a while is no reason: somebody may have ended it.
         """
@@ -85,7 +89,7 @@ class EpochKeeper:
 
     @property
     def prepared(self) -> ConditionVerdict:
-        """Whether this node can go over to the next epoch."""
+        """Returns whether this node can go over to the next epoch."""
         if self._next is None:
             return ConditionVerdict(True, "NoNextEpoch")
         if self._next_problem:
@@ -99,7 +103,7 @@ class EpochKeeper:
         )
 
     async def sync(self) -> None:
-        """Raises what kept an epoch from being complete; it is tried again."""
+        """Loads the active epoch and prepares the next. Raises what kept an epoch from being complete; it is tried again."""
         active, self._next = self._projection.active_epoch(), self._projection.next_epoch()
         await self._forget({row.digest for row in (active, self._next) if row is not None})
         if active is None:
@@ -118,7 +122,7 @@ class EpochKeeper:
         await self._prepare()
 
     async def close(self) -> None:
-        """End all evaluators."""
+        """Ends all evaluators."""
         self._working = None
         self._on_parts(None)
         for loaded in self._loaded.values():

@@ -1,4 +1,5 @@
-"""One key epoch made into working parts: fetched by the digests that the chain names, verified, on a member with its share.
+"""The node makes a key epoch into working parts: it fetches them by the digests that the chain names, verifies them, and as a
+member adds its share.
 
 Evaluation keys are tens of megabytes: only members of the committee fetch them, and keep them on disk.
 A share is used by the journal that took it and by no other (:mod:`veil.node.epochs.share_ownership`): a member that lost its
@@ -43,7 +44,7 @@ JOURNAL_LOST = ConditionVerdict(
 
 @dataclass(slots=True)
 class LoadedEpoch:
-    """An epoch that is all here. ``member`` only where this node evaluates and decrypts."""
+    """Holds an epoch that is all here. ``member`` is set only where this node evaluates and decrypts."""
 
     parts: EpochParts
     member: MemberEvaluator | None = None
@@ -52,13 +53,13 @@ class LoadedEpoch:
 
     @property
     def verdict(self) -> ConditionVerdict:
-        """Whether this node does its share of evaluating and decrypting."""
+        """Returns whether this node does its share of evaluating and decrypting."""
         if self.abstains is not None:
             return self.abstains
         return self.member.verdict if self.member is not None else NOT_IN_COMMITTEE
 
     async def keep_evaluating(self) -> bool:
-        """See to the evaluator; whether ``parts`` are others now."""
+        """Keeps the evaluator running, and returns whether ``parts`` have changed."""
         if self.member is None:
             return False
         await self.member.keep_running()
@@ -68,7 +69,7 @@ class LoadedEpoch:
         return True
 
     async def close(self) -> None:
-        """End the evaluator. Everything else stays usable."""
+        """Ends the evaluator. Everything else stays usable."""
         if self.member is not None:
             await self.member.close()
             self.member, self.parts = None, replace(self.parts, evaluator=None)
@@ -97,7 +98,10 @@ class EpochLoader:
         self._on_claim = on_claim
 
     async def load(self, row: EpochRow) -> LoadedEpoch:
-        """Raises Unavailable for what cannot be had yet, Untrusted and ConfigInvalid for what is not what it should be."""
+        """Fetches and verifies the epoch that ``row`` names.
+
+        Raises Unavailable for what cannot be had yet, Untrusted and ConfigInvalid for what is not what it should be.
+        """
         epoch = _read(await self._fetch(row.digest, EPOCH_FETCH_TIMEOUT_S), row)
         _check(epoch, row)
         parts = await self._parts(epoch)

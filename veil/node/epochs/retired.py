@@ -1,4 +1,4 @@
-"""What retired key epochs leave on the disk: tens of megabytes each, and this node's share of the secret key.
+"""The node removes what retired key epochs leave on the disk: tens of megabytes each, and its share of the secret key.
 
 An epoch is retired for good, and its evaluators end within a minute (:mod:`veil.node.epochs.keeper`). Its keys stay KEPT_S
 longer, counted from when this process first saw it retired: a chain that takes the retirement back has done so by then, and
@@ -24,7 +24,7 @@ KEPT_S = 3600.0
 
 
 class RetiredEpochs:
-    """Removes their keys. :meth:`sync` is level-triggered, and asked every few minutes."""
+    """Removes the keys of retired epochs. :meth:`sync` is level-triggered, and asked every few minutes."""
 
     def __init__(self, blobs: BlobStore, shares: StoredShares, projection: Projection, clock: Clock) -> None:
         self._blobs = blobs
@@ -34,7 +34,7 @@ class RetiredEpochs:
         self._since_s: dict[Digest, float] = {}
 
     async def sync(self) -> None:
-        """Remove what is KEPT_S old. Raises StorageUnavailable.
+        """Removes what has been retired for KEPT_S. Raises StorageUnavailable.
 
         While an epoch that counts is not on this disk, its keys may be among those of a retired one: then only shares go.
         """

@@ -1,4 +1,4 @@
-"""Which journal may use a key share: the one that the registry names for this node and epoch.
+"""Only the journal that the registry names for this node and epoch may use a key share.
 
 A member journals each round before it releases its part of a decision, and that journal is all that keeps it from releasing
 two parts for one round. A member that lost its journal still has its key, so it could open its sealed share again as if
@@ -19,7 +19,7 @@ from veil.wire.nodes import JOURNALS_MAX
 
 
 class ShareOwner(Enum):
-    """Whose this node's share of an epoch is."""
+    """Says which journal owns this node's share of an epoch."""
 
     UNKNOWN = auto()
     """The chain has not been read to its end yet."""
@@ -29,7 +29,9 @@ class ShareOwner(Enum):
 
 
 class ShareClaims:
-    """Read from the registry; what is to be written there is :attr:`wanted`, published with the node's addresses."""
+    """Reads from the registry which journal owns each share; what is to be written there is :attr:`wanted`, published with the
+    node's addresses.
+    """
 
     def __init__(self, identity: Identity, projection: Projection, journal_id: bytes, caught_up: Callable[[], bool]) -> None:
         self._peer = identity.peer_id
@@ -40,11 +42,11 @@ class ShareClaims:
 
     @property
     def readable(self) -> bool:
-        """Whether the registry's newest word about this node is known. Before that nothing may be published over it."""
+        """True if the registry's newest word about this node is known. Before that nothing may be published over it."""
         return self._caught_up()
 
     def of(self, epoch: Epoch) -> ShareOwner:
-        """Whose the share is, as the registry has it."""
+        """Returns whose the share is, as the registry has it."""
         if not self.readable:
             return ShareOwner.UNKNOWN
         named = self._named().get(epoch)
@@ -53,11 +55,11 @@ class ShareClaims:
         return ShareOwner.OURS if named == self._journal_id else ShareOwner.ANOTHERS
 
     def claim(self, epoch: Epoch) -> None:
-        """Have the registry name this journal for ``epoch``, unless it names one already."""
+        """Has the registry name this journal for ``epoch``, unless it names one already."""
         self._claimed.add(epoch)
 
     def wanted(self) -> tuple[tuple[int, bytes], ...]:
-        """What the registry should say: all that it says of epochs that are not retired, and this journal's new claims."""
+        """Returns what the registry should say: all that it says of unretired epochs, and this journal's new claims."""
         living = {row.epoch for row in self._projection.epochs() if row.active}
         claims = dict.fromkeys(self._claimed, self._journal_id) | self._named()
         kept = sorted((epoch, journal) for epoch, journal in claims.items() if epoch in living)

@@ -1,4 +1,5 @@
-"""What happened on the chain, as Kubernetes' Events: disputes, key epochs, the policy, and this operator's own transactions.
+"""The node notes what happens on the chain as Kubernetes' Events: disputes, key epochs, the policy, and its operator's own
+transactions.
 
 They are notes for people, as those of Instances are (:mod:`veil.node.instances.events`). A node that was away for a while notes
 what happened meanwhile, as far back as such notes are kept.
@@ -30,7 +31,7 @@ MINED = "mined"
 
 
 class ChainEventText(NamedTuple):
-    """``name`` is that of the object of this ``kind`` that it is about."""
+    """Holds the text of one Event, which is about the object of this ``kind`` and ``name``."""
 
     kind: str
     name: str
@@ -40,7 +41,7 @@ class ChainEventText(NamedTuple):
 
 
 class ChainEvents:
-    """``name``: what people call a member. ``host`` is this node's name."""
+    """Notes the chain's events. ``name`` returns what people call a member. ``host`` is this node's name."""
 
     def __init__(
         self, events: InstanceEvents, clock: Clock, *, operator: Address, host: str, name: Callable[[PeerId], str]
@@ -52,14 +53,14 @@ class ChainEvents:
         self._name = name
 
     def hear(self, block: BlockEvents) -> None:
-        """One that was applied."""
+        """Notes the events of a block that was applied."""
         if self._clock.now_s() - block.block.timestamp_s < TTL_S:
             for event in block.events:
                 for one in told(event, self._name):
                     self._note(one)
 
     def sent(self, function: str, result: str) -> None:
-        """What became of a transaction of this node's."""
+        """Notes what became of a transaction of this node's."""
         well = result == MINED
         reason = "TransactionMined" if well else "TransactionFailed"
         self._note(ChainEventText("Operator", self._operator.lower(), reason, f"{function}: {result}", well))
@@ -70,7 +71,7 @@ class ChainEvents:
 
 
 def told(event: ChainEvent, name: Callable[[PeerId], str]) -> Iterator[ChainEventText]:
-    """What is worth a note. Pure."""
+    """Yields what is worth a note about ``event``. Pure."""
     match event:
         case DisputeOpened():
             message = f"{event.by} accuses it: dispute {event.dispute.hex()}"

@@ -1,4 +1,4 @@
-"""What happened to members, as Kubernetes' Events: by the registry, by the mesh, and by the conditions of this node itself."""
+"""The node notes what happens to members as Kubernetes' Events: by the registry, by the mesh, and by its own conditions."""
 
 from collections.abc import Iterator
 from typing import NamedTuple
@@ -23,7 +23,7 @@ class NodeEventText(NamedTuple):
 
 
 class NodeEvents:
-    """Notes what is something else than at the last look; the first one after a start only looks."""
+    """Notes what has changed since the last look; the first one after a start only looks."""
 
     def __init__(self, store: ObjectStore, events: InstanceEvents) -> None:
         self._store = store
@@ -40,7 +40,10 @@ class NodeEvents:
 
 
 def told(before: Obj, after: Obj) -> Iterator[NodeEventText]:
-    """What is worth a note. A member that is only suspected to be dead is not, nor what is not known yet."""
+    """Yields what is worth a note between two statuses of a Node.
+
+    A member that is only suspected to be dead is not, nor what is not known yet.
+    """
     if before["phase"] != after["phase"]:
         yield NodeEventText(
             after["phase"], f"the registry has it as {after['phase']}, after {before['phase']}", after["phase"] in _USUAL

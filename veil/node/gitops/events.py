@@ -1,4 +1,4 @@
-"""What happened to GitSources, as Kubernetes' Events: noted by the home node that acts, and fetched from it by the others.
+"""The home node that acts notes what happens to GitSources as Kubernetes' Events, and the others fetch them from it.
 
 They are notes for people, as those of Instances are (:mod:`veil.node.instances.events`, which forgets the old ones of both).
 """
@@ -37,7 +37,7 @@ class _Source(msgspec.Struct):
 
 
 class _Event(msgspec.Struct, kw_only=True):
-    """What is taken from another node: exactly the fields that are read here."""
+    """Holds what is taken from another node: exactly the fields that are read here."""
 
     metadata: _Metadata
     involvedObject: _Source  # noqa: N815
@@ -51,7 +51,7 @@ class _Event(msgspec.Struct, kw_only=True):
 
 
 class EventsOfSources:
-    """Of the namespaces of which this node is a home."""
+    """Serves and fetches the GitSources' events of the namespaces of which this node is a home."""
 
     def __init__(self, *, mesh: Mesh, access: Access, store: ObjectStore) -> None:
         self._mesh = mesh
@@ -60,7 +60,7 @@ class EventsOfSources:
         mesh.serve(SOURCE_EVENTS, self._serve)
 
     async def fetch(self, namespace: str, peer: PeerId) -> None:
-        """Keep what ``peer`` has noted. Nothing depends on it: what fails is fetched with the next change."""
+        """Keeps what ``peer`` has noted. Nothing depends on it: what fails is fetched with the next change."""
         question = encode(SourcesQuestion(namespace=object_id(namespace, "")[:16]))
         try:
             answer = decode(await self._mesh.request(peer, SOURCE_EVENTS, question, deadline_s=ASK_DEADLINE_S), SourceEvents)

@@ -1,4 +1,4 @@
-"""What the newest commit of a GitSource would change: worked out by the home node that is asked, as the one that acts would."""
+"""The home node that is asked works out what the newest commit of a GitSource would change, as the one that acts would."""
 
 import asyncio
 from collections.abc import Sequence
@@ -24,7 +24,10 @@ PREVIEW_MAX_S = 120.0
 
 
 class Previews:
-    """Implements :class:`veil.api.ports.Previewer`. ``socket`` is this node's API for people, ``folder`` for what is fetched."""
+    """Previews commits.
+
+    Implements :class:`veil.api.ports.Previewer`. ``socket`` is this node's API for people, ``folder`` for what is fetched.
+    """
 
     def __init__(
         self,
@@ -45,7 +48,10 @@ class Previews:
         self._room = asyncio.Semaphore(AT_ONCE)
 
     async def preview(self, namespace: str, name: str) -> Obj:
-        """See :class:`veil.api.ports.Previewer`. What reads repositories is loaded with the first question."""
+        """Returns the preview that :class:`veil.api.ports.Previewer` describes.
+
+        What reads repositories is loaded with the first question.
+        """
         from veil.gitops.cluster import Cluster, owned_by
         from veil.gitops.fetch.repositories import Repositories
         from veil.gitops.sync import Syncer
@@ -84,7 +90,7 @@ class Previews:
 
 
 class _Sources(ApiClient):
-    """Sources with their credentials, which the API shows to controllers alone."""
+    """Lists sources with their credentials, which the API shows to controllers alone."""
 
     def __init__(self, config: KubeConfig, store: ObjectStore) -> None:
         super().__init__(config)

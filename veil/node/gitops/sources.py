@@ -1,4 +1,4 @@
-"""Which home node acts for a namespace's GitSources, and what the other home nodes show of them.
+"""One home node acts for a namespace's GitSources, and the other home nodes show what it reports.
 
 The first home node that is alive acts: only its controllers see the sources. The others ask it for the statuses, so that people
 hear the same wherever they ask, and the one that takes over knows what was tried. What it must know, the last applied commit and
@@ -37,7 +37,10 @@ ASK_DEADLINE_S = 5.0
 
 
 class Sources:
-    """``on_turn`` is called when this node acts for other namespaces than before. :meth:`sync` is level-triggered."""
+    """Decides for which namespaces this node acts.
+
+    ``on_turn`` is called when this node acts for other namespaces than before. :meth:`sync` is level-triggered.
+    """
 
     def __init__(
         self, *, mesh: Mesh, projection: Projection, access: Access, store: ObjectStore, on_turn: Callable[[], None]
@@ -52,13 +55,13 @@ class Sources:
         mesh.serve(SOURCES, self._serve)
 
     def acts(self, obj: Obj) -> bool:
-        """Whether this node is in charge of a GitSource, a CronJob, or work that ends: since the last :meth:`sync`, and still."""
+        """True if this node is in charge of a GitSource, a CronJob, or work that ends: since the last :meth:`sync`, and still."""
         namespace = obj["metadata"].get("namespace", "")
         readable = not withheld_from(obj)  # not yet, where this home node is new
         return readable and namespace in self._ours and self._acting(namespace) == self._mesh.peer_id
 
     async def sync(self) -> None:
-        """See whose turn it is, and ask those who act."""
+        """Finds out whose turn it is, and asks the nodes that act."""
         acting = {space["metadata"]["name"]: self._acting(space["metadata"]["name"]) for space in self._store.list("Namespace")}
         ours = frozenset(name for name, peer in acting.items() if peer == self._mesh.peer_id)
         if ours != self._ours:

@@ -1,1 +1,1 @@
-"""What nodes ask each other besides placement rounds: logs, commands, objects to view, audits, down marks."""
+"""Nodes ask each other for more than placement rounds: logs, commands, objects to view, audits, down marks."""

@@ -70,7 +70,7 @@ class Auditing:
     # for this node's own people
 
     async def audit(self, name: str, *, ask_contract: bool = False) -> Obj:
-        """The report on the Placement ``name``. Raises NotFound, InvalidInput.
+        """Returns the report on the Placement ``name``. Raises NotFound, InvalidInput.
 
         ``ask_contract``: have it verify the leaf, which tells the RPC endpoint what somebody here cares about.
         """
@@ -79,7 +79,10 @@ class Auditing:
         return self._shown(name, evidence, audit(self._local, evidence))
 
     async def transcript(self, name: str) -> Obj:
-        """What this node itself keeps of it, in canonical encoding (base64). Raises NotFound, InvalidInput, DigestMismatch."""
+        """Returns what this node itself keeps of the placement, in canonical encoding (base64).
+
+        Raises NotFound, InvalidInput, DigestMismatch.
+        """
         row, batch, index, _ = await self._leaf_of(name)
         bound = self._own_bound(Digest(batch.leaves[index])) if batch else None
         found: dict[Role, Transcript] = {}
@@ -289,7 +292,7 @@ _ROLES: tuple[Role, ...] = ("coordinator", "member")
 
 
 def parse_name(name: str) -> tuple[int, int, int | None]:
-    """Shard, sequence and index of a Placement's name, ``3-17-0``; the index may be left out. Raises InvalidInput."""
+    """Returns shard, sequence and index of a Placement's name, ``3-17-0``; the index may be left out. Raises InvalidInput."""
     parts = name.split("-")
     if len(parts) not in (2, 3) or not all(part.isascii() and part.isdigit() and len(part) < 16 for part in parts):
         raise InvalidInput(f"{name!r} is no placement", hint="shard-sequence-index, as `veil get placements` shows it")

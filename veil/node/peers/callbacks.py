@@ -1,4 +1,4 @@
-"""Nodes whose services this one cannot dial are asked to wait where it gets to: here, or at a third node.
+"""Nodes whose services this one cannot dial are asked to wait where this one can connect: here, or at a third node.
 
 They dial out, as everybody behind a router can. A third passes on what it cannot read; every member that can be dialled does,
 within the bounds of :mod:`veil.services.meeting`.
@@ -34,7 +34,10 @@ WANTED_S = 300.0
 
 
 class Calling:
-    """Of one node: as who seeks, as who waits, and as the third. ``running`` is None where nothing serves Instances."""
+    """Arranges meetings, as the node that seeks, as the one that waits, and as the third.
+
+    ``running`` is None where nothing serves Instances.
+    """
 
     def __init__(
         self,
@@ -63,7 +66,7 @@ class Calling:
     # whoever seeks
 
     async def call(self, peer: PeerId) -> ServiceAddress | None:
-        """Where to meet ``peer``, which waits there by now; None for nowhere."""
+        """Returns where to meet ``peer``, which waits there by now; None for nowhere."""
         for offer in (self._last, self._here, self._at_thirds):
             places = await offer(peer)
             taken = await self._ask(peer, WANTED, ServiceWanted(places=places)) if places else ()
@@ -122,7 +125,7 @@ class Calling:
         return encode(MeetingPlaces(places=tuple(taken)))
 
     async def sync(self) -> None:
-        """Wait for those who have asked lately, and for no others. Level-triggered."""
+        """Waits for the nodes that have asked lately, and for no others. Level-triggered."""
         now_s = self._clock.monotonic_s()
         self._wanted = {peer: (one, at_s) for peer, (one, at_s) in self._wanted.items() if now_s - at_s < WANTED_S}
         if self._running is not None:

@@ -1,4 +1,4 @@
-"""Down marks: what all members see dead is marked so on chain, and who sees itself marked comes back by itself.
+"""What all members see dead is marked down on chain, and a node that sees itself marked comes back by itself.
 
 SWIM is each node's own view; a mark is the same for every reader, so that no round counts on a dead node and none waits for it.
 It takes the signatures of k distinct operators (:meth:`veil.chain.ports.Chain.mark_down`). They are collected by one member, in
@@ -52,7 +52,7 @@ PEERS_MAX = 1024
 
 @dataclass(slots=True)
 class _Death:
-    """A member that SWIM holds dead here."""
+    """Remembers a member that SWIM holds dead here."""
 
     incarnation: int
     since_s: float
@@ -63,7 +63,10 @@ class _Death:
 
 
 class DownMarks:
-    """Level-triggered. ``holds_lease`` says whether a node still has a lease here that is not over."""
+    """Marks dead members down and brings this node back, level-triggered.
+
+    ``holds_lease`` says whether a node still has a lease here that is not over.
+    """
 
     def __init__(self, *, local: Local, mesh: Mesh, chain: Chain, holds_lease: Callable[[PeerId], bool]) -> None:
         self._local = local
@@ -79,7 +82,7 @@ class DownMarks:
         mesh.serve(MARK_DOWN, self._serve)
 
     async def sync(self) -> None:
-        """Come back if this node is marked; else mark whom it is this node's turn to mark."""
+        """Comes back if this node is marked; else marks the members that it is this node's turn to mark."""
         members = self._look()
         own = members.get(self._local.peer)
         if own is None:

@@ -1,4 +1,4 @@
-"""Commands in an Instance's container, wherever it runs: in this node's runtime, or in the winner's over the mesh.
+"""Commands run in an Instance's container wherever it is: in this node's runtime, or in the winner's over the mesh.
 
 A connection to one of its ports is such a session, too, and so is the end of one that begins anew.
 
@@ -92,7 +92,10 @@ class MeshExecs:
             mesh.serve(protocol, _with_errors(serve))
 
     async def open_exec(self, instance: Obj, *, container: str, command: Sequence[str], tty: bool) -> ExecSession:
-        """Raises NotFound while the Instance is placed nowhere, Forbidden, InvalidInput, ContainerFailed, Unavailable."""
+        """Starts a command in the Instance.
+
+        Raises NotFound while the Instance is placed nowhere, Forbidden, InvalidInput, ContainerFailed, Unavailable.
+        """
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_exec(key, container, command, tty=tty)
@@ -110,7 +113,10 @@ class MeshExecs:
         return _Remote(self._mesh, peer, question.session)
 
     async def open_port(self, instance: Obj, port: int) -> ExecSession:
-        """Raises NotFound while the Instance is placed nowhere, Forbidden, ContainerFailed, Unavailable."""
+        """Connects to the Instance's ``port``.
+
+        Raises NotFound while the Instance is placed nowhere, Forbidden, ContainerFailed, Unavailable.
+        """
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             return await self._sessions.open_port(key, port)
@@ -122,7 +128,7 @@ class MeshExecs:
         return _Remote(self._mesh, peer, question.session)
 
     async def restart(self, instance: Obj, *, grace_s: int | None = None) -> ExecSession:
-        """Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
+        """Ends the Instance and begins it anew. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             return self._sessions.restart(key, grace_s=grace_s)
@@ -138,7 +144,7 @@ class MeshExecs:
         return _Remote(self._mesh, peer, question.session)
 
     async def close(self) -> None:
-        """End all sessions that are served."""
+        """Ends all sessions that are served."""
         for name in list(self._served):
             self._forget(name)
         await asyncio.gather(*self._ending, return_exceptions=True)

@@ -1,4 +1,4 @@
-"""The logs of an Instance wherever it runs: from this node's agent, or from the winner over the mesh.
+"""The node reads the logs of an Instance wherever it runs: from its own agent, or from the winner over the mesh.
 
 A reading over the mesh is a sequence of requests; the winner keeps its place between them and forgets it when nobody asked for
 READER_IDLE_S. Whether the asking node may read is looked up for every piece.
@@ -59,7 +59,7 @@ class MeshLogs:
         mesh.serve(NEXT, self._serve_next)
 
     async def logs(self, instance: Obj, options: LogOptions) -> AsyncIterator[bytes]:
-        """Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
+        """Yields the Instance's log in pieces. Raises NotFound while the Instance is placed nowhere, Forbidden, Unavailable."""
         peer, key = placed(instance)
         if peer == self._identity.peer_id:
             pieces = self._sessions.logs(key, options)
@@ -130,7 +130,7 @@ class MeshLogs:
             reader.task.cancel()
 
     async def close(self) -> None:
-        """End all readings."""
+        """Ends all readings."""
         tasks = [reader.task for reader in self._readers.values()]
         for name in list(self._readers):
             self._forget(name)

@@ -1,4 +1,4 @@
-"""Where other nodes take connections to their Instances, and whether this one gets there.
+"""The node finds out where other nodes take connections to their Instances, and whether it gets there.
 
 The port is asked of the node itself; at which addresses it is, the mesh has found out. One that lets nobody in is called
 (:mod:`veil.node.peers.callbacks`).
@@ -32,7 +32,7 @@ PATIENCE_S = 1.0
 
 
 async def answers(host: str, port: int) -> bool:
-    """Whether somebody takes connections there."""
+    """True if a connection to ``host`` and ``port`` is accepted."""
     try:
         async with asyncio.timeout(CONNECT_S):
             _, writer = await asyncio.open_connection(host, port)
@@ -43,7 +43,10 @@ async def answers(host: str, port: int) -> bool:
 
 
 class Reachability:
-    """``port`` gives this node's own, 0 for none; ``local``: the whole cluster is on this machine."""
+    """Finds the addresses of other nodes' services.
+
+    ``port`` gives this node's own, 0 for none; ``local``: the whole cluster is on this machine.
+    """
 
     def __init__(
         self,
@@ -70,11 +73,13 @@ class Reachability:
 
     @property
     def closed(self) -> list[str]:
-        """The nodes with Instances that programs here look for, and that let nobody in, each with where that was tried."""
+        """Returns the nodes with Instances that programs here look for and that accept no connection, each with where that was
+        tried.
+        """
         return sorted(self._closed.values())
 
     async def find(self, peers: Iterable[PeerId]) -> list[ServiceAddress]:
-        """Theirs, as far as they are known within PATIENCE_S."""
+        """Returns the addresses of ``peers``, as far as they are known within PATIENCE_S."""
         wanted = [*peers]
         for peer in wanted:
             if peer not in self._looking and self._is_due(peer):
@@ -110,7 +115,7 @@ class Reachability:
             del self._looking[peer]
 
     async def reaches(self, peer: PeerId, port: int) -> bool:
-        """Whether ``peer`` takes connections for services at ``port``, by its own word, and this node gets there."""
+        """True if ``peer`` takes connections for services at ``port``, by its own word, and this node gets there."""
         try:
             if await self._port_of(peer) != port:
                 return False
@@ -125,14 +130,14 @@ class Reachability:
         return any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))
 
     async def found(self, peer: PeerId) -> tuple[str, ...]:
-        """Where ``peer`` is: what it says of itself may be somebody else's machine, or this one."""
+        """Returns where the mesh has found ``peer``: what it says of itself may be another node's machine, or this one."""
         try:
             return await self._mesh.locate(peer)
         except VeilError:
             return ()
 
     def published(self, peer: PeerId) -> tuple[str, ...]:
-        """Where others reach it, in its operator's words."""
+        """Returns where others reach ``peer``, in its operator's words."""
         row = self._projection.node(peer)
         said = row.info.addresses if row is not None and row.info is not None else ()
         hosts = [parse_place(text).host for text in said if self._local or leads_away(text)]

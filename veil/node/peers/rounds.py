@@ -1,4 +1,4 @@
-"""The rounds of a workload, as its coordinators remember them: home nodes ask when somebody wants to see them."""
+"""Coordinators remember the rounds of a workload, and home nodes ask for them when a user wants to see them."""
 
 import asyncio
 import logging
@@ -43,7 +43,10 @@ class MeshRounds:
         mesh.serve(ROUNDS, self._serve)
 
     async def rounds(self, namespace: str, workload: str) -> list[Obj]:
-        """The newest first. Of a coordinator that does not answer, or has restarted, there is nothing."""
+        """Returns the workload's rounds, the newest first.
+
+        Of a coordinator that does not answer, or has restarted, there is nothing.
+        """
         wanted = object_id(namespace, workload)
         others = [peer for peer in self._coordinators(wanted) if peer != self._identity.peer_id]
         answers = await asyncio.gather(*(self._ask(peer, wanted) for peer in others))

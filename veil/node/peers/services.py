@@ -1,4 +1,5 @@
-"""Where the Instances of this node find the others of their namespaces: asked of home nodes, told to the process that carries.
+"""The node asks home nodes where its Instances find the others of their namespaces, and tells the process that carries their
+connections.
 
 Home nodes know already which replicas are ready, and on which nodes: winners renew there. Whoever runs an Instance of a namespace
 may ask, and is given a ticket with the answer. What was heard last holds while nobody answers.
@@ -70,7 +71,7 @@ LISTED_S = 2.0
 
 @dataclass(frozen=True, slots=True)
 class _Heard:
-    """Of one namespace."""
+    """Holds what a home node last answered about one namespace."""
 
     digest: bytes
     answer: ServicesAnswer
@@ -84,7 +85,7 @@ class _Heard:
 
 @dataclass(frozen=True, slots=True)
 class _Written:
-    """What there is in a namespace, by its objects."""
+    """Holds what there is in a namespace, by its objects."""
 
     at_s: float = -math.inf
     name: str = ""
@@ -135,11 +136,11 @@ class ServiceDirectory:
 
     @property
     def waits(self) -> bool:
-        """Whether home nodes have not answered yet for a namespace that is new here: its Instance may look for others now."""
+        """True if home nodes have not answered yet for a namespace that is new here: its Instance may look for others now."""
         return any(name not in self._heard and tries < TRIES_MAX for name, tries in self._tries.items())
 
     async def sync(self) -> None:
-        """Ask for every namespace that has an Instance here, and tell what is known by then."""
+        """Asks for every namespace that has an Instance here, and tells the services' process what is known by then."""
         entered = self._entered()
         if self._running is None:
             self._show(entered, set())

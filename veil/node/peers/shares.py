@@ -1,4 +1,4 @@
-"""Places that all members share, so that none of them takes what another one needs."""
+"""All members share a number of places, so that none of them takes what another one needs."""
 
 from collections import Counter
 from collections.abc import Callable
@@ -8,7 +8,7 @@ from veil.types import PeerId
 
 
 class MemberSlots:
-    """``most`` places, each with a name that the member gives it.
+    """Hands out ``most`` places, each with a name that the member gives it.
 
     While places are free a member takes as many as it likes. When there are none, the member that has the most gives its oldest
     one up to a member that has fewer.
@@ -21,7 +21,7 @@ class MemberSlots:
         self._taken: dict[bytes, PeerId] = {}
 
     def take(self, name: bytes, peer: PeerId) -> None:
-        """Raises AlreadyExists for a name in use, LimitExceeded for a member that has its share."""
+        """Gives ``peer`` a place. Raises AlreadyExists for a name in use, LimitExceeded for a member that has its share."""
         if name in self._taken:
             raise AlreadyExists("that name is in use", hint="name each one anew")
         if len(self._taken) >= self._most:
@@ -35,9 +35,9 @@ class MemberSlots:
         self._taken[name] = peer
 
     def has(self, name: bytes) -> bool:
-        """Whether the place is still taken."""
+        """True if the place is still taken."""
         return name in self._taken
 
     def leave(self, name: bytes) -> None:
-        """Give a place back; nothing where there is none."""
+        """Gives a place back, if it is taken."""
         self._taken.pop(name, None)

@@ -1,4 +1,4 @@
-"""What Instances use, wherever they run: home nodes ask the winners, and only of what they may read.
+"""Home nodes ask the winners what Instances use, wherever they run, and only of what they may read.
 
 What a node has in all, and what is left of it, is in no answer. Nodes of earlier releases tell of processors and memory alone.
 """
@@ -48,12 +48,15 @@ class MeshUse:
         mesh.serve(EARLIER_USE, self._serve_earlier)
 
     def is_own(self, instance: Obj) -> bool:
-        """Whether its namespace belongs to this node's operator."""
+        """True if the Instance's namespace belongs to this node's operator."""
         of = object_id(instance["metadata"]["namespace"], str(instance["spec"].get("workload", "")))
         return self._access.is_own(self._identity.peer_id, of[:16])
 
     async def used(self, instances: Sequence[Obj]) -> dict[tuple[str, str], InstanceUse]:
-        """By namespace and name. One whose node does not answer in time is left out, as one that does not run."""
+        """Returns what the Instances use, by namespace and name.
+
+        One whose node does not answer in time is left out, as one that does not run.
+        """
         keys: dict[PeerId, dict[ReplicaKey, tuple[str, str]]] = {}
         for instance in instances:
             try:

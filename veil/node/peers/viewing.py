@@ -1,4 +1,4 @@
-"""What is sealed to home nodes, for accounts that may view it: their own nodes show it, as home nodes do.
+"""The nodes of accounts that may view a namespace show what is sealed to its home nodes, as those do.
 
 Whom the owner of a namespace gives the right to view (`veil rights grant … view`, ``viewers``) reads through a node that it
 operates. That node asks a home node, again and again, for the keys to sealed parts and for the replicas' statuses; the home node
@@ -46,7 +46,7 @@ Workloads = dict[ObjectId, Envelope]
 
 @dataclass(slots=True)
 class _Seen:
-    """What is shown of one namespace."""
+    """Holds what is shown of one namespace."""
 
     pages: dict[bytes, tuple[Digest, ViewAnswer]] = field(default_factory=dict)
     """By the id after which each begins."""
@@ -82,12 +82,13 @@ class Viewing:
         mesh.serve(VIEW, self._serve)
 
     def shows(self, object_id: ObjectId) -> bool:
-        """Whether replicas of this workload are shown here because this node's operator may view them, and a home node has
-        told of them."""
+        """True if replicas of this workload are shown here because this node's operator may view them, and a home node has told
+        of them.
+        """
         return object_id[:16] in self._seen and bool(self._seen[object_id[:16]].pages)
 
     async def sync(self) -> None:
-        """Ask for every namespace that this node may view and is no home of; forget what it may not view any more."""
+        """Asks for every namespace that this node may view and is no home of, and forgets what it may not view any more."""
         wanted = self._wanted()
         for namespace in [namespace for namespace in self._seen if namespace not in wanted]:
             self._show(namespace, self._seen.pop(namespace), _Seen())

@@ -1,4 +1,4 @@
-"""Why Instances do not run, as their owners are told it: home nodes ask the winners, and only of what they may read.
+"""Home nodes ask the winners why Instances do not run, to tell their owners, and only of what they may read.
 
 What a winner tells everybody of a sealed template has none of the runtime's or the registry's own words.
 """
@@ -47,7 +47,7 @@ class MeshWords:
         mesh.serve(WORDS, self._serve)
 
     async def sync(self) -> None:
-        """Ask the winners of what is in trouble, each once for all that it has."""
+        """Asks the winners of what is in trouble, each once for all that it has."""
         now_s, own = self._clock.monotonic_s(), self._identity.peer_id
         troubled = {key: one for key, one in self._reports.troubled().items() if own in self._access.homes(key.object_id[:16])}
         self._known = {key: known for key, known in self._known.items() if key in troubled and now_s < known[2]}

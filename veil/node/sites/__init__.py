@@ -1,1 +1,3 @@
-"""Host names under which clients from outside reach services at this node: which there are, how they fare, their certificates."""
+"""Sites are host names under which clients from outside reach services at this node; here are their plan, status and
+certificates.
+"""

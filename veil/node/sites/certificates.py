@@ -1,4 +1,4 @@
-"""Certificates that Veil gets for the names of Ingresses with an issuer, and renews.
+"""Veil gets and renews certificates for the names of Ingresses with an issuer.
 
 Each becomes the Secret that its Ingress names. So all home nodes have it, sealed as every Secret is, and serve it as they serve
 one that somebody wrote. Of the home nodes that the namespace's owner operates, the first that is alive asks. Whichever of them
@@ -35,7 +35,8 @@ ACCOUNT_KEY = "account.json"
 
 
 class SiteCertificates:
-    """``acts``: whether this node asks for a namespace; ``sites`` are those that are served here.
+    """Orders certificates that are due. ``acts`` tells whether this node asks for a namespace; ``sites`` are those that are
+    served here.
 
     ``directory`` is the address of the issuer's; empty for none. :meth:`sync` is level-triggered.
     """
@@ -69,13 +70,13 @@ class SiteCertificates:
 
     @property
     def thumbprints(self) -> Mapping[str, str]:
-        """By which names are proven, by namespace."""
+        """Returns the thumbprints by which names are proven, by namespace."""
         found = (one for one in self._store.list("Secret") if one["metadata"]["name"] == ACCOUNT)
         texts = {str(one["metadata"]["namespace"]): text_of(one, THUMBPRINT) for one in found}
         return {namespace: text for namespace, text in texts.items() if re.fullmatch(r"[-_A-Za-z0-9]+", text)}
 
     async def sync(self) -> None:
-        """One look at all that are wanted, one after the other."""
+        """Looks once at all certificates that are wanted, one after the other."""
         wanted = [one for one in self._store.list("Ingress") if (one.get("spec") or {}).get("issuer")]
         self.problems = {key: why for key, why in self.problems.items() if key in map(key_of, wanted)}
         for ingress in wanted:
@@ -131,7 +132,7 @@ class SiteCertificates:
 
 
 def is_due(pem: str, names: Sequence[str], now_s: float) -> bool:
-    """Whether a certificate has to be got: there is none, it lacks a name, or a third of its time is left. Pure."""
+    """True if a certificate has to be got: there is none, it lacks a name, or a third of its time is left. Pure."""
     try:
         span, known = span_of(pem), names_in(pem)
     except ValueError:

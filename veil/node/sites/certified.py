@@ -1,4 +1,4 @@
-"""Certificates with their keys, as Secrets of type kubernetes.io/tls have them."""
+"""These functions read certificates with their keys, as Secrets of type kubernetes.io/tls have them."""
 
 import base64
 import functools
@@ -19,14 +19,14 @@ TLS = "kubernetes.io/tls"
 
 
 class Span(NamedTuple):
-    """For how long a certificate is good."""
+    """Says from when until when a certificate is valid."""
 
     begin_s: float
     end_s: float
 
 
 def pem_of(secret: Obj) -> str:
-    """The chain and the key. Raises InvalidInput for what no server of TLS would take."""
+    """Returns the Secret's chain and key as one PEM text. Raises InvalidInput for what no server of TLS would take."""
     if missing := [name for name in (CERTIFICATE, KEY) if not text_of(secret, name)]:
         raise InvalidInput(f"it has no {' and no '.join(missing)}")
     pem = "\n".join(text_of(secret, name).strip() for name in (CERTIFICATE, KEY)) + "\n"
@@ -36,7 +36,7 @@ def pem_of(secret: Obj) -> str:
 
 
 def pem_in(files: Sequence[Path]) -> str:
-    """The same of the node itself, in one file or several. Raises InvalidInput."""
+    """Returns the node's own chain and key, which are in one file or several. Raises InvalidInput."""
     if not files:
         raise InvalidInput("it names no Secret, and its home node has no certificate of its own (VEIL_SITE_CERTIFICATE)")
     try:
@@ -49,7 +49,7 @@ def pem_in(files: Sequence[Path]) -> str:
 
 
 def text_of(secret: Obj | None, name: str) -> str:
-    """One of its contents; empty for none, also where it was not written by Veil."""
+    """Returns the Secret's content ``name``; empty for none, also where it was not written by Veil."""
     try:
         return base64.b64decode((secret or {})["spec"]["data"][name]).decode("ascii", "replace")
     except (KeyError, TypeError, ValueError):
@@ -71,13 +71,13 @@ def _refused(pem: str) -> str:
 
 
 def span_of(pem: str) -> Span:
-    """Of the first certificate in ``pem``. Raises ValueError."""
+    """Returns when the first certificate in ``pem`` is valid. Raises ValueError."""
     found = x509.load_pem_x509_certificate(pem.encode())
     return Span(found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp())
 
 
 def names_in(pem: str) -> set[str]:
-    """The host names that the first certificate is for. Raises ValueError."""
+    """Returns the host names that the first certificate is for. Raises ValueError."""
     found = x509.load_pem_x509_certificate(pem.encode())
     try:
         names = found.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
@@ -87,6 +87,6 @@ def names_in(pem: str) -> set[str]:
 
 
 def end_of(pem: str, now_s: float) -> str:
-    """On which day it ended; empty while it is good."""
+    """Returns the day on which the certificate ended; empty while it is good."""
     end_s = span_of(pem).end_s
     return datetime.fromtimestamp(end_s, UTC).date().isoformat() if end_s < now_s else ""

@@ -1,4 +1,4 @@
-"""The sites of this node: told to the process that serves them, and shown to whoever wrote their Ingresses.
+"""The node tells its sites to the process that serves them, and shows how they fare in their Ingresses.
 
 Home nodes that the namespace's owner operates serve them, as they have the entrances of its services.
 """
@@ -65,7 +65,7 @@ class SiteDirectory:
         self._note = note
 
     async def sync(self) -> None:
-        """Serve what the Ingresses of here say by now."""
+        """Serves what the Ingresses of here say by now."""
         entered = [(one, self._entrances(key_of(one)[0])) for one in self._store.list("Ingress") if not withheld_from(one)]
         for ingress, nodes in entered:
             if not nodes:

@@ -1,4 +1,4 @@
-"""One certificate, from a server that speaks ACME: ``python -m veil.node.sites.issuing`` with an Order on standard input.
+"""``python -m veil.node.sites.issuing`` gets one certificate from a server that speaks ACME, by an Order on standard input.
 
 It is a process of its own: what it loads is needed some minutes in a year, and it can be ended while it waits for the server. The
 server proves the names by asking for them at port 80 (http-01). Whoever serves the sites answers that by the thumbprint of the
@@ -19,7 +19,10 @@ AGENT = "veil"
 
 
 class Order(msgspec.Struct, frozen=True, kw_only=True):
-    """``account`` is its key, as JSON (RFC 7517); with no ``names`` a new one is made, and nobody is asked."""
+    """Asks for a certificate.
+
+    ``account`` is the account's key, as JSON (RFC 7517); with no ``names`` a new account is made, and no server is asked.
+    """
 
     account: str = ""
     names: tuple[str, ...] = ()
@@ -29,7 +32,7 @@ class Order(msgspec.Struct, frozen=True, kw_only=True):
 
 
 class Issued(msgspec.Struct, frozen=True, kw_only=True):
-    """``chain`` and ``key`` in PEM, or the new account with its thumbprint."""
+    """Holds ``chain`` and ``key`` in PEM, or the new account with its thumbprint."""
 
     chain: str = ""
     key: str = ""
@@ -39,7 +42,7 @@ class Issued(msgspec.Struct, frozen=True, kw_only=True):
 
 
 async def issue(order: Order) -> Issued:
-    """In a process that ends with whoever waits for it. Raises Refused with what the server says."""
+    """Carries out ``order`` in a process that ends when its caller stops waiting. Raises Refused with what the server says."""
     process = await asyncio.create_subprocess_exec(
         *(sys.executable, "-m", "veil.node.sites.issuing"),
         stdin=asyncio.subprocess.PIPE,

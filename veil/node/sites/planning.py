@@ -1,4 +1,4 @@
-"""Which sites this machine serves, by the Ingresses of the namespaces that have their entrances here. Pure.
+"""The Ingresses of the namespaces that have their entrances here decide which sites this machine serves. Pure.
 
 A host name belongs to one namespace: to the one that has it already, else to the one whose Ingress is older. The others are told.
 """
@@ -25,7 +25,7 @@ ACCOUNT, THUMBPRINT = "acme-account", "thumbprint"
 
 
 class Problem(NamedTuple):
-    """Why an Ingress does not do all that it says."""
+    """Says why an Ingress does not do all that it says."""
 
     reason: str
     message: str
@@ -35,7 +35,7 @@ MALFORMED = Problem("Malformed", "it was not written by this version of Veil, wh
 
 
 class SitePlan(NamedTuple):
-    """``problems`` are by Ingress."""
+    """Holds the sites and certificates to serve, and the ``problems`` by Ingress."""
 
     sites: tuple[Site, ...]
     certificates: tuple[Certificate, ...]
@@ -51,7 +51,8 @@ def planned(
     own: Callable[[], str],
     now_s: float,
 ) -> SitePlan:
-    """``held``: the namespaces of the hosts that are served now; ``thumbprints``: of their accounts, by namespace.
+    """Returns what to serve for ``ingresses``. ``held``: the namespaces of the hosts that are served now; ``thumbprints``: of
+    their accounts, by namespace.
 
     ``own`` gives the node's own certificate, or raises InvalidInput.
     """
@@ -107,7 +108,10 @@ def key_of(ingress: Obj) -> Key:
 
 
 def claims(spec: Obj) -> list[str]:
-    """The hosts that an Ingress wants for its namespace, those of its certificates too. Empty for all that nobody else has."""
+    """Returns the hosts that an Ingress wants for its namespace, those of its certificates too.
+
+    Empty for all that nobody else has.
+    """
     named = [str(rule.get("host", "")) for rule in spec.get("rules") or ()] or [""]
     certified = [host for entry in spec.get("tls") or () for host in entry.get("hosts") or ()]
     return list(dict.fromkeys([*named, *certified]))
