@@ -1,4 +1,4 @@
-"""The only place that imports Concrete.
+"""Imports Concrete; no other module does.
 
 Concrete's metadata asks for torch (6 GB), but only two extensions that Veil does not use name it, in tables built at import.
 So a stand-in answers those names while Concrete is imported and is gone afterwards; a call of such an extension fails.
@@ -36,4 +36,4 @@ def _import() -> types.ModuleType:
 
 
 fhe = _import()
-"""The package ``concrete.fhe``."""
+"""This is the package ``concrete.fhe``."""

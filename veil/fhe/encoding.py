@@ -1,4 +1,4 @@
-"""How figures become a table and slots of it: public, JSON, named by its digest in the key epoch.
+"""Defines how figures become a table and slots of it. The description is public JSON, named by its digest in the key epoch.
 
 A candidate's table says for every demand how much it wants the replica and what it is short of. A demand selects slots of it, and
 what these hold is summed:
@@ -37,31 +37,32 @@ from veil.types import Digest, Figures
 Table = npt.NDArray[np.uint8]
 
 SLOTS = 2048
-"""Of a table: the coefficients of one ring element."""
+"""A table has this many slots: the coefficients of one ring element."""
 
 FINER_SHIFT = SLOTS // 2
-"""Demands select slots below it. So far after a level is its finer level, for the profile ``precise``; after other slots, 0."""
+"""Demands select slots below this. A level's finer level, for the profile ``precise``, lies this far after it; other slots have 0
+there."""
 
 VALUES = 16
-"""Of a slot, and of the sum of those that a demand selects."""
+"""A slot has this many possible values, and so has the sum of the slots that a demand selects."""
 
 INFEASIBLE_LEVEL = 5
 """From here on a candidate has no room; three times this are below VALUES."""
 
 SELECTED_MAX = 4
-"""Slots that a demand selects: of level, cpu, memory, disk with GPUs."""
+"""A demand selects at most this many slots: for level, cpu, memory, and disk with GPUs."""
 
 SCORE_MAX = 1.0
-"""A score is below it; at it or above, a candidate is infeasible whatever is asked."""
+"""A score is below this; at or above it, a candidate is infeasible whatever is asked."""
 
 MESSAGE_BITS: Literal[4] = 4
-"""Width of every number in a circuit: the widest that a cheap look-up takes."""
+"""Every number in a circuit has this width: the widest that a cheap look-up takes."""
 
 MEMORY_A_CORE = 4 * GIB
-"""Of an ordinary machine: it says how much of one is worth how much of the other."""
+"""An ordinary machine has this much memory for each core: it says how much cpu is worth how much memory."""
 
 CELLED = 2
-"""The first so many resources have cells."""
+"""This many resources, the first ones, have cells."""
 
 Name = Literal["cpu_milli", "memory_bytes", "disk_bytes", "gpu_count"]
 Size = Annotated[int, msgspec.Meta(ge=0, lt=1 << 60)]
@@ -69,7 +70,8 @@ Sizes = Annotated[tuple[Size, ...], msgspec.Meta(min_length=2, max_length=FINER_
 
 
 class ResourceScale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One resource's sizes, ascending from 0, in the unit of the name. Cells are some of them, from the first to the last."""
+    """Lists one resource's sizes, ascending from 0, in the unit of the name. Cells are some of them, from the first to the
+    last."""
 
     name: Name
     sizes: Sizes
@@ -81,7 +83,7 @@ class ResourceScale(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True, dict=True):
-    """The description of tables and slots: first the levels, then cpu, memory, disk with GPUs.
+    """Describes tables and slots: first the levels, then cpu, memory, disk with GPUs.
 
     ``version`` and ``design`` change with the layout and with what a level means, so that no two machines take one for another.
     """
@@ -90,17 +92,17 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     design: Literal["tables"]
     message_bits: Literal[4]
     resources: Annotated[tuple[ResourceScale, ...], msgspec.Meta(min_length=2, max_length=4)]
-    """Two with cells, what is left over of which makes the level; then up to two of which there only has to be enough."""
+    """The first two have cells, and what is left over of them makes the level; of up to two more there only has to be enough."""
     reference: dict[Name, Size]
-    """Of the first two: the unit in which every node measures what it has left over. Public."""
+    """Every node measures what it has left over of the first two resources in these units, which are public."""
     telemetry: Literal["vectors", "pads"] = "vectors"
-    """How a table reaches the committee: as a ciphertext made for the round, or as a difference under a pad that was checked
+    """Says how a table reaches the committee: as a ciphertext made for the round, or as a difference under a pad that was checked
     before. Versions that know no pads refuse an epoch with them."""
     demands: Literal["fresh", "repeated", "pads"] = "fresh"
     """``repeated``: a winner makes the demand again from the workload's figures, and takes no replica that was asked for by
     another. ``pads``: besides, a demand is a table, which comes as a difference under a pad as telemetry does."""
     levels: Scale = "left-over"
-    """What levels are about where the workload's policy is best-fit: all nodes of an epoch have to mean the same."""
+    """Says what levels measure where the workload's policy is best-fit: all nodes of an epoch have to mean the same."""
 
     @cached_property
     def _sizes(self) -> list[npt.NDArray[np.int64]]:
@@ -116,13 +118,14 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     @cached_property
     def _asked(self) -> npt.NDArray[np.float64]:
-        """(cpu and memory, cells of one, cells of the other): the largest demand of each pair, as parts of the reference."""
+        """Returns the largest demand of each pair of cells as parts of the reference: (cpu and memory, cells of one, of the
+        other)."""
         parts = [cells / unit for cells, unit in zip(self._cells, self._units, strict=True)]
         return np.stack(np.meshgrid(*parts, indexing="ij"))
 
     @cached_property
     def _starts(self) -> list[int]:
-        """Where each part of the slots begins; last, where they end."""
+        """Returns where each part of the slots begins; last, where they end."""
         counts = [len(resource.sizes) for resource in self.resources]
         others = [prod(counts[CELLED:])] if counts[CELLED:] else []
         cells = prod(len(resource.cells or ()) for resource in self.resources[:CELLED])
@@ -130,11 +133,11 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
     @property
     def used(self) -> int:
-        """Slots that a demand can select: the first so many."""
+        """Returns how many slots, from the first, a demand can select."""
         return self._starts[-1]
 
     def to_json(self) -> bytes:
-        """The canonical text whose digest is published."""
+        """Returns the canonical text whose digest is published."""
         return msgspec.json.encode(self, order="sorted")
 
     @property
@@ -142,14 +145,15 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return Digest(hashlib.sha256(self.to_json()).digest())
 
     def resized(self, resources: tuple[ResourceScale, ...], reference: dict[Name, int] | None = None) -> "Encoding":
-        """The same for other sizes, or fewer resources. The reference: by default the largest cpu, MEMORY_A_CORE."""
+        """Returns this encoding with other sizes or fewer resources. The default reference is the largest cpu, with
+        MEMORY_A_CORE."""
         units = {resource.name: resource.maximum for resource in resources[:CELLED]}
         if "memory_bytes" in units and "cpu_milli" in units:
             units["memory_bytes"] = max(1, units["cpu_milli"] * MEMORY_A_CORE // 1000)
         return msgspec.structs.replace(self, resources=resources, reference=reference or units)
 
     def table(self, free: Figures, score: float | None, *, optimistic: bool = False) -> Table:
-        """What this candidate answers to every demand: (SLOTS,), each 0 to INFEASIBLE_LEVEL.
+        """Returns what this candidate answers to every demand: (SLOTS,), each 0 to INFEASIBLE_LEVEL.
 
         ``score`` is how little it wants the replica, whatever is asked; from SCORE_MAX on it has no room. None is best-fit: the
         level comes from what would be left over (:mod:`veil.fhe.levels`).
@@ -171,11 +175,11 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return table
 
     def padding(self) -> Table:
-        """The table of an empty place: infeasible whatever is asked, even nothing."""
+        """Returns the table of an empty place: infeasible whatever is asked, even nothing."""
         return self.table(Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0), SCORE_MAX)
 
     def slots(self, demand: Figures) -> tuple[int, ...]:
-        """The slots that a demand selects: of level, cpu, memory and, where there are further resources, those.
+        """Returns the slots that a demand selects: of level, cpu, memory and, where there are further resources, those.
 
         Raises LimitExceeded past the largest size (the figure itself stays out of the message).
         """
@@ -187,7 +191,7 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return tuple(start + place for start, place in zip(self._starts, places, strict=False))
 
     def left_over_score(self, free: Figures, capacity: Figures) -> float:
-        """0 (full) to nearly 1 (empty): the mean of cpu and memory as parts of the node's own."""
+        """Returns 0 (full) to nearly 1 (empty): the mean of cpu and memory as parts of the node's own."""
         wholes = {resource.name: getattr(capacity, resource.name) for resource in self.resources[:CELLED]}
         parts = [min(1.0, self._figure(place, free) / whole) if whole > 0 else 0.0 for place, whole in enumerate(wholes.values())]
         return min(nextafter(SCORE_MAX, 0), float(np.mean(parts)))
@@ -197,12 +201,12 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
         return max(0, figure)
 
     def _fits(self, place: int, free: Figures, *, optimistic: bool) -> npt.NDArray[np.bool_]:
-        """By size of one resource: whether every demand that is rounded up to it fits, or (``optimistic``) any."""
+        """Says for each size of a resource whether every demand that is rounded up to it fits, or (``optimistic``) any."""
         sizes, figure = self._sizes[place], self._figure(place, free)
         return np.append(True, sizes[:-1] < figure) if optimistic else np.asarray(sizes <= figure)
 
     def _best_fit(self, free: Figures) -> npt.NDArray[np.int64]:
-        """By pair of cells: the finest level after the largest demand in it."""
+        """Returns for each pair of cells the finest level after the largest demand in it."""
         had = [self._figure(place, free) / unit for place, unit in enumerate(self._units)]
         return SCALES[self.levels](np.array(had)[:, None, None], self._asked)
 
@@ -216,21 +220,22 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
 
 
 def finest_level(score: float) -> int:
-    """0 to FINEST_LEVELS - 1, of a score below SCORE_MAX."""
+    """Returns the finest level, 0 to FINEST_LEVELS - 1, of a score below SCORE_MAX."""
     return int(max(0.0, score) * FINEST_LEVELS)
 
 
 CELLS = 14
-"""Of cpu and of memory: 10 pack worse, 18 not better."""
+"""Cpu and memory each have this many cells: 10 pack worse, 18 not better."""
 
 DISK_GPU_SLOTS = 288
-"""At most so many slots for pairs of disk and GPU sizes, and GPU_SIZES_MAX of GPUs: the others are for cpu and memory."""
+"""Pairs of disk and GPU sizes take at most this many slots, with GPU_SIZES_MAX sizes of GPUs: cpu and memory get the others."""
 
 GPU_SIZES_MAX = 16
 
 
 def sized(maxima: dict[Name, int]) -> tuple[ResourceScale, ...]:
-    """Resources up to these maxima, in this order, cpu and memory first: round sizes, as many as there are slots for."""
+    """Returns resources up to these maxima, in this order, cpu and memory first, with as many round sizes as there are slots
+    for."""
     gpus = min(GPU_SIZES_MAX, maxima.get("gpu_count", 0) + 1)
     others = DISK_GPU_SLOTS if len(maxima) > CELLED else 0
     counts = {"disk_bytes": DISK_GPU_SLOTS // gpus, "gpu_count": gpus}
@@ -246,7 +251,7 @@ def sized(maxima: dict[Name, int]) -> tuple[ResourceScale, ...]:
 
 
 def default_encoding(reference: dict[Name, int] | None = None) -> Encoding:
-    """Sizes for replicas of up to 32 cores, 256 GiB of memory, 4 TiB of disk and 8 GPUs, on machines of any size.
+    """Returns sizes for replicas of up to 32 cores, 256 GiB of memory, 4 TiB of disk and 8 GPUs, on machines of any size.
 
     ``reference`` is about the mean node of the cluster, by default 32 cores and 128 GiB; eight times as much or as little
     costs up to 2 % (docs/concepts/placement.md). It is public, hence an operator's choice, never a measurement.
@@ -256,7 +261,7 @@ def default_encoding(reference: dict[Name, int] | None = None) -> Encoding:
 
 
 def parse_encoding(text: bytes) -> Encoding:
-    """Raises CiphertextInvalid for a description that is unknown, contradictory or not canonical."""
+    """Reads an encoding. Raises CiphertextInvalid for a description that is unknown, contradictory or not canonical."""
     try:
         encoding = msgspec.json.decode(text, type=Encoding)
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
@@ -269,7 +274,7 @@ def parse_encoding(text: bytes) -> Encoding:
 
 
 def _contradiction(encoding: Encoding, text: bytes) -> str | None:
-    """What is wrong with a description whose every field is of its type."""
+    """Returns what is wrong with a description whose every field is of its type."""
     celled = {resource.name for resource in encoding.resources[:CELLED]}
     if len({resource.name for resource in encoding.resources}) != len(encoding.resources):
         return "a resource is there twice"

@@ -1,4 +1,4 @@
-"""Encryptor under the epoch's public key: what nodes use, for telemetry and demands. Needs numpy only."""
+"""Nodes encrypt telemetry and demands here, under the epoch's public key. Needs numpy only."""
 
 from veil.errors import CiphertextInvalid
 from veil.fhe.encoding import Table, parse_encoding

@@ -1,4 +1,4 @@
-"""Lists of byte strings in one byte string: between a node and its children, and in artifacts that have several parts.
+"""Packs lists of byte strings into one: between a node and its children, and in artifacts that have several parts.
 
 A frame on a pipe is its length (8 bytes) and then such a list: a count (4 bytes) and for each part its length (8 bytes) and
 its bytes.
@@ -17,7 +17,7 @@ LENGTH = struct.Struct(">Q")
 
 
 def pack(parts: Sequence[bytes]) -> bytes:
-    """The list as bytes."""
+    """Returns the list as bytes."""
     pieces = [_COUNT.pack(len(parts))]
     for part in parts:
         pieces += [LENGTH.pack(len(part)), part]
@@ -25,7 +25,7 @@ def pack(parts: Sequence[bytes]) -> bytes:
 
 
 def unpack(data: bytes) -> list[bytes]:
-    """The parts. Raises CiphertextInvalid unless ``data`` is exactly such a list."""
+    """Returns the parts. Raises CiphertextInvalid unless ``data`` is exactly such a list."""
     try:
         (count,) = _COUNT.unpack_from(data)
         if count > PARTS_MAX:
@@ -44,7 +44,7 @@ def unpack(data: bytes) -> list[bytes]:
 
 
 def read_frame(read: Callable[[int], bytes]) -> list[bytes] | None:
-    """The next frame of a blocking stream; None at its end. Raises CiphertextInvalid past FRAME_MAX_BYTES."""
+    """Returns the next frame of a blocking stream; None at its end. Raises CiphertextInvalid past FRAME_MAX_BYTES."""
     head = _exactly(read, LENGTH.size)
     if len(head) < LENGTH.size:
         return None
@@ -56,13 +56,13 @@ def read_frame(read: Callable[[int], bytes]) -> list[bytes] | None:
 
 
 def framed(parts: Sequence[bytes]) -> bytes:
-    """What :func:`read_frame` reads."""
+    """Returns what :func:`read_frame` reads."""
     body = pack(parts)
     return LENGTH.pack(len(body)) + body
 
 
 def pieces(parts: Sequence[bytes | Sequence[bytes]]) -> list[bytes]:
-    """What :func:`framed` joins, unjoined: no part is copied. A list among the parts stands for itself packed."""
+    """Returns what :func:`framed` joins, unjoined: no part is copied. A list among the parts stands for itself packed."""
     body = _pieces(parts)
     return [LENGTH.pack(sum(map(len, body))), *body]
 

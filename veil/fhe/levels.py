@@ -1,8 +1,8 @@
-"""How much a node with room wants a replica under best-fit: a number below FINEST_LEVELS, the least of which wins.
+"""Computes how much a node with room wants a replica under best-fit: a level below FINEST_LEVELS, the least of which wins.
 
-Whoever asks learns something from a level, as it says who wins. How *little* would be left over tells most: it holds a node's
-free figures from above where having room holds them from below. How *evenly* the node would be filled tells on which side
-of cpu its memory is, and packs better where machines differ. So ``even`` goes by both (docs/concepts/privacy.md has the
+Every decision leaks something about the winner's free capacity. How *little* would be left over leaks most: that the node had
+room is a lower bound, and that little would be left is an upper one. How *evenly* the node would be filled tells only which of
+cpu and memory is short, and packs better where machines differ. So ``even`` goes by both (docs/concepts/privacy.md has the
 figures). Epochs of earlier versions have ``left-over``, the first alone.
 
 Figures are parts of the reference node: on the first axis cpu, then memory.
@@ -18,30 +18,31 @@ Scale = Literal["left-over", "even"]
 Parts = npt.NDArray[np.float64]
 
 LEFT_OVER_LEVELS = 5
-"""Levels 0..4 of a candidate with room, the least of which wins."""
+"""A candidate with room has one of the levels 0..4, the least of which wins."""
 
 FINER_LEVELS = 6
-"""Finer levels inside each level, which the profile ``precise`` looks at."""
+"""Each level has this many finer levels, which the profile ``precise`` looks at."""
 
 FINEST_LEVELS = LEFT_OVER_LEVELS * FINER_LEVELS
-"""Level and finer level as one number."""
+"""Level and finer level, taken as one number, have this many values."""
 
 REFERENCE_PART, DEMAND_TIMES = 0.5, 4.0
-"""How much left over is as good as any more; half or double of either packs about as well."""
+"""Left-over capacity beyond this part of the reference plus this many times the demand counts no more; half or double of either
+packs about as well."""
 
 EVEN_DEMAND_TIMES = 8.0
-"""The same for ``even``."""
+"""``even`` uses this in the place of DEMAND_TIMES."""
 
 UNEVEN_PART = 0.6
-"""Of a score of ``even``: the rest goes by what is left over."""
+"""Unevenness makes this part of a score of ``even``: the rest goes by what is left over."""
 
 EVEN_LEVELS = (0.0, 0.34, 0.44, 0.54, 0.64, 1.0)
-"""The scores at which its levels begin; last, where they end. Found by trying some forty, with the meter and the packing
+"""The levels of ``even`` begin at these scores, and end at the last. Found by trying some forty, with the meter and the packing
 simulation, on other seeds than those of the published figures."""
 
 
 def left_over(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
-    """Fine steps where little is left, whether much is asked or little."""
+    """Returns finest levels by what is left over, with fine steps where little is left, whether much is asked or little."""
     finest: npt.NDArray[np.int64] = np.minimum(_emptiness(had, asked, DEMAND_TIMES) * FINEST_LEVELS, FINEST_LEVELS - 1).astype(
         np.int64
     )
@@ -49,7 +50,8 @@ def left_over(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
 
 
 def even(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
-    """By what is left over, and by whether cpu and memory are farther apart afterwards: as a part of what was asked."""
+    """Returns finest levels by what is left over, and by how much farther apart cpu and memory get, as a part of what was
+    asked."""
     left = had - asked
     farther = np.abs(left[0] - left[1]) - np.abs(had[0] - had[1])
     uneven = (1 + farther / np.maximum(asked.sum(axis=0), np.finfo(float).tiny)) / 2
@@ -61,7 +63,7 @@ def even(had: Parts, asked: Parts) -> npt.NDArray[np.int64]:
 
 
 def _emptiness(had: Parts, asked: Parts, demand_times: float) -> Any:
-    """The root of what is left over, as a part of REFERENCE_PART of the reference and some times what is asked."""
+    """Returns the root of what is left over, as a part of REFERENCE_PART of the reference and some times what is asked."""
     part = np.maximum((had - asked).mean(axis=0), 0) / (REFERENCE_PART + demand_times * asked.mean(axis=0))
     return np.sqrt(part)
 

@@ -1,4 +1,4 @@
-"""Everything public about one key epoch, as bytes: what nodes fetch as blobs and what children get through a pipe."""
+"""Packs everything public about one key epoch as bytes, which nodes fetch as blobs and children get through a pipe."""
 
 from dataclasses import dataclass
 from typing import Literal
@@ -16,21 +16,21 @@ Shape = Literal["choose", "rank", "pairs"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CircuitMaterial:
-    """One registered circuit."""
+    """Holds one registered circuit."""
 
     name: str
     profile: Profile
     shape: Shape
     candidates: int
     server: bytes
-    """Concrete's server archive: the compiled circuit."""
+    """Concrete's server archive holds the compiled circuit."""
     client: bytes
-    """Concrete's client specification (JSON): types of inputs and outputs."""
+    """Concrete's client specification (JSON) gives the types of inputs and outputs."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochMaterial:
-    """The public artifacts; each is a blob whose digest the KeyEpoch names."""
+    """Holds the public artifacts; each is a blob whose digest the KeyEpoch names."""
 
     epoch: Epoch
     parameters: Parameters
@@ -41,18 +41,18 @@ class EpochMaterial:
     circuits: tuple[CircuitMaterial, ...]
     encoding: bytes
     known_input: bytes
-    """A demand and one telemetry a candidate of the first circuit, framed (:mod:`veil.fhe.frames`)."""
+    """Holds a demand, and telemetry for each candidate of the first circuit, framed (:mod:`veil.fhe.frames`)."""
     classes: tuple[Digest, ...]
-    """Digests of the result of ``known_input`` in the determinism classes that evaluators may be in."""
+    """The result of ``known_input`` has these digests in the determinism classes that evaluators may be in."""
     flooding_bits: int
     max_decryptions: int
 
     def to_bytes(self) -> bytes:
-        """One blob of all artifacts, for files and pipes."""
+        """Returns one blob of all artifacts, for files and pipes."""
         return frames.pack(self.to_parts())
 
     def to_parts(self) -> list[bytes]:
-        """What :meth:`to_bytes` packs: the artifacts themselves, not copies, behind what describes them."""
+        """Returns what :meth:`to_bytes` packs: the artifacts themselves, not copies, behind what describes them."""
         head = _Head(
             epoch=self.epoch,
             parameters=self.parameters,
@@ -70,7 +70,7 @@ class EpochMaterial:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "EpochMaterial":
-        """Raises CiphertextInvalid unless ``data`` is of this form."""
+        """Reads what :meth:`to_bytes` wrote. Raises CiphertextInvalid unless ``data`` is of this form."""
         parts = frames.unpack(data)
         try:
             head = msgspec.json.decode(parts[0], type=_Head)

@@ -1,4 +1,4 @@
-"""A child process that is asked once, answers, and ends."""
+"""Runs a child process that is asked once, answers, and ends."""
 
 import asyncio
 import sys
@@ -10,7 +10,7 @@ from veil.fhe import frames
 
 
 async def answer_of(module: str, request: Sequence[bytes], *, deadline_s: float) -> list[bytes]:
-    """What ``python -m module`` answers to ``request``, both as frames. It ends with this call, whatever ends that.
+    """Returns what ``python -m module`` answers to ``request``, both as frames. It ends with this call, whatever ends that.
 
     Raises DeadlineExceeded, and FheUnavailable with the last line that the child wrote to standard error.
     """

@@ -1,4 +1,4 @@
-"""What placement asks of the cryptography: numbers in, ciphertexts, bits out. Knows nothing of nodes or workloads.
+"""Defines what placement asks of the cryptography: numbers in, ciphertexts, bits out. Knows nothing of nodes or workloads.
 
 A *vector* is the opaque ciphertext of one candidate's table, or of the slots that one demand selects, of constant size. A
 *result* is the concatenation of bit ciphertexts; :mod:`veil.fhe.decryption.decision` says what the bits mean.
@@ -15,7 +15,7 @@ from veil.types import Digest, Epoch, Figures
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evaluation:
-    """What an evaluator made of its inputs."""
+    """Holds what an evaluator made of its inputs."""
 
     result: bytes
     digest: Digest
@@ -28,11 +28,11 @@ class Encryptor(Protocol):
     epoch: Epoch
 
     def left_over(self, free: Figures, capacity: Figures) -> float:
-        """How empty a node is: 0 (full) to nearly 1. Never 1 or above."""
+        """Returns how empty a node is: 0 (full) to nearly 1. Never 1 or above."""
         ...
 
     def telemetry(self, free: Figures, score: float | None, *, optimistic: bool = False) -> bytes:
-        """One fresh vector of what is free, rounded down, or up where ``optimistic`` (then the node may have to refuse).
+        """Returns one fresh vector of what is free, rounded down, or up where ``optimistic`` (then the node may have to refuse).
 
         The least ``score`` (in [0, 1), rounded to levels) wins; from 1.0 on the candidate is infeasible whatever is asked. None
         is best-fit: the less would be left over of what is free, the better.
@@ -40,8 +40,8 @@ class Encryptor(Protocol):
         ...
 
     def demand(self, demand: Figures, secret: bytes = b"") -> bytes:
-        """One vector of what is asked; sizes rounded up. Whoever has the ``secret``, 32 random bytes, can make it again; without
-        one it is fresh. Raises LimitExceeded past the largest encodable size."""
+        """Returns one vector of what is asked, with sizes rounded up. The same ``secret``, 32 random bytes, makes the same vector
+        again; without one it is fresh. Raises LimitExceeded past the largest encodable size."""
         ...
 
     def check_telemetry(self, vector: bytes) -> None:
@@ -52,44 +52,45 @@ class Encryptor(Protocol):
 
     @property
     def repeats_demands(self) -> bool:
-        """Whether winners make a demand again, from the figures and their content key, before they take a replica."""
+        """True if winners make a demand again, from the figures and their content key, before they take a replica."""
         ...
 
     @property
     def pads_demands(self) -> bool:
-        """Whether demands come as differences under pads in this epoch, and in no other way."""
+        """True if demands come as differences under pads in this epoch, and in no other way."""
         ...
 
     def ask(self, pad: Table, demand: Figures) -> bytes:
-        """What a replica asks for, as a table, less the pad's: :meth:`add` makes the demand vector of both.
+        """Returns what a replica asks for, as a table, less the pad's: :meth:`add` makes the demand vector of both.
 
         Two under one pad tell the difference of two demands. Raises LimitExceeded past the largest encodable size.
         """
         ...
 
     def remake_pad(self, seed: bytes) -> tuple[bytes, Table]:
-        """The pad that was made of ``seed``, as members have it, and its table."""
+        """Returns the pad that was made of ``seed``, as members have it, and its table."""
         ...
 
     @property
     def uses_pads(self) -> bool:
-        """Whether telemetry comes as differences under pads in this epoch, and in no other way."""
+        """True if telemetry comes as differences under pads in this epoch, and in no other way."""
         ...
 
     def make_pads(self, maker: bytes) -> Made:
-        """A fresh batch that counts for ``maker`` alone. Takes a core for a second or more."""
+        """Returns a fresh batch that counts for ``maker`` alone. Takes a core for a second or more."""
         ...
 
     def check_pads(self, maker: bytes, content: bytes) -> tuple[bytes, ...]:
-        """The pads of a batch that ``maker`` made. Takes a core for a quarter of a second. Raises CiphertextInvalid."""
+        """Returns the pads of a batch that ``maker`` made. Takes a core for a quarter of a second. Raises CiphertextInvalid."""
         ...
 
     def difference(self, pad: Table, free: Figures, score: float | None, *, optimistic: bool = False) -> bytes:
-        """What :meth:`telemetry` says, less the pad's table. Two under one pad tell both tables' difference."""
+        """Returns what :meth:`telemetry` says, less the pad's table. Two under one pad tell both tables' difference."""
         ...
 
     def add(self, pad: bytes, difference: bytes) -> bytes:
-        """The telemetry vector that both make. Raises CiphertextInvalid for a difference of the wrong form."""
+        """Returns the telemetry vector that a pad and a difference make. Raises CiphertextInvalid for a difference of the wrong
+        form."""
         ...
 
 
@@ -97,24 +98,25 @@ class Evaluator(Protocol):
     """Evaluates registered circuits on ciphertexts; holds evaluation keys only. Raises FheUnavailable, CiphertextInvalid."""
 
     async def start(self) -> None:
-        """Ready once its determinism class is one of the epoch's."""
+        """Returns once the evaluator's determinism class is one of the epoch's."""
         ...
 
     async def close(self) -> None: ...
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
-        """``telemetry`` in the order of the candidates; None and missing ones are padded as infeasible."""
+        """Evaluates a circuit on ``telemetry`` in the order of the candidates; None and missing ones are padded as infeasible."""
         ...
 
 
 class Decryptor(Protocol):
-    """One committee member's share of the epoch's secret key. Not an oracle: its caller checks first."""
+    """Holds one committee member's share of the epoch's secret key. It is no oracle: its caller checks first."""
 
     member: int
-    """Its 1-based Shamir index."""
+    """The member has this 1-based Shamir index."""
 
     def partial(self, result: bytes, quorum: Sequence[int]) -> bytes:
-        """This member's partial decryptions of every bit of ``result``, one for each threshold-subset of ``quorum`` it is in.
+        """Returns this member's partial decryptions of every bit of ``result``, one for each threshold-subset of ``quorum`` it is
+        in.
 
         A quorum has threshold to threshold + 2 members. The same for the same result and quorum, whenever asked, and a
         subset's part is the same in each quorum. Raises CiphertextInvalid for a foreign result or quorum.
@@ -124,21 +126,21 @@ class Decryptor(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Opened:
-    """What a quorum's partials say."""
+    """Holds what a quorum's partials say."""
 
     bits: list[int]
-    """Candidates first, "none fits" last."""
+    """The candidates' bits come first, "none fits" last."""
     checked: bool
-    """Several subsets opened and one liar at most cannot have changed the bits. False for a quorum of the threshold."""
+    """True if several subsets opened, so that a single liar cannot have changed the bits. False for a quorum of the threshold."""
     liars: tuple[int, ...]
-    """The member that sent wrong partials; empty also when it lied in too few subsets to be told from others in them."""
+    """Names the member that sent wrong partials; empty also when it lied in too few subsets to be told from others in them."""
 
 
 class Combiner(Protocol):
     """Puts partials together; holds nothing secret."""
 
     def open(self, result: bytes, quorum: Sequence[int], partials: Mapping[int, bytes]) -> Opened:
-        """The bits, from the partials that members of ``quorum`` made for it.
+        """Returns the bits, from the partials that members of ``quorum`` made for it.
 
         All of them, or as many as there are: with the threshold's number the bits are not checked. Raises FheUnavailable
         when there are fewer; PartialInvalid (with the member) for a malformed one;

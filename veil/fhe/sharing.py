@@ -1,6 +1,6 @@
-"""Shamir sharing of a short secret, such as a content key, over the field of 2^521-1.
+"""Splits a short secret, such as a content key, into Shamir shares over the field of 2^521-1.
 
-Any ``threshold`` shares give the secret, fewer say nothing about it. Shares carry no proof: who opens something with a
+Any ``threshold`` shares give the secret, fewer say nothing about it. Shares carry no proof: code that opens something with a
 joined key uses authenticated encryption, which notices a wrong share.
 """
 
@@ -22,7 +22,7 @@ SHARE_BYTES = _HEADER.size + _VALUE_BYTES
 
 
 def split_secret(secret: bytes, n: int, t: int) -> list[bytes]:
-    """``n`` shares, for holders 1..n in order, of which any ``t`` join. Raises LimitExceeded for impossible numbers."""
+    """Returns ``n`` shares, for holders 1..n in order, of which any ``t`` join. Raises LimitExceeded for impossible numbers."""
     if not 1 <= t <= n <= SHARES_MAX or not 1 <= len(secret) <= SECRET_MAX_BYTES:
         raise LimitExceeded(
             f"cannot share {len(secret)} bytes {t} of {n}",
@@ -39,7 +39,8 @@ def split_secret(secret: bytes, n: int, t: int) -> list[bytes]:
 
 
 def join_secret(shares: Mapping[int, bytes]) -> bytes:
-    """The secret, from shares by holder (1-based). Raises CiphertextInvalid when they are too few or do not belong together."""
+    """Returns the secret, from shares by holder (1-based). Raises CiphertextInvalid when they are too few or do not belong
+    together."""
     values: dict[int, int] = {}
     forms = set()
     for holder, share in shares.items():
@@ -63,7 +64,7 @@ def join_secret(shares: Mapping[int, bytes]) -> bytes:
 
 
 def lagrange_at_zero(holder: int, holders: list[int], field: int) -> int:
-    """The weight of ``holder``'s share when exactly ``holders`` join."""
+    """Returns the weight of ``holder``'s share when exactly ``holders`` join."""
     numerator = denominator = 1
     for other in holders:
         if other != holder:

@@ -1,4 +1,4 @@
-"""Which sizes of a resource an epoch tells apart: round figures, as far apart as squares, of disk as fourth powers.
+"""Chooses which sizes of a resource an epoch tells apart: round figures, as far apart as squares, of disk as fourth powers.
 
 People ask for round figures and buy machines of round figures, so a list of sizes that lacks them rounds nearly everything;
 quadratic spacing has fine steps where small ones are needed and loses least where figures are not round. A disk has few sizes and
@@ -20,12 +20,12 @@ ROUND: dict[str, tuple[int, ...]] = {
     "disk_bytes": _POWERS_OF_TWO,
     "gpu_count": _POWERS_OF_TWO,
 }
-"""By resource, ascending: a figure is rounder the larger the last of these is of which it is a multiple."""
+"""Lists each resource's steps, ascending: a figure is rounder the larger the largest step is that divides it."""
 
 
 @cache
 def round_sizes(name: str, maximum: int, count: int) -> tuple[int, ...]:
-    """``count`` sizes from 0 to ``maximum``, or every whole figure where there are not so many.
+    """Returns ``count`` sizes from 0 to ``maximum``, or every whole figure where there are not so many.
 
     One size after the other goes into the gap that is widest by the difference of roots (square, of disk fourth), at the roundest
     figure of that gap's middle half. Integers only: every machine makes the same list.
@@ -42,7 +42,7 @@ def round_sizes(name: str, maximum: int, count: int) -> tuple[int, ...]:
 
 
 def _root(figure: int, times: int) -> int:
-    """The square root, so many times, and times 2^30."""
+    """Returns the square root, so many times, and times 2^30."""
     scaled = figure << (30 << times)
     for _ in range(times):
         scaled = isqrt(scaled)
@@ -50,19 +50,19 @@ def _root(figure: int, times: int) -> int:
 
 
 def _power(root: int, times: int) -> int:
-    """The figure whose root it is, rounded down."""
+    """Returns the figure whose root it is, rounded down."""
     for _ in range(times):
         root *= root
     return root >> (30 << times)
 
 
 def _gap(times: int, low: int, high: int) -> tuple[int, int, int]:
-    """The widest comes first in a heap; last those with nothing between."""
+    """Returns a gap's entry for a heap: the widest comes first, and gaps with nothing between come last."""
     return _root(low, times) - _root(high, times) if high - low > 1 else 1, low, high
 
 
 def _roundest(steps: tuple[int, ...], times: int, low: int, high: int) -> int:
-    """The figure between that is a multiple of the largest step, the one nearest to the middle of the roots."""
+    """Returns the figure between that is a multiple of the largest step, the one nearest to the middle of the roots."""
     near, far = _root(low, times), _root(high, times)
     first, middle, last = (_power((near * (4 - part) + far * part) // 4, times) for part in (1, 2, 3))
     first, last = max(first, low + 1), min(last, high - 1)

@@ -1,4 +1,4 @@
-"""Concrete's serialised values, written and read without Concrete's own client.
+"""Writes and reads Concrete's serialised values without Concrete's own client.
 
 Concrete can only encrypt with the secret key, and only shows decrypted outputs. Veil encrypts under a public key and decrypts
 by a quorum, so it puts raw LWE rows into values and takes them out again. The type description of a value comes from the
@@ -18,10 +18,10 @@ import numpy.typing as npt
 from veil.errors import CiphertextInvalid
 
 Rows = npt.NDArray[np.uint64]
-"""LWE ciphertexts in the last axis: the mask, then the body."""
+"""Rows have LWE ciphertexts in the last axis: the mask, then the body."""
 
 capnp: Any = _pycapnp
-"""Its names are made at run time, so no type checker sees them."""
+"""The module's names are made at run time, so no type checker sees them."""
 
 _TRAVERSAL_WORDS = 1 << 40
 """Cap'n Proto's guard against amplification is too low for evaluation keys; the bytes are held already."""
@@ -51,19 +51,19 @@ def _fill(message: Any, fields: dict[str, Any]) -> None:
 
 
 def gates(client: bytes) -> tuple[list[dict[str, Any]], list[dict[str, Any]]]:
-    """Inputs and outputs of the one circuit in a client specification (Concrete's JSON)."""
+    """Returns inputs and outputs of the one circuit in a client specification (Concrete's JSON)."""
     circuit = json.loads(client)["circuits"][0]
     return circuit["inputs"], circuit["outputs"]
 
 
 def lwe(gate: dict[str, Any]) -> dict[str, Any]:
-    """What a gate says of its ciphertexts: encoding, encryption, shapes."""
+    """Returns what a gate says of its ciphertexts: encoding, encryption, shapes."""
     description: dict[str, Any] = gate["typeInfo"]["lweCiphertext"]
     return description
 
 
 def craft(gate: dict[str, Any], rows: Rows) -> bytes:
-    """The serialised value that puts ``rows`` on ``gate``. Raises CiphertextInvalid for the wrong shape."""
+    """Returns the serialised value that puts ``rows`` on ``gate``. Raises CiphertextInvalid for the wrong shape."""
     shape = tuple(gate["rawInfo"]["shape"]["dimensions"])
     if rows.shape != shape:
         raise CiphertextInvalid(
@@ -77,14 +77,14 @@ def craft(gate: dict[str, Any], rows: Rows) -> bytes:
 
 
 def rows_of(value: bytes) -> Rows:
-    """The raw LWE rows of a serialised value, in its concrete shape."""
+    """Returns the raw LWE rows of a serialised value, in its concrete shape."""
     with _schema().Value.from_bytes(value, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
         shape = tuple(message.rawInfo.shape.dimensions)
         return np.frombuffer(b"".join(message.payload.data), dtype="<u8").reshape(shape).astype(np.uint64)
 
 
 def secret_key(keyset: bytes, key_id: int) -> npt.NDArray[np.int64]:
-    """The bits of one secret key out of a serialised keyset. Only the ceremony holds such bytes."""
+    """Returns the bits of one secret key out of a serialised keyset. Only the ceremony holds such bytes."""
     with _schema().Keyset.from_bytes(keyset, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
         for key in message.client.lweSecretKeys:
             if key.info.id == key_id:
@@ -93,11 +93,11 @@ def secret_key(keyset: bytes, key_id: int) -> npt.NDArray[np.int64]:
 
 
 KEY_KINDS = ("lweBootstrapKeys", "lweKeyswitchKeys")
-"""As the evaluation keys have them, in this order."""
+"""Evaluation keys have these kinds, in this order."""
 
 
 def evaluation_keys(client: bytes, fill: Callable[[str, int], bytes]) -> bytes:
-    """Serialised evaluation keys as a client specification asks for them, each payload ``fill(its name, its bytes)``."""
+    """Returns serialised evaluation keys as a client specification asks for them, each payload ``fill(its name, its bytes)``."""
     keyset = json.loads(client)["keyset"]
     message = _schema().EvaluationKeyset.new_message()
     for kind, words in zip(KEY_KINDS, (_bootstrap_words, _keyswitch_words), strict=True):
@@ -109,7 +109,7 @@ def evaluation_keys(client: bytes, fill: Callable[[str, int], bytes]) -> bytes:
 
 
 SEED_WORDS = 2
-"""Before each key: all but the bodies of its ciphertexts is made of the seed."""
+"""A seed of this many words stands before each key: all but the bodies of its ciphertexts is made of it."""
 
 
 def _bootstrap_words(params: dict[str, int]) -> int:
@@ -122,7 +122,7 @@ def _keyswitch_words(params: dict[str, int]) -> int:
 
 
 def payloads(evaluation_keys: bytes) -> list[bytes]:
-    """What the keys consist of, in order."""
+    """Returns what the keys consist of, in order."""
     with _schema().EvaluationKeyset.from_bytes(evaluation_keys, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
         keys = [*message.lweBootstrapKeys, *message.lweKeyswitchKeys]
         return [bytes(part) for key in keys for part in key.payload.data]

@@ -19,19 +19,19 @@ from veil.fhe.levels import FINER_LEVELS
 from veil.fhe.material import Parameters
 
 SAMPLES = 30
-"""Random inputs, beside the extremes, from which the compiler measures ranges. Each costs about 1 ms, and ten are enough."""
+"""The compiler measures ranges on this many random inputs, beside the extremes. Each costs about 1 ms, and ten are enough."""
 
 MOST = {"level": VALUES - 1, "finer": FINER_LEVELS - 1}
-"""The largest honest inputs: without cpu, memory and disk."""
+"""Honest inputs are at most this large: a candidate reaches it when it lacks cpu, memory and disk."""
 
 
 def compiled(specs: Sequence[CircuitSpec], parameters: Parameters = "plain") -> dict[CircuitSpec, Any]:
-    """The circuits (``concrete.fhe.Circuit``), all for the stated keys."""
+    """Returns the circuits (``concrete.fhe.Circuit``), all for the stated keys."""
     return {spec: build(spec, parameters) for spec in specs}
 
 
 def build(spec: CircuitSpec, parameters: Parameters = "plain") -> Any:
-    """One compiled circuit. Raises CiphertextInvalid where the stated keys are not enough for it."""
+    """Returns one compiled circuit. Raises CiphertextInvalid where the stated keys are not enough for it."""
     generator = np.random.default_rng(7)
     names = layout.INPUTS[spec.profile]
     extremes = [[np.full(spec.candidates, MOST[name] * end) for name in names] for end in (0, 1)]
@@ -45,7 +45,7 @@ def build(spec: CircuitSpec, parameters: Parameters = "plain") -> Any:
 
 
 def body(spec: CircuitSpec) -> Callable[..., Any]:
-    """The circuit on numpy arrays or on Concrete's tracers; its parameters are ``layout.INPUTS`` of the profile."""
+    """Returns the circuit on numpy arrays or on Concrete's tracers; its parameters are ``layout.INPUTS`` of the profile."""
 
     order = pairs if spec.shape == "pairs" else rank
 

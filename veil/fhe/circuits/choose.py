@@ -1,4 +1,5 @@
-"""The shape ``choose``: one bit a candidate that has the least score, then "none fits". 2 n look-ups."""
+"""The shape ``choose`` marks each candidate that has the least score with one bit, then says "none fits". It takes 2 n
+look-ups."""
 
 from typing import Any
 
@@ -9,6 +10,7 @@ from veil.fhe.circuits.tables import INFEASIBLE
 
 
 def choose(scores: Any) -> Any:
-    """The bits, shape (n + 1,). No candidate fits where the least score is that of the infeasible: the same look-up says so."""
+    """Returns the bits, shape (n + 1,). No candidate fits where the least score is that of the infeasible: the same look-up says
+    so."""
     best = tables.least(scores)
     return tables.is_zero(np.concatenate((scores - best, best - INFEASIBLE)))

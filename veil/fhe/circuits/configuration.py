@@ -1,4 +1,4 @@
-"""How circuits are compiled: under stated cryptographic parameters, so that all circuits of an epoch share one key set.
+"""Circuits are compiled under stated cryptographic parameters, so that all circuits of an epoch share one key set.
 
 Left alone, Concrete's optimiser chooses parameters for the noisiest sum of each circuit, and then circuits have different keys:
 a rank of 16, which sums 15 look-ups, has a look-up dimension of 806 and all others 805. So the keys are stated here, as the
@@ -23,10 +23,10 @@ from veil.fhe.concrete_import import fhe
 from veil.fhe.material import Parameters
 
 P_ERROR = 2.0**-64
-"""Probability that any one look-up is wrong."""
+"""Any one look-up is wrong with this probability."""
 
 OUTPUT_WIDTHS: dict[Parameters, int] = {"plain": 1, "flooded": 22}
-"""Bits of an output, of which the highest one tells something."""
+"""An output has this many bits, and only the highest one carries information."""
 
 _LOOK_UPS = {
     "lwe_secret_keys": [{"lwe_dimension": 2048}, {"lwe_dimension": 806}],
@@ -47,11 +47,11 @@ KEYS: dict[Parameters, dict[str, list[dict[str, int]]]] = {
     "plain": _LOOK_UPS,
     "flooded": {kind: _LOOK_UPS[kind] + _WIDE_OUTPUTS[kind] for kind in _LOOK_UPS},
 }
-"""Of each parameter set, in Concrete's own words."""
+"""Each parameter set has these keys, in Concrete's own words."""
 
 
 def configuration(parameters: Parameters = "plain") -> Any:
-    """A ``concrete.fhe.Configuration``: outputs as wide as they are, evaluation keys compressed."""
+    """Returns a ``concrete.fhe.Configuration``: outputs as wide as they are, evaluation keys compressed."""
     return fhe.Configuration(
         p_error=P_ERROR,
         loop_parallelize=True,
@@ -66,13 +66,14 @@ def configuration(parameters: Parameters = "plain") -> Any:
 
 
 def has_stated_keys(circuit: Any, parameters: Parameters) -> bool:
-    """Whether a compiled circuit is for KEYS."""
+    """True if a compiled circuit is for KEYS."""
     made = circuit.client.specs.program_info.get_keyset_info().get_restriction().to_json()
     return bool(json.loads(made) == {"info": KEYS[parameters]})
 
 
 def with_output_width(function: Callable[..., Any], parameters: Parameters) -> Callable[..., Any]:
-    """``function``, each of whose output bits is the highest one of OUTPUT_WIDTHS bits: one more look-up each, or none."""
+    """Returns ``function``, each of whose output bits is the highest one of OUTPUT_WIDTHS bits: one more look-up each, or
+    none."""
     shift = OUTPUT_WIDTHS[parameters] - 1
     if shift == 0:
         return function

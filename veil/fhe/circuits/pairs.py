@@ -1,4 +1,4 @@
-"""The shape ``pairs``: of every two candidates which one goes first, and who fits not.
+"""The shape ``pairs`` says which of every two candidates goes first, and which candidates do not fit.
 
 One look-up on the difference of two scores says whether the later candidate goes first, which it does only with a smaller
 score. Ties go by position, which is drawn by lot for each round: so this is a strict order, and it says neither how large
@@ -23,39 +23,39 @@ from veil.fhe.circuits import tables
 from veil.fhe.circuits.pairs_clear import RANKED_FINER
 
 APART = 4
-"""Farther apart than two finer levels are."""
+"""Two finer levels always differ by less than this."""
 
 _is_positive = tables.table(lambda value: value > 0)
 _sign = tables.table(lambda value: APART * np.sign(value))
 
 _odd_finer = tables.table(lambda value: 2 * np.array(RANKED_FINER)[np.minimum(value, len(RANKED_FINER) - 1)] - 3)
-"""-3, -1, 1 or 3: closed under negation, and room for a bit between them."""
+"""Maps a finer level to -3, -1, 1 or 3: these are closed under negation, and leave room for a bit between them."""
 
 _unless_misfit = tables.table(lambda value: np.where(value % 2 == 1, (value + 3) // 2, 0))
-"""A finer level 0..3 of an odd one; 0 of one to which 1 was added."""
+"""Maps an odd value back to its finer level 0..3, and a value to which 1 was added to 0."""
 
 
 def pairs(scores: Any, finer: Any | None = None) -> Any:
-    """The bits, as one output: whether the later candidate of each pair goes first, then who fits not.
+    """Returns the bits, as one output: whether the later candidate of each pair goes first, then which do not fit.
 
-    What fits not has the largest score, so the same look-up says it.
+    A candidate that does not fit has the largest score, so the same look-up says it.
     """
     misfits = scores - (tables.INFEASIBLE - 1)
     return _is_positive(np.concatenate((_compared(scores, finer), misfits)))
 
 
 def later_first(scores: Any, finer: Any | None) -> Any:
-    """The bits of all pairs alone, in the order of :func:`veil.fhe.circuits.pairs_clear.places`."""
+    """Returns the bits of all pairs alone, in the order of :func:`veil.fhe.circuits.pairs_clear.places`."""
     return _is_positive(_compared(scores, finer))
 
 
 def _compared(scores: Any, finer: Any | None) -> Any:
-    """Of all pairs something that is positive where the later candidate goes first."""
+    """Returns a value for each pair that is positive where the later candidate goes first."""
     return _differences(scores) if finer is None else _finer_differences(scores, finer)
 
 
 def _differences(values: Any) -> Any:
-    """Of all pairs: what the earlier has more than the later."""
+    """Returns for each pair the earlier value less the later one."""
     count = values.shape[0]
     return np.concatenate(tuple(values[: count - step] - values[step:] for step in range(1, count)))
 

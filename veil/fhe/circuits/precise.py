@@ -1,4 +1,4 @@
-"""The profile ``precise``: among the candidates of least score those with the least finer level, and of these the first.
+"""The profile ``precise`` chooses the first candidate that has the least score and, among those, the least finer level.
 
 7 n look-ups or so. A candidate's finer level t is one look-up on ``8 b + v``: b is 0 where it has the least score, else 1,
 and v is what it sent, honestly 0..5. It gives -3..2 by v where b is 0, and 3 where b is 1. Any v makes it return one of these or
@@ -20,7 +20,7 @@ from veil.fhe.circuits.spec import group_size
 from veil.fhe.levels import FINER_LEVELS
 
 OTHERS = 8
-"""Added to the finer level of candidates without the least score."""
+"""The circuit adds this to the finer level of candidates without the least score."""
 
 _is_other = tables.table(lambda value: value != 0)
 _weight = tables.table(lambda value: np.where(value == 0, 0, OTHERS))
@@ -30,13 +30,14 @@ _finer = tables.table(
 
 
 def choose_one(scores: Any, finer: Any) -> Any:
-    """The bits, as two outputs: exactly one mark, shape (n,), and "none fits", shape (1,)."""
+    """Returns the bits, as two outputs: exactly one mark, shape (n,), and "none fits", shape (1,)."""
     best = tables.least(scores)
     return _first(least_finer(scores - best, finer)), tables.is_zero(best - tables.INFEASIBLE)
 
 
 def least_finer(above: Any, finer: Any) -> Any:
-    """Marks, shape (n,), of the least finer level among those that are 0 above the least score. 3 n + (n - 1) look-ups."""
+    """Marks, in shape (n,), the candidates of least finer level among those with the least score. It takes 3 n + (n - 1)
+    look-ups."""
     levels = _finer(_weight(above) + finer)
     return tables.is_zero(levels - tables.least(levels))
 
@@ -54,5 +55,5 @@ def _first(marks: Any) -> Any:
 
 
 def _earlier(count: int) -> Any:
-    """The matrix that makes of each place the sum of those before it."""
+    """Returns the matrix that makes of each place the sum of those before it."""
     return np.triu(np.ones((count, count), np.int64), 1)

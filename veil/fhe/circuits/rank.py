@@ -1,4 +1,4 @@
-"""The shape ``rank``: an order of candidates where the outcomes of all pairs would be too many bits to open.
+"""The shape ``rank`` orders candidates where the outcomes of all pairs would be too many bits to open.
 
 Up to 16 candidates it is a strict order. A candidate's rank is the number of those that :mod:`veil.fhe.circuits.pairs` puts
 before it. Its digits are outputs of one bit each, because outputs of one bit leave the most room for the noise that hides the
@@ -21,14 +21,15 @@ from veil.fhe.circuits.precise import least_finer
 from veil.fhe.circuits.spec import PAIRS_MAX, RANK_MINIMA, rank_bits
 
 FAR = 7
-"""Farther above the least score than any is."""
+"""No score is this far above the least one."""
 
 _without_least = tables.table(lambda value: np.where(value == 0, FAR, value))
 _digits = [tables.table(lambda value, digit=digit: value >> digit & 1) for digit in range(rank_bits(PAIRS_MAX))]
 
 
 def rank(scores: Any, finer: Any | None = None) -> Any:
-    """The bits, as a tuple of outputs of shape (n,): digits of ranks from the lowest, or classes; then who fits not."""
+    """Returns the bits, as a tuple of outputs of shape (n,): digits of ranks from the lowest, or classes; then which do not
+    fit."""
     parts = _by_pairs(scores, finer) if scores.shape[0] <= PAIRS_MAX else _by_classes(scores, finer)
     return (*parts, tables.is_zero(scores - tables.INFEASIBLE))
 

@@ -1,4 +1,4 @@
-"""What the shape ``rank`` means, in clear."""
+"""Defines what the shape ``rank`` means, in clear."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ FAR = INFEASIBLE_LEVEL + 1
 
 
 def rank(scores: Sequence[int], finer: Sequence[int] | None = None) -> list[int]:
-    """The digits of all ranks from the lowest, or each class's marks; then a bit for each candidate that does not fit."""
+    """Returns the digits of all ranks from the lowest, or each class's marks; then a bit for each candidate that does not fit."""
     parts = _by_pairs(scores, finer) if len(scores) <= PAIRS_MAX else _by_classes(scores, finer)
     return [*parts, *(int(value >= INFEASIBLE_LEVEL) for value in scores)]
 
@@ -21,7 +21,7 @@ def _by_pairs(scores: Sequence[int], finer: Sequence[int] | None) -> list[int]:
 
 
 def _by_classes(scores: Sequence[int], finer: Sequence[int] | None) -> list[int]:
-    """Those found before are farther than any; they are marked again when nothing is nearer."""
+    """Marks each class in turn. Candidates of earlier classes count as farthest, and are marked again when nothing is nearer."""
     if finer is not None:
         best = min(zip(scores, finer, strict=True))
         return [int(pair == best) for pair in zip(scores, finer, strict=True)] + [int(score == best[0]) for score in scores]

@@ -1,4 +1,4 @@
-"""Which circuits there are: a profile says how finely candidates are told apart, a shape what the result means.
+"""Defines which circuits there are: a profile says how finely candidates are told apart, a shape what the result means.
 
 * ``default`` tells six levels apart; ``precise`` has finer levels too and chooses exactly one (:mod:`veil.fhe.circuits.precise`).
 * ``choose`` marks the best candidates (:mod:`veil.fhe.circuits.choose`). ``pairs`` puts few of them in an order
@@ -33,7 +33,7 @@ One more minimum would make the result of 64 candidates larger than a message of
 """
 
 CLASSES_MIN = 27
-"""Candidates of the smallest rank by classes: a shorter result could be taken for one of pairs, by its length."""
+"""A rank by classes has at least this many candidates: a shorter result could be taken for one of pairs, by its length."""
 
 EXACT_MAX = 8
 """Up to so many candidates an epoch has a circuit for each number of them, because an empty place costs as much as a taken one.
@@ -42,14 +42,14 @@ A circuit is 12 kB of an epoch and a sixth of a second of its ceremony.
 """
 
 CIRCUITS_MAX = 32
-"""An epoch names no more (:class:`veil.wire.nodes.KeyEpoch`)."""
+"""An epoch names at most this many circuits (:class:`veil.wire.nodes.KeyEpoch`)."""
 
 GROUP = 8
-"""Candidates in a group of the search for the first of several marks."""
+"""The search for the first of several marks takes candidates in groups of this size."""
 
 
 class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One circuit of an epoch, with places for ``candidates``."""
+    """Describes one circuit of an epoch, with places for ``candidates``."""
 
     profile: Profile
     shape: Shape
@@ -57,12 +57,12 @@ class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def name(self) -> str:
-        """Unique in an epoch, for example ``default-choose-4``."""
+        """Returns a name that is unique in an epoch, for example ``default-choose-4``."""
         return f"{self.profile}-{self.shape}-{self.candidates}"
 
     @property
     def result_bits(self) -> int:
-        """Bits of a result; :mod:`veil.fhe.decryption.decision` reads them."""
+        """Returns how many bits a result has; :mod:`veil.fhe.decryption.decision` reads them."""
         if self.shape == "choose":
             return self.candidates + 1
         if self.shape == "pairs":
@@ -71,12 +71,12 @@ class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 def rank_bits(candidates: int) -> int:
-    """Bits that say of a candidate where it is in the order: its rank's digits, or one for each minimum."""
+    """Returns how many bits say where a candidate is in the order: its rank's digits, or one for each minimum."""
     return (candidates - 1).bit_length() if candidates <= PAIRS_MAX else RANK_MINIMA
 
 
 def group_size(candidates: int) -> int:
-    """Candidates in a group of the profile ``precise``: all of them while their number fits a look-up."""
+    """Returns how many candidates a group of the profile ``precise`` has: all of them while their number fits a look-up."""
     return candidates if candidates <= GROUP else GROUP
 
 
@@ -87,7 +87,7 @@ def check_spec(spec: CircuitSpec) -> None:
 
 
 def _problem(spec: CircuitSpec) -> str | None:
-    """Why it does not exist; None for one that does."""
+    """Returns why the circuit does not exist; None if it does."""
     if not 2 <= spec.candidates <= CANDIDATES_MAX:
         return f"sizes are 2 to {CANDIDATES_MAX} candidates"
     if spec.profile == "precise" and spec.candidates % group_size(spec.candidates):
@@ -100,7 +100,7 @@ def _problem(spec: CircuitSpec) -> str | None:
 
 
 def circuits_of(profiles: Sequence[Profile], sizes: Sequence[int]) -> tuple[CircuitSpec, ...]:
-    """All circuits of these profiles and sizes, those that choose first. Raises ConfigInvalid where none chooses."""
+    """Returns all circuits of these profiles and sizes, those that choose first. Raises ConfigInvalid where none chooses."""
     choosing = [CircuitSpec(profile, "choose", size) for profile in profiles for size in sizes]
     for spec in choosing:
         check_spec(spec)
@@ -109,19 +109,20 @@ def circuits_of(profiles: Sequence[Profile], sizes: Sequence[int]) -> tuple[Circ
 
 
 def epoch_circuits(profiles: Sequence[Profile], sizes: Sequence[int]) -> tuple[CircuitSpec, ...]:
-    """As :func:`circuits_of`, with all smaller sizes up to EXACT_MAX; without them where they would be over CIRCUITS_MAX."""
+    """Returns :func:`circuits_of` with all smaller sizes up to EXACT_MAX, or without them where they would exceed
+    CIRCUITS_MAX."""
     smaller = [size for size in range(2, min(EXACT_MAX + 1, max(sizes, default=0))) if size not in sizes]
     circuits = circuits_of(profiles, sorted((*sizes, *smaller)))
     return circuits if len(circuits) <= CIRCUITS_MAX else circuits_of(profiles, sizes)
 
 
 def _ordering(candidates: int) -> Shape:
-    """The shape in which new epochs order so many."""
+    """Returns the shape in which new epochs order so many."""
     return "pairs" if candidates <= OPENED_PAIRS_MAX else "rank"
 
 
 def lookups(spec: CircuitSpec) -> int:
-    """Programmable bootstraps of one evaluation, without those of wide outputs."""
+    """Counts the programmable bootstraps of one evaluation, without those of wide outputs."""
     count = spec.candidates
     tree = count - 1
     finer = spec.profile == "precise"

@@ -1,4 +1,4 @@
-"""Combiner: adds partial decryptions up to bits, subset by subset, and compares. Holds nothing secret. Needs numpy only."""
+"""Adds partial decryptions up to bits, subset by subset, and compares them. Holds nothing secret. Needs numpy only."""
 
 import hashlib
 from collections.abc import Mapping, Sequence
@@ -22,7 +22,7 @@ class ThresholdCombiner:
         self.epoch = Epoch(key.epoch)
 
     def open(self, result: bytes, quorum: Sequence[int], partials: Mapping[int, bytes]) -> Opened:
-        """As :meth:`veil.fhe.ports.Combiner.open`."""
+        """Opens a result, as :meth:`veil.fhe.ports.Combiner.open` describes."""
         ordered = check_quorum(quorum, self._threshold)
         given = answered(ordered, partials, self._threshold)
         rows = vectors.open_result(result, self._key)

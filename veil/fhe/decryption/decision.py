@@ -1,4 +1,4 @@
-"""What the bits of an opened result mean: the places of candidates, best first, in the order in which they are offered work.
+"""Reads the bits of an opened result as the places of candidates, best first: they are offered work in that order.
 
 A result's length tells the places of its circuit, which may be more than there are candidates.
 """
@@ -14,11 +14,11 @@ _SIZES: dict[Shape, tuple[int, ...]] = {
     "rank": (*range(2, PAIRS_MAX + 1), *range(CLASSES_MIN, CANDIDATES_MAX + 1)),
 }
 _PLACES = {(shape, CircuitSpec("default", shape, size).result_bits): size for shape, sizes in _SIZES.items() for size in sizes}
-"""Of an order's circuit, by the result's length."""
+"""Maps a shape and a result's length to the number of places in its circuit."""
 
 
 def order_of(shape: Shape, bits: Sequence[int], candidates: int) -> list[int]:
-    """Places (from 0) best first; none when no candidate fits, or when ``bits`` are no result for so many candidates.
+    """Returns places (from 0) best first; none when no candidate fits, or when ``bits`` are no result for so many candidates.
 
     ``choose``: every candidate that is marked, by position. ``pairs`` and ``rank``: every candidate that fits, in order.
     """
@@ -35,7 +35,7 @@ def order_of(shape: Shape, bits: Sequence[int], candidates: int) -> list[int]:
 
 
 def _beaten(bits: Sequence[int], places: int) -> list[int]:
-    """By how many each candidate is beaten."""
+    """Returns for each candidate how many others beat it."""
     beaten = [0] * places
     for (earlier, later), later_first in zip(pairs_clear.places(places), bits, strict=False):
         beaten[earlier if later_first else later] += 1
@@ -43,7 +43,7 @@ def _beaten(bits: Sequence[int], places: int) -> list[int]:
 
 
 def _ranks(bits: Sequence[int], places: int) -> list[int]:
-    """Each candidate's rank from its digits, or its class."""
+    """Returns each candidate's rank from its digits, or its class."""
     planes = [bits[start : start + places] for start in range(0, places * rank_bits(places), places)]
     if places <= PAIRS_MAX:
         return [sum(plane[place] << digit for digit, plane in enumerate(planes)) for place in range(places)]

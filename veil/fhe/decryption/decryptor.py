@@ -1,4 +1,4 @@
-"""Decryptor of one committee member. Not an oracle: whoever calls it has checked what it opens. Needs numpy only."""
+"""Makes one committee member's partial decryptions. It is no oracle: the caller checks what it opens. Needs numpy only."""
 
 import hashlib
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ class ThresholdDecryptor:
         self.epoch = Epoch(self._share.key.epoch)
 
     def partial(self, result: bytes, quorum: Sequence[int]) -> bytes:
-        """As :meth:`veil.fhe.ports.Decryptor.partial`."""
+        """Returns this member's partials, as :meth:`veil.fhe.ports.Decryptor.partial` describes."""
         ordered = check_quorum(quorum, self._share.threshold)
         if self.member not in ordered or ordered[-1] > self._share.members:
             raise CiphertextInvalid(

@@ -1,4 +1,4 @@
-"""A committee member's share of the epoch's secret key, as it is sealed to that member and kept by it alone.
+"""Packs and deals shares of the epoch's secret key. Each is sealed to one committee member, who alone keeps it.
 
 Beside the share it has a seed in common with each other member: from those, members derive shares of zero among themselves
 that need no message.
@@ -24,22 +24,22 @@ _HINT = "open the sealed share of this epoch again"
 
 
 def share_bytes(members: int) -> int:
-    """The size of a packed share in a committee of ``members``."""
+    """Returns the size of a packed share in a committee of ``members``."""
     return _HEADER.size + VALUE_BYTES * vectors.DIMENSION + SEED_BYTES * (members - 1)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class KeyShare:
-    """What a Decryptor needs."""
+    """Holds what a Decryptor needs."""
 
     key: vectors.KeyName
     member: int
     members: int
     threshold: int
     values: tuple[int, ...] = field(repr=False)
-    """One field element for each bit of the secret key."""
+    """The share has one field element for each bit of the secret key."""
     pairwise: Mapping[int, bytes] = field(repr=False)
-    """By each other member: the seed that only these two (and the dealer, once) have."""
+    """Maps each other member to the seed that only these two (and the dealer, once) have."""
 
     def to_secret(self) -> Secret:
         header = _HEADER.pack(_MAGIC, _VERSION, self.member, self.members, self.threshold, self.key.epoch, self.key.key_id)
@@ -48,7 +48,7 @@ class KeyShare:
 
     @classmethod
     def from_secret(cls, secret: Secret) -> "KeyShare":
-        """Raises CiphertextInvalid unless it is a share of this version."""
+        """Reads a packed share. Raises CiphertextInvalid unless it is a share of this version."""
         data = secret.reveal()
         if len(data) < _HEADER.size:
             raise CiphertextInvalid(f"a key share of {len(data)} bytes", hint=_HINT)
@@ -66,13 +66,13 @@ class KeyShare:
         return cls(key=name, member=member, members=members, threshold=threshold, values=numbers, pairwise=pairwise)
 
     def flooding_seed(self) -> bytes:
-        """The key of the PRF that derives this member's floods."""
+        """Returns the key of the PRF that derives this member's floods."""
         packed = b"".join(value.to_bytes(VALUE_BYTES, "big") for value in self.values)
         return hashlib.sha256(b"veil/flooding-seed/1" + self.member.to_bytes(1, "big") + packed).digest()
 
 
 def deal(key: vectors.KeyName, secret: Sequence[int], members: int, threshold: int) -> list[KeyShare]:
-    """The shares of members 1..``members``, of which ``threshold`` decrypt, with a fresh seed for each pair."""
+    """Returns the shares of members 1..``members``, of which ``threshold`` decrypt, with a fresh seed for each pair."""
     every = range(1, members + 1)
     seeds = {(low, high): secrets.token_bytes(SEED_BYTES) for low in every for high in every if low < high}
     dealt = arithmetic.deal(secret, members, threshold)

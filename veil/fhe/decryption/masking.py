@@ -1,4 +1,4 @@
-"""What hides a partial decryption: flooding noise, a carry and a zero-share, all derived, so that asking twice says nothing new.
+"""Derives what hides a partial decryption: flooding noise, a carry and a zero-share. So asking twice reveals nothing new.
 
 A flood is a sum of four uniform integers: bounded, exactly sampled, and smooth at its ends (:mod:`veil.fhe.decryption.flooding`
 has what that is worth). The carry is a multiple of 2^64 that hides by how much the scalar product exceeds the torus. Both are
@@ -15,13 +15,13 @@ from veil.fhe.decryption.quorum import Subset
 from veil.fhe.decryption.threshold import FIELD, VALUE_BYTES
 
 _DRAW_BYTES = 16
-"""For one uniform value of at most 61 bits: the bias of a remainder is below 2^-67."""
+"""One uniform value of at most 61 bits is drawn from this many bytes: the bias of a remainder is below 2^-67."""
 
 _CARRY_BYTES = 8
 
 
 def floods(seed: bytes, rows: Sequence[bytes], subset: Subset) -> list[int]:
-    """Flood and carry for each row (its digest), for the member that has ``seed``."""
+    """Returns flood and carry for each row (its digest), for the member that has ``seed``."""
     bound = uniform_bound(len(subset))
     common = hashlib.shake_256(b"veil/flood/2" + seed + _named(subset))
     drawn = []
@@ -37,7 +37,8 @@ def floods(seed: bytes, rows: Sequence[bytes], subset: Subset) -> list[int]:
 
 
 def zero_shares(pairwise: Mapping[int, bytes], result: bytes, member: int, subset: Subset, count: int) -> list[int]:
-    """``member``'s share of zero among ``subset`` for each of ``count`` rows of the result that has the digest ``result``."""
+    """Returns ``member``'s share of zero among ``subset`` for each of ``count`` rows of the result that has the digest
+    ``result``."""
     totals = [0] * count
     for other in subset:
         if other == member:

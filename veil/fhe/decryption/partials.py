@@ -1,4 +1,5 @@
-"""The wire form of a member's partials: which result, which quorum, whose, and one field element for each subset and bit."""
+"""Defines the wire form of a member's partials: which result, which quorum, whose, and one field element for each subset and
+bit."""
 
 import hashlib
 import struct
@@ -14,7 +15,7 @@ _VERSION = 2
 
 
 def pack(result: bytes, quorum: Subset, member: int, parts: Mapping[Subset, Sequence[int]]) -> bytes:
-    """The bytes that travel: subset by subset in lexicographic order, row by row. ``result`` is the result's digest."""
+    """Returns the bytes that travel: subset by subset in lexicographic order, row by row. ``result`` is the result's digest."""
     ordered = sorted(parts)
     count = len(parts[ordered[0]])
     header = _HEADER.pack(_MAGIC, _VERSION, member, len(ordered[0]), len(ordered), count, _context(result, quorum))
@@ -22,7 +23,7 @@ def pack(result: bytes, quorum: Subset, member: int, parts: Mapping[Subset, Sequ
 
 
 def unpack(data: bytes, result: bytes, quorum: Subset, threshold: int, member: int, count: int) -> dict[Subset, list[int]]:
-    """The field elements by subset. Raises PartialInvalid unless they are ``member``'s for that result and quorum."""
+    """Returns the field elements by subset. Raises PartialInvalid unless they are ``member``'s for that result and quorum."""
     mine = subsets(quorum, threshold, member)
     if len(data) != _HEADER.size + len(mine) * count * VALUE_BYTES:
         raise PartialInvalid(

@@ -1,4 +1,4 @@
-"""Which subsets of a quorum open a result, and what their openings say together about the bits and about who lies.
+"""Decides which subsets of a quorum open a result, and what their openings say together about the bits and about a liar.
 
 Any t members open. A quorum of t + 1 opens t + 1 times, once without each of its members: one wrong partial, whatever it is,
 leaves at least one opening honest, so all agree only on the truth. A quorum of t + 2 opens once without each pair: the
@@ -16,11 +16,12 @@ from veil.fhe.ports import Opened
 Subset = tuple[int, ...]
 
 QUORUM_EXTRA_MAX = 2
-"""Members above the threshold in the largest quorum: one to notice a lie, two to name the liar."""
+"""The largest quorum has this many members above the threshold: one to notice a lie, two to name the liar."""
 
 
 def check_quorum(quorum: Sequence[int], threshold: int) -> Subset:
-    """The quorum in canonical order. Raises CiphertextInvalid unless it is threshold to threshold + 2 distinct valid indices."""
+    """Returns the quorum in canonical order. Raises CiphertextInvalid unless it is threshold to threshold + 2 distinct valid
+    indices."""
     ordered = tuple(sorted(set(quorum)))
     sound = len(ordered) == len(quorum) and all(1 <= member <= MEMBERS_MAX for member in ordered)
     if not sound or not threshold <= len(ordered) <= threshold + QUORUM_EXTRA_MAX:
@@ -32,13 +33,13 @@ def check_quorum(quorum: Sequence[int], threshold: int) -> Subset:
 
 
 def subsets(quorum: Subset, threshold: int, member: int | None = None) -> list[Subset]:
-    """The subsets that open, in lexicographic order; of those only ``member``'s where one is given."""
+    """Returns the subsets that open, in lexicographic order; of those only ``member``'s where one is given."""
     found = itertools.combinations(quorum, threshold)
     return [subset for subset in found if member is None or member in subset]
 
 
 def answered(quorum: Subset, partials: Collection[int], threshold: int) -> Subset:
-    """Those of the quorum that have answered. Raises FheUnavailable when they cannot open anything."""
+    """Returns the members of the quorum that have answered. Raises FheUnavailable when they cannot open anything."""
     given = tuple(member for member in quorum if member in partials)
     if len(given) < threshold:
         missing = [member for member in quorum if member not in partials]
@@ -47,7 +48,7 @@ def answered(quorum: Subset, partials: Collection[int], threshold: int) -> Subse
 
 
 def verdict(openings: Mapping[Subset, Sequence[int] | None], quorum: Subset, threshold: int) -> Opened:
-    """What all openings say; None stands for one that is no bits. Raises DecryptionDisputed when they name no truth."""
+    """Returns what all openings say; None stands for one that is no bits. Raises DecryptionDisputed when they name no truth."""
     distinct = {None if bits is None else tuple(bits) for bits in openings.values()}
     if len(distinct) == 1 and None not in distinct:
         (bits,) = distinct
@@ -63,7 +64,7 @@ def verdict(openings: Mapping[Subset, Sequence[int] | None], quorum: Subset, thr
 
 
 def _without(openings: Mapping[Subset, Sequence[int] | None], member: int) -> tuple[int, ...] | None:
-    """The bits on which all openings without ``member`` agree, if they do."""
+    """Returns the bits on which all openings without ``member`` agree, if they do."""
     others = {None if bits is None else tuple(bits) for subset, bits in openings.items() if member not in subset}
     return next(iter(others)) if len(others) == 1 else None
 

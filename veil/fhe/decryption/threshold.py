@@ -1,4 +1,4 @@
-"""Decryption of bits by subsets of share holders: the arithmetic, on integers and rows.
+"""Does the arithmetic, on integers and rows, by which subsets of share holders decrypt bits.
 
 The secret bits are shared over F_p with p = 2^127-1, because no such sharing exists over Z_2^64 (differences of points must
 be units). A partial is lambda * <mask, share> plus what hides it (:mod:`veil.fhe.decryption.masking`). The scalar product is the
@@ -19,7 +19,7 @@ VALUE_BYTES = 16
 MEMBERS_MAX = 64
 
 BIT = 1 << 62
-"""What stands for 1 in an output: below it and the padding bit above is room for noise."""
+"""This stands for 1 in an output: below it and the padding bit above is room for noise."""
 
 HALF_WINDOW = BIT // 2
 """A phase that is further than this from a message decrypts to another."""
@@ -38,7 +38,7 @@ assert _DIMENSION_MAX << (_MASK_LIMB_BITS + _SHARE_LIMB_BITS) <= 1 << 53
 
 
 def deal(secret: Sequence[int], members: int, threshold: int) -> list[list[int]]:
-    """Shares of every bit of ``secret`` for members 1..``members``, of which ``threshold`` decrypt."""
+    """Returns shares of every bit of ``secret`` for members 1..``members``, of which ``threshold`` decrypt."""
     rest = [[secrets.randbelow(FIELD) for _ in secret] for _ in range(threshold - 1)]
     shares = []
     for member in range(1, members + 1):
@@ -50,14 +50,14 @@ def deal(secret: Sequence[int], members: int, threshold: int) -> list[list[int]]
 
 
 def limbs(share: Sequence[int]) -> Limbs:
-    """A share as a matrix (elements, limbs), which :func:`products` takes."""
+    """Returns a share as a matrix (elements, limbs), which :func:`products` takes."""
     mask = (1 << _SHARE_LIMB_BITS) - 1
     parts = [[(value >> (_SHARE_LIMB_BITS * index)) & mask for index in range(_SHARE_LIMBS)] for value in share]
     return np.array(parts, dtype=np.float64)
 
 
 def products(rows: npt.NDArray[np.uint64], share: Limbs) -> list[int]:
-    """<mask, share> in F_p for each of ``rows`` (mask, body)."""
+    """Returns <mask, share> in F_p for each of ``rows`` (mask, body)."""
     masks = rows[:, :-1]
     low = np.uint64((1 << _MASK_LIMB_BITS) - 1)
     shifts = [np.uint64(_MASK_LIMB_BITS * index) for index in range(_MASK_LIMBS)]
@@ -73,12 +73,12 @@ def products(rows: npt.NDArray[np.uint64], share: Limbs) -> list[int]:
 
 
 def weight(member: int, subset: Sequence[int]) -> int:
-    """The factor of ``member``'s product when exactly ``subset`` decrypts."""
+    """Returns the factor of ``member``'s product when exactly ``subset`` decrypts."""
     return lagrange_at_zero(member, list(subset), FIELD)
 
 
 def open_bits(rows: npt.NDArray[np.uint64], parts: Iterable[Sequence[int]]) -> list[int] | None:
-    """The bits of ``rows`` from one subset's partials, each a field element a row; None when they are no bits."""
+    """Returns the bits of ``rows`` from one subset's partials, each a field element a row; None when they are no bits."""
     bits = []
     for body, *terms in zip(rows[:, -1].tolist(), *parts, strict=True):
         total = (body - sum(terms)) % FIELD

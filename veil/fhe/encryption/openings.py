@@ -1,4 +1,4 @@
-"""What ciphertexts were made of: whoever knows it, all of it small, knows what they hold."""
+"""An opening is what a ciphertext was made of. A party that knows it, all of it small, knows what the ciphertext holds."""
 
 from dataclasses import dataclass
 
@@ -9,7 +9,7 @@ from veil.fhe.encryption import repeatable, ring, vectors
 from veil.fhe.encryption.publickey import PublicKey
 
 PHASES = 1 << (MESSAGE_BITS + 1)
-"""Values that a slot can have, the padding bit with them."""
+"""A slot can have this many values, counting the padding bit."""
 
 _R_DIGIT_BITS = 14
 """Factors of an answer are multiplied in two digits: products are exact for factors of at most 2^17."""
@@ -17,17 +17,17 @@ _R_DIGIT_BITS = 14
 
 @dataclass(frozen=True, slots=True)
 class PadOpenings:
-    """One a row."""
+    """Holds one opening in each row."""
 
     r: ring.Small
-    """(n, N)."""
+    """The factors have the shape (n, N)."""
     errors: ring.Small
-    """(n, mask and body, N)."""
+    """The errors have the shape (n, mask and body, N)."""
     tables: ring.Small
-    """(n, N), 0..PHASES-1 a slot."""
+    """The tables have the shape (n, N), with 0..PHASES-1 in a slot."""
 
     def encrypt(self, key: PublicKey) -> ring.Polynomial:
-        """The ciphertexts (n, mask and body, N)."""
+        """Returns the ciphertexts (n, mask and body, N)."""
         low = ((self.r + (1 << (_R_DIGIT_BITS - 1))) & ((1 << _R_DIGIT_BITS) - 1)) - (1 << (_R_DIGIT_BITS - 1))
         high = (self.r - low) >> _R_DIGIT_BITS
         made = self.errors.view(np.uint64).copy()
@@ -40,7 +40,7 @@ class PadOpenings:
 
 
 def drawn(key: PublicKey, seeds: tuple[bytes, ...]) -> PadOpenings:
-    """Fresh ones of random tables, each from a seed alone: whoever is given it can make the ciphertext again."""
+    """Returns fresh openings of random tables, each from a seed alone: the seed is enough to make the ciphertext again."""
     parts = [repeatable.opening(seed, key.deviation) for seed in seeds]
     r, errors, tables = (np.stack(part) for part in zip(*parts, strict=True))
     return PadOpenings(r, errors, tables)

@@ -1,4 +1,4 @@
-"""What a candidate answers to a demand that is a table, too: one coefficient of the product of two ciphertexts.
+"""Computes a candidate's answer to a demand that is a table, too: one coefficient of the product of two ciphertexts.
 
 Where a demand comes as a difference under a pad, both sides are RLWE ciphertexts of 2048 values modulo 32, and nothing that was
 not proven reaches a circuit. The demand's table M is the sum of X^-slot, so that M times a candidate's table has the sum of the
@@ -26,15 +26,16 @@ from veil.fhe.encryption.openings import PHASES
 from veil.fhe.encryption.publickey import SQUARE_SHIFTS, PublicKey
 
 NOISE_LOG2 = 50.7
-"""Standard deviation of a selected sum, at most, of 2^64: :func:`noise_deviation` says why; a value may be off by 2^58."""
+"""A selected sum has at most this standard deviation (log2), of 2^64: :func:`noise_deviation` says why; a value may be off by
+2^58."""
 
 UNUSUAL = 20.0
-"""How many times its mean the strongest wave of a key has, squared, at most: of keys that are drawn, one in e^20 has more."""
+"""The square of a key's strongest wave is at most this many times its mean: of keys that are drawn, one in e^20 has more."""
 
 _SENT = vectors.TELEMETRY_BITS
 _LOW = 17
-"""Bits of the lower one of the two digits in which words of up to 33 bits are multiplied: two products of 2048 terms, 2^16 times
-2^16, are 2^44."""
+"""Words of up to 33 bits are multiplied in two digits, and the lower one has this many bits: two products of 2048 terms, 2^16
+times 2^16, are 2^44."""
 
 _SQUARE_DIGIT = SQUARE_SHIFTS[0] - SQUARE_SHIFTS[1]
 _SCALE = np.uint64(3)
@@ -42,7 +43,7 @@ _SCALE = np.uint64(3)
 
 
 class TableSelector:
-    """As :class:`veil.fhe.encryption.selection.Selector`, of a demand (mask and body, N) that is a table."""
+    """Selects as :class:`veil.fhe.encryption.selection.Selector` does, for a demand (mask and body, N) that is a table."""
 
     def __init__(self, key: PublicKey, demand: ring.Polynomial) -> None:
         """Raises CiphertextInvalid for a key without its square."""
@@ -59,7 +60,7 @@ class TableSelector:
         return ring.Spectra(self._factors.values[:1], self._factors.shifts)
 
     def select(self, tables: ring.Polynomial, shifts: Sequence[int] = (0,)) -> npt.NDArray[np.uint64]:
-        """Sums of the slots that are ``shifts`` after the selected ones, from tables (n, mask and body, N).
+        """Returns sums of the slots that are ``shifts`` after the selected ones, from tables (n, mask and body, N).
 
         LWE rows (shifts, n, N + 1), all from one product.
         """
@@ -81,13 +82,13 @@ class TableSelector:
 
     @staticmethod
     def _product(factors: ring.Spectra, digits: ring.Small) -> ring.Polynomial:
-        """Of ``factors`` with words in digits (n, digits, terms, N), in the scale of phases."""
+        """Returns the product of ``factors`` with words in digits (n, digits, terms, N), in the scale of phases."""
         products = ring.sum_of_products(factors, digits)
         return (products[:, 0] + (products[:, 1] << np.uint64(_LOW))) << _SCALE
 
 
 def _doubled(ciphertexts: ring.Polynomial) -> ring.Small:
-    """(..., mask and body, N): small integers a, b for which b - a t is twice the phase, in units of 2^32 and modulo 2^33."""
+    """Returns small integers a, b (..., mask and body, N): b - a t is twice the phase, in units of 2^32 and modulo 2^33."""
     sent = ciphertexts.view(np.int64) >> (64 - _SENT)
     bodies = 2 * sent[..., 1, :] - ring.times_ones(sent[..., 0, :].view(np.uint64)).view(np.int64)
     half = 1 << _SENT
@@ -95,19 +96,20 @@ def _doubled(ciphertexts: ring.Polynomial) -> ring.Small:
 
 
 def _digits(words: ring.Small, bits: int) -> ring.Small:
-    """(..., the lower one and the other, N); the lower one of ``bits`` bits, centred."""
+    """Splits words into two digits (..., lower and upper, N); the lower one has ``bits`` bits and is centred."""
     half = 1 << (bits - 1)
     low = ((words + half) & (2 * half - 1)) - half
     return np.stack([low, (words - low) >> bits], axis=-2)
 
 
 def multiples_deviation() -> float:
-    """Of a phase over the integers, in units of 2^64: half of a uniform mask meets t, and a uniform body stands alone."""
+    """Returns the deviation of a phase over the integers, in units of 2^64: half of a uniform mask meets t, and a uniform body
+    stands alone."""
     return math.sqrt(vectors.DIMENSION / 48 + 1 / 12)
 
 
 def noise_deviation(key: PublicKey, unusual: float = UNUSUAL) -> float:
-    """Of a selected sum, at most, of 2^64; with 1 for ``unusual`` that of most keys.
+    """Bounds the noise deviation of a selected sum, of 2^64; with 1 for ``unusual``, the bound holds for most keys.
 
     Each ciphertext's own noise, most of which is what the wire rounds off, meets the other's multiples and is 32 times as large.
     Half of it is errors that met t, as those multiples did: its square counts twice. The other half is errors that met u, nearly

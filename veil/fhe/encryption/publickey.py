@@ -1,4 +1,4 @@
-"""Public-key encryption for circuits whose compiler has none.
+"""Adds public-key encryption to circuits whose compiler has none.
 
 The circuits' input key is a binary vector of 2048 bits: read as a ring element s, one RLWE sample (a from a seed,
 b = a*s + e) is a public key. (a*r + e1, b*r + e2 + m) with fresh r, e1, e2 encrypts 2048 coefficients m at once
@@ -25,14 +25,14 @@ _HEADER = struct.Struct(">4sBxHQId32s")
 _MAGIC = b"VLPK"
 _VERSION = 2
 _ALONE = 1
-"""The version of keys without a square: of epochs in which no demand is a table."""
+"""Keys without a square have this version: they belong to epochs in which no demand is a table."""
 
 SQUARE_SHIFTS = (48, 32)
 """The square is there once for each digit of 16 bits that meets it, lifted to where that digit begins."""
 
 _ALONE_BYTES = _HEADER.size + 8 * vectors.DIMENSION
 _SIZES = {_ALONE: _ALONE_BYTES, _VERSION: _ALONE_BYTES + len(SQUARE_SHIFTS) * 8 * vectors.DIMENSION}
-"""In bytes, by version."""
+"""A key of each version has this many bytes."""
 
 _DEVIATION_MAX = 2.0**-40
 """A public key that asks for more noise than this is not one of ours, and would not decrypt."""
@@ -40,15 +40,15 @@ _DEVIATION_MAX = 2.0**-40
 
 @dataclass(frozen=True)
 class PublicKey:
-    """One epoch's public key."""
+    """Holds one epoch's public key."""
 
     epoch: int
     deviation: float
-    """Standard deviation of fresh noise as a fraction of the torus: the circuits' own input parameter."""
+    """Fresh noise has this standard deviation, as a fraction of the torus: it is the circuits' own input parameter."""
     seed: bytes
     b: npt.NDArray[np.uint64]
     square: npt.NDArray[np.uint64] | None = None
-    """(SQUARE_SHIFTS, N): bodies of encryptions of (2 s - u)^2, u being the polynomial of ones."""
+    """Holds the bodies (SQUARE_SHIFTS, N) of encryptions of (2 s - u)^2, u being the polynomial of ones."""
 
     @cached_property
     def a(self) -> npt.NDArray[np.uint64]:
@@ -57,7 +57,7 @@ class PublicKey:
 
     @cached_property
     def square_masks(self) -> npt.NDArray[np.uint64]:
-        """(SQUARE_SHIFTS, N)."""
+        """Returns the masks (SQUARE_SHIFTS, N) of the encrypted square."""
         return _masks(b"veil/square-mask/1" + self.seed, len(SQUARE_SHIFTS))
 
     @cached_property
@@ -76,7 +76,7 @@ class PublicKey:
 
     @classmethod
     def from_bytes(cls, data: bytes) -> "PublicKey":
-        """Raises CiphertextInvalid unless ``data`` is a key of this version with usable parameters."""
+        """Reads a key. Raises CiphertextInvalid unless ``data`` is a key of this version with usable parameters."""
         if len(data) not in _SIZES.values():
             raise CiphertextInvalid(f"a public key of {len(data)} bytes", hint="fetch the epoch's public key again")
         magic, version, zero, epoch, dimension, deviation, seed = _HEADER.unpack_from(data)
@@ -92,24 +92,26 @@ class PublicKey:
         return key
 
     def encrypt(self, plaintexts: ring.Polynomial) -> ring.Polynomial:
-        """Fresh RLWE ciphertexts (..., 2, N), mask and body, of polynomials (..., N) of torus elements; about 1 ms each."""
+        """Returns fresh RLWE ciphertexts (..., 2, N), mask and body, of polynomials (..., N) of torus elements; about 1 ms
+        each."""
         noise = ring.gaussian((*plaintexts.shape[:-1], 2, plaintexts.shape[-1]), self.deviation)
         noise[..., 1, :] += plaintexts
         return self.multiples(ring.ternary(plaintexts.shape)) + noise
 
     def multiples(self, r: ring.Small) -> ring.Polynomial:
-        """``a * r`` and ``b * r`` (..., 2, N), exactly, for ``r`` (..., N) with coefficients of at most 2^17."""
+        """Returns ``a * r`` and ``b * r`` (..., 2, N), exactly, for ``r`` (..., N) with coefficients of at most 2^17."""
         factors = r[..., None, :]
         return np.stack([ring.sum_of_products(part, factors) for part in self._spectra], axis=-2)
 
     @property
     def noise_deviation(self) -> float:
-        """Of a fresh ciphertext, as a fraction of the torus: e*r + e2 - e1*s for ternary r and binary s."""
+        """Returns the noise deviation of a fresh ciphertext, as a fraction of the torus: e*r + e2 - e1*s for ternary r, binary
+        s."""
         return self.deviation * math.sqrt(vectors.DIMENSION * 2 / 3 + 1 + vectors.DIMENSION / 2)
 
 
 def generate(secret: npt.NDArray[np.int64], deviation: float, epoch: int) -> PublicKey:
-    """The ceremony's part: a public key for the secret bits, and their square."""
+    """Makes a public key for the secret bits, and their square, in the ceremony."""
     if secret.shape != (vectors.DIMENSION,) or not np.isin(secret, (0, 1)).all():
         raise CiphertextInvalid(
             "the circuits' input key is no ring key", hint="the compiler chose other parameters: see the circuits' tests"
@@ -123,7 +125,7 @@ def generate(secret: npt.NDArray[np.int64], deviation: float, epoch: int) -> Pub
 
 
 def split(content: bytes) -> list[bytes]:
-    """One key after another, as a file has them."""
+    """Splits a file's content into the keys that follow one another in it."""
     keys = []
     while content:
         size = _SIZES.get(content[len(_MAGIC)] if len(content) > len(_MAGIC) else 0, len(content))

@@ -1,4 +1,4 @@
-"""Encryptions that whoever has their seed can make again, to the bit, on any machine.
+"""Makes encryptions that can be made again from their seed, to the bit, on any machine.
 
 As those of :meth:`PublicKey.encrypt`, but all randomness comes from the seed, by integers alone: logarithms and cosines differ
 between machines in the last place. An error is a sum of four uniform integers with the deviation that the key asks for.
@@ -16,18 +16,18 @@ _SUMMED = 4
 
 
 def zeros(key: PublicKey, count: int, seed: bytes) -> ring.Polynomial:
-    """RLWE ciphertexts (count, mask and body, N) of nothing."""
+    """Returns RLWE ciphertexts (count, mask and body, N) of nothing."""
     return key.multiples(_ternary(seed, count)) + _errors(seed, count, key.deviation)
 
 
 def opening(seed: bytes, deviation: float) -> tuple[ring.Small, ring.Small, ring.Small]:
-    """A fresh ciphertext's factors (N), errors (mask and body, N) and random values 0..31 (N), all from its seed."""
+    """Returns a fresh ciphertext's factors (N), errors (mask and body, N) and random values 0..31 (N), all from its seed."""
     table = np.frombuffer(_stream(b"table", seed, vectors.DIMENSION), np.uint8).astype(np.int64) % 32
     return _ternary(seed, 1)[0], _errors(seed, 1, deviation)[0].view(np.int64), table
 
 
 def _ternary(seed: bytes, count: int) -> ring.Small:
-    """Uniform -1, 0, 1: of bytes below 255, the first so many."""
+    """Returns uniform -1, 0, 1, from the stream's first bytes below 255."""
     wanted = count * vectors.DIMENSION
     drawn = np.frombuffer(_stream(b"factors", seed, wanted + wanted // 32 + 64), np.uint8)
     kept = drawn[drawn < 255][:wanted]
@@ -35,7 +35,7 @@ def _ternary(seed: bytes, count: int) -> ring.Small:
 
 
 def _errors(seed: bytes, count: int, deviation: float) -> ring.Polynomial:
-    """A uniform integer of -h..h-1 has the variance h^2 / 3."""
+    """Returns errors that are sums of uniform integers; one of -h..h-1 has the variance h^2 / 3."""
     half = round(deviation * 2.0**64 * math.sqrt(3 / _SUMMED))
     shape = (_SUMMED, count, 2, vectors.DIMENSION)
     drawn = np.frombuffer(_stream(b"errors", seed, 4 * math.prod(shape)), "<u4").astype(np.uint64).reshape(shape)

@@ -1,4 +1,4 @@
-"""Arithmetic in Z_2^64[X]/(X^N+1) and the randomness of encryption, vectorised, exact.
+"""Does exact, vectorised arithmetic in Z_2^64[X]/(X^N+1), and draws the randomness of encryption.
 
 Products with small integers go through floating-point FFTs of limbs that are narrow enough for every sum to be exact: all
 machines get the same integers. All randomness is the operating system's.
@@ -13,19 +13,19 @@ import numpy as np
 import numpy.typing as npt
 
 Polynomial = npt.NDArray[np.uint64]
-"""Coefficients in the last axis, from the constant one."""
+"""A polynomial has its coefficients in the last axis, from the constant one."""
 
 Small = npt.NDArray[np.int64]
 
 WORDS = (0, 16, 32, 48)
-"""Limbs of 16 bits for whole words times -1, 0, 1: sums of 2048 products stay below 2^28."""
+"""Whole words that are multiplied by -1, 0, 1 are cut into limbs of 16 bits: sums of 2048 products stay below 2^28."""
 
 _TWO_64 = 2.0**64
 
 
 @dataclass(frozen=True)
 class Spectra:
-    """Polynomials cut into limbs and transformed, for products with many others.
+    """Holds polynomials that are cut into limbs and transformed, for products with many others.
 
     ``values`` is (..., limbs, N / 2), by :func:`transformed`; limb i has the bits from ``shifts[i]`` on.
     """
@@ -35,7 +35,7 @@ class Spectra:
 
 
 def spectra(words: Polynomial, shifts: tuple[int, ...] = WORDS) -> Spectra:
-    """Limbs of equal width from each of ``shifts`` to the next; what is below the first one must be 0."""
+    """Returns limbs of equal width from each of ``shifts`` to the next; what is below the first one must be 0."""
     width = shifts[1] - shifts[0]
     starts = np.array(shifts, dtype=np.uint64)
     limbs = (words[..., None, :] >> starts[:, None]) & np.uint64((1 << width) - 1)
@@ -43,7 +43,8 @@ def spectra(words: Polynomial, shifts: tuple[int, ...] = WORDS) -> Spectra:
 
 
 def sum_of_products(factors: Spectra, small: Small) -> Polynomial:
-    """``sum over i of polynomial[i] * small[..., i, :]`` mod X^N+1 and 2^64, for ``factors`` of shape (terms, limbs, N / 2).
+    """Returns ``sum over i of polynomial[i] * small[..., i, :]`` mod X^N+1 and 2^64, for ``factors`` of shape (terms, limbs, N /
+    2).
 
     Exact while terms * N * 2^(a limb's width) * max |small| is at most 2^44: the transforms' rounding stays far below 1/2 then,
     for any coefficients (Higham, "Accuracy and Stability of Numerical Algorithms", chapter 24).
@@ -57,13 +58,14 @@ def sum_of_products(factors: Spectra, small: Small) -> Polynomial:
 
 @cache
 def _twist(degree: int) -> npt.NDArray[np.complex128]:
-    """The first half of the powers of a root w of X^N + 1, w = exp(-i pi / N)."""
+    """Returns the first half of the powers of a root w of X^N + 1, w = exp(-i pi / N)."""
     twist: npt.NDArray[np.complex128] = np.exp(-1j * np.pi * np.arange(degree // 2) / degree)
     return twist
 
 
 def transformed(numbers: npt.NDArray[np.int64] | Polynomial) -> npt.NDArray[np.complex128]:
-    """Values (..., N / 2) of real polynomials (..., N) at w, w^5, w^9, …: the other roots of X^N + 1 have their conjugates.
+    """Returns values (..., N / 2) of real polynomials (..., N) at w, w^5, w^9, …: the other roots of X^N + 1 have their
+    conjugates.
 
     As w^(N/2) = -i at all of these, both halves of the coefficients fit into one transform of N / 2 points.
     """
@@ -74,23 +76,23 @@ def transformed(numbers: npt.NDArray[np.int64] | Polynomial) -> npt.NDArray[np.c
 
 
 def _coefficients(values: npt.NDArray[np.complex128]) -> npt.NDArray[np.float64]:
-    """The way back."""
+    """Inverts :func:`transformed`."""
     folded = np.fft.ifft(values) * _twist(2 * values.shape[-1]).conj()
     return np.concatenate([folded.real, -folded.imag], axis=-1)
 
 
 def negacyclic_product(a: Polynomial, small: Small) -> Polynomial:
-    """``a(X) * small(X)`` mod X^N+1 and 2^64 for coefficients of ``small`` in -1..1; N at most 2^20."""
+    """Returns ``a(X) * small(X)`` mod X^N+1 and 2^64 for coefficients of ``small`` in -1..1; N at most 2^20."""
     return sum_of_products(spectra(a[None]), small[..., None, :])
 
 
 def row(polynomial: Polynomial, coefficient: int) -> Polynomial:
-    """The row whose scalar product with another polynomial's coefficients is that coefficient of their product."""
+    """Returns the row whose scalar product with another polynomial's coefficients is that coefficient of their product."""
     return np.concatenate([polynomial[..., coefficient::-1], np.uint64(0) - polynomial[..., :coefficient:-1]], axis=-1)
 
 
 def extract(a: Polynomial, b: Polynomial, coefficient: int) -> npt.NDArray[np.uint64]:
-    """Sample extraction: the LWE ciphertexts (..., N + 1), mask then body, of one coefficient of the RLWE ones (a, b).
+    """Extracts the LWE ciphertexts (..., N + 1), mask then body, of one coefficient of the RLWE ones (a, b): sample extraction.
 
     That coefficient of ``a * s`` is the scalar product of the mask with s (Chillotti and others 2020, section 4.2).
     """
@@ -98,7 +100,7 @@ def extract(a: Polynomial, b: Polynomial, coefficient: int) -> npt.NDArray[np.ui
 
 
 def monomials(exponents: tuple[int, ...], degree: int) -> Small:
-    """``sum of X^-k`` over ``exponents`` k in 0..N-1; X^-k is -X^(N-k)."""
+    """Returns ``sum of X^-k`` over ``exponents`` k in 0..N-1; X^-k is -X^(N-k)."""
     polynomial = np.zeros(degree, dtype=np.int64)
     for exponent in exponents:
         polynomial[-exponent % degree] += -1 if exponent else 1
@@ -106,13 +108,14 @@ def monomials(exponents: tuple[int, ...], degree: int) -> Small:
 
 
 def times_ones(polynomial: Polynomial) -> Polynomial:
-    """``polynomial * (1 + X + X^2 + ...)`` mod X^N+1 and 2^64."""
+    """Returns ``polynomial * (1 + X + X^2 + ...)`` mod X^N+1 and 2^64."""
     sums: Polynomial = np.cumsum(polynomial, axis=-1, dtype=np.uint64)
     return (sums << np.uint64(1)) - sums[..., -1:]
 
 
 def gaussian(shape: int | tuple[int, ...], deviation: float) -> Polynomial:
-    """Rounded centred Gaussians as two's complement; ``deviation`` as a fraction of the torus (standard deviation / 2^64)."""
+    """Returns rounded centred Gaussians as two's complement; ``deviation`` as a fraction of the torus (standard deviation /
+    2^64)."""
     count = int(np.prod(shape))
     half = (count + 1) // 2
     draws = np.frombuffer(os.urandom(16 * half), dtype=np.uint64) >> np.uint64(11)
@@ -125,7 +128,7 @@ def gaussian(shape: int | tuple[int, ...], deviation: float) -> Polynomial:
 
 
 def ternary(shape: int | tuple[int, ...]) -> Small:
-    """Uniform -1, 0, 1: centred, so that the key's noise adds no bias."""
+    """Returns uniform -1, 0, 1: centred, so that the key's noise adds no bias."""
     count = int(np.prod(shape))
     kept = np.empty(0, dtype=np.uint8)
     while len(kept) < count:
@@ -135,6 +138,6 @@ def ternary(shape: int | tuple[int, ...]) -> Small:
 
 
 def uniform(shape: int | tuple[int, ...], log2: int) -> Small:
-    """Uniform integers from -2^``log2`` to 2^``log2`` - 1."""
+    """Returns uniform integers from -2^``log2`` to 2^``log2`` - 1."""
     words = np.frombuffer(os.urandom(8 * int(np.prod(shape))), dtype=np.int64)
     return (words >> (63 - log2)).reshape(shape)

@@ -1,4 +1,4 @@
-"""What a candidate answers to a demand, without either being seen: the external product of TFHE.
+"""Computes a candidate's answer to a demand without seeing either, by the external product of TFHE.
 
 A candidate's table is one RLWE ciphertext (A, B) whose coefficients are its slots. A demand is an RGSW ciphertext of
 ``M = sum of X^-slot``: two rows, encryptions of zero with ``M * 2^43`` added to the mask of the first and to the body of the
@@ -29,24 +29,25 @@ from veil.fhe.encryption.product import TableSelector
 from veil.fhe.encryption.publickey import PublicKey
 
 DIGIT_BITS = 21
-"""Of the decomposition, which has one level: fewer lose precision of the table, more take up the rows' noise."""
+"""The decomposition has one level of this many bits: fewer lose precision of the table, more take up the rows' noise."""
 
 _GADGET_LOG2 = 64 - DIGIT_BITS
 
 _LIMBS = (16, 28, 40, 52)
-"""Of rows, whose lowest 16 bits are not sent. Two products of 2048 terms, 12 and 20 bits: 2^44."""
+"""The limbs of rows begin at these bits, as the lowest 16 are not sent. Two products of 2048 terms, 12 and 20 bits, are 2^44."""
 
 NOISE_LOG2 = 48.0
-"""Standard deviation of a selected sum, at most, of 2^64: :func:`noise_deviation` says why; a value may be off by 2^58."""
+"""A selected sum has at most this standard deviation (log2), of 2^64: :func:`noise_deviation` says why; a value may be off by
+2^58."""
 
 
 def encrypt_table(key: PublicKey, table: Sequence[int] | npt.NDArray[np.uint8]) -> bytes:
-    """A telemetry vector of one value 0..15 for each slot."""
+    """Returns a telemetry vector of one value 0..15 for each slot."""
     return vectors.pack_telemetry(key.name, key.encrypt(vectors.encode(table)))
 
 
 def encrypt_demand(key: PublicKey, slots: tuple[int, ...], secret: bytes = b"") -> bytes:
-    """A demand vector that selects ``slots``: the same one again for the same ``secret``, and without one a fresh one."""
+    """Returns a demand vector that selects ``slots``: the same one again for the same ``secret``, and without one a fresh one."""
     assert 1 <= len(slots) <= SELECTED_MAX
     named = key.name.key_id + (secret or os.urandom(32)) + b"".join(slot.to_bytes(2, "big") for slot in slots)
     rows = repeatable.zeros(key, 2, hashlib.sha256(b"veil/demand-seed/1" + named).digest())
@@ -57,27 +58,28 @@ def encrypt_demand(key: PublicKey, slots: tuple[int, ...], secret: bytes = b"") 
 
 
 def selecting(slots: tuple[int, ...]) -> Table:
-    """The demand as a table, where it is one: the sum of X^-slot, modulo 32."""
+    """Returns the demand as a table, where it is one: the sum of X^-slot, modulo 32."""
     return (ring.monomials(slots, vectors.DIMENSION) % PHASES).astype(np.uint8)
 
 
 def selector(key: PublicKey, demand: bytes) -> "Selector | TableSelector":
-    """Of a demand vector in either form. Raises CiphertextInvalid as :func:`veil.fhe.encryption.vectors.check_asked`."""
+    """Returns the selector of a demand vector in either form. Raises CiphertextInvalid as
+    :func:`veil.fhe.encryption.vectors.check_asked`."""
     if vectors.is_table(demand):
         return TableSelector(key, vectors.open_telemetry(demand, key.name))
     return Selector(vectors.open_demand(demand, key.name))
 
 
 class Selector:
-    """A demand of two rows, prepared to select from many tables."""
+    """Holds a demand of two rows, prepared to select from many tables."""
 
     def __init__(self, demand: ring.Polynomial) -> None:
-        """``demand`` as :func:`veil.fhe.encryption.vectors.open_demand` gives it: (2 rows, mask and body, N)."""
+        """Takes ``demand`` as :func:`veil.fhe.encryption.vectors.open_demand` gives it: (2 rows, mask and body, N)."""
         self._masks = ring.spectra(demand[:, 0], _LIMBS)
         self._bodies = demand[:, 1]
 
     def select(self, tables: ring.Polynomial, shifts: Sequence[int] = (0,)) -> npt.NDArray[np.uint64]:
-        """Sums of the slots that are ``shifts`` after the selected ones, from tables (n, mask and body, N).
+        """Returns sums of the slots that are ``shifts`` after the selected ones, from tables (n, mask and body, N).
 
         LWE rows (shifts, n, N + 1), all from one product.
         """
@@ -89,7 +91,7 @@ class Selector:
 
 
 def noise_deviation(key: PublicKey, slots: int = SELECTED_MAX) -> float:
-    """Of a selected sum of so many slots, at most, of 2^64.
+    """Bounds the noise deviation of a selected sum of ``slots`` slots, of 2^64.
 
     What a digit leaves of A meets s, and what it leaves of B stands alone, both once a slot; half of the ones of s meet the same
     in two slots that are close together, so that each two add the variance of one. Each row's own noise, and what the wire
@@ -104,5 +106,5 @@ def noise_deviation(key: PublicKey, slots: int = SELECTED_MAX) -> float:
 
 
 def _digits(words: ring.Polynomial) -> ring.Small:
-    """The highest DIGIT_BITS of each word, rounded, in -2^20..2^20 - 1."""
+    """Returns the highest DIGIT_BITS of each word, rounded, in -2^20..2^20 - 1."""
     return (words + np.uint64(1 << (_GADGET_LOG2 - 1))).view(np.int64) >> _GADGET_LOG2

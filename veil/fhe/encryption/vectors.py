@@ -1,4 +1,4 @@
-"""The wire forms of ciphertexts: telemetry, demands, results.
+"""Defines the wire forms of ciphertexts: telemetry, demands, results.
 
 Each is a header and ring elements or LWE rows, of constant size. Telemetry is one RLWE ciphertext, a table of 2048 slots; a
 demand is the two rows of an RGSW ciphertext (:mod:`veil.fhe.encryption.selection`). Both travel with the highest bits of each
@@ -20,16 +20,17 @@ from veil.fhe.encryption import ring
 LAYOUT_VERSION = 2
 
 DIMENSION = 2048
-"""Of the LWE key that inputs and outputs are under; a power of two, which makes it a ring element's key."""
+"""The LWE key of inputs and outputs has this dimension: a power of two, which makes it a ring element's key."""
 
 RESULT_BITS_MAX = 192
-"""The rank of 64 candidates: two classes, and who fits not. Such a result fits in a message of the mesh."""
+"""The rank of 64 candidates has this many bits: two classes, and which candidates do not fit. Such a result fits in a message of
+the mesh."""
 
 TELEMETRY_BITS = 32
-"""Sent of each coefficient of a table. The rounding's noise is 2^35 of 2^64."""
+"""This many bits of each coefficient of a table are sent. The rounding's noise is 2^35 of 2^64."""
 
 DEMAND_BITS = 48
-"""Sent of each coefficient of a demand's rows: what is rounded off stays below their own noise."""
+"""This many bits of each coefficient of a demand's rows are sent: what is rounded off stays below their own noise."""
 
 _TELEMETRY, _DEMAND, _RESULT = 1, 2, 3
 _TELEMETRY_SHAPE, _DEMAND_SHAPE = (2, DIMENSION), (2, 2, DIMENSION)
@@ -45,20 +46,20 @@ DEMAND_BYTES = _HEADER.size + 4 * DIMENSION * DEMAND_BITS // 8
 
 @dataclass(frozen=True, slots=True)
 class KeyName:
-    """Which key a ciphertext is under."""
+    """Says which key a ciphertext is under."""
 
     epoch: int
     key_id: bytes
-    """16 bytes of the public key's digest."""
+    """This is 16 bytes of the public key's digest."""
 
 
 def pack_telemetry(key: KeyName, table: ring.Polynomial) -> bytes:
-    """The bytes of an RLWE ciphertext (mask and body, N)."""
+    """Returns the bytes of an RLWE ciphertext (mask and body, N)."""
     return _pack(_TELEMETRY, key, table, TELEMETRY_BITS)
 
 
 def pack_demand(key: KeyName, rows: ring.Polynomial) -> bytes:
-    """The bytes of the rows (2, mask and body, N) of an RGSW ciphertext."""
+    """Returns the bytes of the rows (2, mask and body, N) of an RGSW ciphertext."""
     return _pack(_DEMAND, key, rows, DEMAND_BITS)
 
 
@@ -68,28 +69,28 @@ def check_telemetry(data: bytes, key: KeyName) -> None:
 
 
 def check_demand(data: bytes, key: KeyName) -> None:
-    """The same for a demand."""
+    """Raises CiphertextInvalid unless length, kind, layout, epoch and key are those of a demand under ``key``."""
     _check_vector(data, _DEMAND, key, DEMAND_BYTES, 4, "demand")
 
 
 def is_table(data: bytes) -> bool:
-    """Whether ``data`` says that it has the form of telemetry."""
+    """True if ``data`` says that it has the form of telemetry."""
     return data[: len(_MAGIC) + 2] == _HEADER.pack(_MAGIC, LAYOUT_VERSION, _TELEMETRY, 0, 0, b"")[: len(_MAGIC) + 2]
 
 
 def check_asked(data: bytes, key: KeyName) -> None:
-    """The same for a demand in either form: rows, or a table."""
+    """Raises CiphertextInvalid unless ``data`` is a demand under ``key`` in either form: rows, or a table."""
     (check_telemetry if is_table(data) else check_demand)(data, key)
 
 
 def open_telemetry(data: bytes, key: KeyName) -> ring.Polynomial:
-    """The table's ciphertext (mask and body, N). Raises CiphertextInvalid as :func:`check_telemetry`."""
+    """Returns the table's ciphertext (mask and body, N). Raises CiphertextInvalid as :func:`check_telemetry`."""
     check_telemetry(data, key)
     return _open(data, TELEMETRY_BITS, _TELEMETRY_SHAPE)
 
 
 def open_demand(data: bytes, key: KeyName) -> ring.Polynomial:
-    """The demand's rows (2, mask and body, N). Raises CiphertextInvalid as :func:`check_demand`."""
+    """Returns the demand's rows (2, mask and body, N). Raises CiphertextInvalid as :func:`check_demand`."""
     check_demand(data, key)
     return _open(data, DEMAND_BITS, _DEMAND_SHAPE)
 
@@ -103,25 +104,25 @@ def check_candidates(telemetry: Sequence[bytes | None], candidates: int) -> None
 
 
 def trivial(numbers: list[int]) -> npt.NDArray[np.uint64]:
-    """LWE rows that hold public numbers: mask 0. The same on every machine, so that padded evaluations agree."""
+    """Returns LWE rows that hold public numbers: mask 0. The same on every machine, so that padded evaluations agree."""
     rows = np.zeros((len(numbers), DIMENSION + 1), dtype=np.uint64)
     rows[:, -1] = encode(numbers)
     return rows
 
 
 def encode(numbers: Sequence[int] | npt.NDArray[np.uint8]) -> ring.Polynomial:
-    """Plaintexts as torus elements: one bit of padding, then MESSAGE_BITS."""
+    """Returns plaintexts as torus elements: one bit of padding, then MESSAGE_BITS."""
     return np.asarray(numbers, dtype=np.uint64) << np.uint64(63 - MESSAGE_BITS)
 
 
 def pack_result(key: KeyName, rows: npt.NDArray[np.uint64]) -> bytes:
-    """The bytes of an evaluation: ``rows`` is (bits, DIMENSION + 1)."""
+    """Returns the bytes of an evaluation: ``rows`` is (bits, DIMENSION + 1)."""
     header = _HEADER.pack(_MAGIC, LAYOUT_VERSION, _RESULT, len(rows), key.epoch, key.key_id)
     return header + np.ascontiguousarray(rows, dtype="<u8").tobytes()
 
 
 def open_result(data: bytes, key: KeyName) -> npt.NDArray[np.uint64]:
-    """The rows of a result. Raises CiphertextInvalid unless it is one, under ``key``."""
+    """Returns the rows of a result. Raises CiphertextInvalid unless it is one, under ``key``."""
     count = int.from_bytes(data[6:8], "big")
     size = _HEADER.size + count * (DIMENSION + 1) * _WORD_BYTES
     if len(data) != size or not 2 <= count <= RESULT_BITS_MAX:
@@ -131,7 +132,7 @@ def open_result(data: bytes, key: KeyName) -> npt.NDArray[np.uint64]:
 
 
 def _pack(kind: int, key: KeyName, elements: ring.Polynomial, bits: int) -> bytes:
-    """The highest ``bits`` of each word, rounded, after the header."""
+    """Returns the highest ``bits`` of each word, rounded, after the header."""
     header = _HEADER.pack(_MAGIC, LAYOUT_VERSION, kind, elements.size // DIMENSION, key.epoch, key.key_id)
     return header + highest(elements + np.uint64(1 << (_WORD_BITS - bits - 1)), bits)
 
@@ -141,13 +142,13 @@ def _open(data: bytes, bits: int, shape: tuple[int, ...]) -> ring.Polynomial:
 
 
 def highest(words: ring.Polynomial, bits: int) -> bytes:
-    """The highest ``bits`` of each word, a multiple of 8; little-endian."""
+    """Returns the highest ``bits`` of each word, a multiple of 8; little-endian."""
     octets = np.ascontiguousarray(words, dtype="<u8").view(np.uint8).reshape(-1, _WORD_BYTES)
     return octets[:, -bits // 8 :].tobytes()
 
 
 def from_highest(data: bytes, bits: int, shape: tuple[int, ...]) -> ring.Polynomial:
-    """The words whose highest ``bits`` are ``data``; the others are 0."""
+    """Returns the words whose highest ``bits`` are ``data``; the others are 0."""
     octets = np.zeros((int(np.prod(shape)), _WORD_BYTES), dtype=np.uint8)
     octets[:, -bits // 8 :] = np.frombuffer(data, dtype=np.uint8).reshape(len(octets), -1)
     return octets.view("<u8").reshape(shape).astype(np.uint64)

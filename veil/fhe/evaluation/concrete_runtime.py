@@ -1,4 +1,4 @@
-"""Concrete's runtime without its compiler: what runs a compiled circuit, and nothing else.
+"""Runs a compiled circuit with Concrete's runtime, without loading its compiler.
 
 ``concrete.fhe`` also imports what compiling takes (graphs, a solver, scipy), 40 MB that every evaluator would hold for nothing,
 and unpacks each circuit into a temporary directory that stays for good. These are the classes that it calls underneath. They are
@@ -21,12 +21,12 @@ from mlir._mlir_libs._concretelang._compiler import (  # type: ignore[import-not
 
 
 def load_keys(serialized: bytes) -> Any:
-    """Evaluation keys, for :meth:`CompiledCircuit.run`. They are expanded by the first evaluation with them."""
+    """Loads evaluation keys for :meth:`CompiledCircuit.run`. They are expanded by the first evaluation with them."""
     return ServerKeyset.deserialize(serialized)
 
 
 class CompiledCircuit:
-    """The one circuit of a server archive, as ``concrete.fhe`` saves it."""
+    """Loads the one circuit of a server archive, as ``concrete.fhe`` saves it."""
 
     def __init__(self, archive: bytes) -> None:
         with tempfile.TemporaryDirectory(prefix="veil-circuit-") as directory:
@@ -38,6 +38,6 @@ class CompiledCircuit:
             self._circuit: Any = ServerProgram(library, False).get_server_circuit(circuit.get_name())
 
     def run(self, arguments: Sequence[bytes], keys: Any) -> list[bytes]:
-        """The outputs. Arguments and outputs are serialised values (:mod:`veil.fhe.values`)."""
+        """Returns the outputs. Arguments and outputs are serialised values (:mod:`veil.fhe.values`)."""
         outputs = self._circuit.call([TransportValue.deserialize(value) for value in arguments], keys)
         return [output.serialize() for output in outputs]

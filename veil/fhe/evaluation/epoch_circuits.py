@@ -1,4 +1,4 @@
-"""One evaluation of a registered circuit on wire-form ciphertexts, with evaluation keys only. Needs Concrete."""
+"""Evaluates a registered circuit on ciphertexts in wire form, with evaluation keys only. Needs Concrete."""
 
 import time
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ from veil.fhe.material import CircuitMaterial, EpochMaterial
 
 
 class LoadedCircuit:
-    """A server archive and the types of its inputs."""
+    """Holds a server archive and the types of its inputs."""
 
     def __init__(self, material: CircuitMaterial) -> None:
         self._circuit = CompiledCircuit(material.server)
@@ -25,13 +25,13 @@ class LoadedCircuit:
         self.profile = material.profile
 
     def run(self, keys: Any, rows: Sequence[values.Rows]) -> list[values.Rows]:
-        """The rows of each output."""
+        """Returns the rows of each output."""
         arguments = [values.craft(gate, part) for gate, part in zip(self.inputs, rows, strict=True)]
         return [values.rows_of(output) for output in self._circuit.run(arguments, keys)]
 
 
 class EpochCircuits:
-    """All circuits of an epoch, loaded once."""
+    """Holds all circuits of an epoch, loaded once."""
 
     def __init__(self, material: EpochMaterial) -> None:
         self._public = PublicKey.from_bytes(material.public_key)
@@ -40,7 +40,7 @@ class EpochCircuits:
         self._keys: Any = load_keys(material.evaluation_keys)
 
     def evaluate(self, name: str, demand: bytes, telemetry: Sequence[bytes | None]) -> tuple[bytes, float]:
-        """The result and the seconds it took. Raises CiphertextInvalid for unknown circuits and malformed vectors."""
+        """Returns the result and the seconds it took. Raises CiphertextInvalid for unknown circuits and malformed vectors."""
         begin_s = time.monotonic()
         circuit = self._circuits.get(name)
         if circuit is None:
@@ -50,7 +50,7 @@ class EpochCircuits:
         return vectors.pack_result(self._key, layout.result(rows)), time.monotonic() - begin_s
 
     def _inputs(self, demand: bytes, telemetry: Sequence[bytes | None], circuit: LoadedCircuit) -> list[values.Rows]:
-        """What the circuit reads, each (candidates, N + 1); public constants where a place is empty."""
+        """Returns what the circuit reads, each (candidates, N + 1); public constants where a place is empty."""
         selector = selection.selector(self._public, demand)
         names = layout.INPUTS[circuit.profile]
         inputs = {name: vectors.trivial([layout.PADDING[name]] * circuit.candidates) for name in names}

@@ -1,4 +1,4 @@
-"""The parent's end of one ``veil-evald`` process: start it, ask it, end it. Knows nothing of retries."""
+"""The parent starts, asks and ends one ``veil-evald`` process here. Knows nothing of retries."""
 
 import asyncio
 import contextlib
@@ -26,7 +26,7 @@ pause of at most a second: 2 % of a core in an idle evaluator, and a tenth of an
 and pause for up to an hour (milliseconds)."""
 
 SLEEPING_THREADS = {"KMP_BLOCKTIME": "0"}
-"""How many milliseconds a thread of OpenMP looks for work before it sleeps.
+"""A thread of OpenMP looks for work for this many milliseconds before it sleeps.
 
 Unless told, it is 200: each core but one is busy for that long after every evaluation, and while one thread works alone.
 A look-up takes 17 ms, beside which waking a thread is nothing.
@@ -39,16 +39,16 @@ An evaluation fills 52 MB, which are 13,000 small pages: 4 to 10 % of a small ci
 """
 
 WRITE_BYTES = 1 << 20
-"""Written at once: what the pipe does not take is copied until it does."""
+"""The parent writes this much at once: what the pipe does not take is copied until it does."""
 
 Parts = Sequence[bytes | Sequence[bytes]]
 
 STDERR_LINES = 20
-"""Kept of what the child prints, for the message of its death."""
+"""The parent keeps this many of the lines that the child prints, for the message of its death."""
 
 
 class EvalChild:
-    """A running child whose class is known. Make it with :meth:`spawn`."""
+    """Stands for a running child whose class is known. Make it with :meth:`spawn`."""
 
     def __init__(self, process: asyncio.subprocess.Process) -> None:
         self._process = process
@@ -56,7 +56,7 @@ class EvalChild:
         self._reader = asyncio.create_task(self._read_stderr(), name="evald-stderr")
         self.known = Digest(b"")
         self.pinned = False
-        """Whether every evaluator of this machine has the same class."""
+        """True if every evaluator of this machine has the same class."""
         self.rss_bytes = 0
 
     @classmethod
@@ -91,7 +91,8 @@ class EvalChild:
         return self._process.returncode is None
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None], deadline_s: float) -> Evaluation:
-        """Raises CiphertextInvalid for malformed inputs (the child lives on); FheUnavailable, DeadlineExceeded: it is dead."""
+        """Evaluates once. Raises CiphertextInvalid for malformed inputs, and the child lives on; after FheUnavailable or
+        DeadlineExceeded it is dead."""
         question = EvaldRequest(circuit=circuit, present=[vector is not None for vector in telemetry])
         vectors = [vector for vector in telemetry if vector is not None]
         try:
@@ -158,6 +159,6 @@ class EvalChild:
 
 
 def child_environment(threads: int | None = None) -> dict[str, str]:
-    """What a child that evaluates gets. ``threads`` None: one a core."""
+    """Returns the environment of a child that evaluates. With ``threads`` None it has one thread for each core."""
     given = environment("HOME", "TMPDIR") | {"PYTHONWARNINGS": "ignore"} | QUIET_TASKS | SLEEPING_THREADS | LARGE_PAGES
     return given if threads is None else given | {"OMP_NUM_THREADS": str(threads)}

@@ -1,4 +1,4 @@
-"""``veil-evald``: the child process that evaluates (``python -m veil.fhe.evaluation.evald``). Holds evaluation keys, no secret.
+"""``veil-evald`` is the child process that evaluates (``python -m veil.fhe.evaluation.evald``). Holds evaluation keys, no secret.
 
 Frames on standard input, frames on standard output, one answer for each question, in order:
 
@@ -24,18 +24,18 @@ from veil.fhe.evaluation import fourier_plan
 from veil.fhe.material import EpochMaterial
 
 MEMORY_LIMIT_VARIABLE = "VEIL_EVALD_MEMORY_BYTES"
-"""Set by the parent, in the child's environment only."""
+"""The parent sets this variable, in the child's environment only."""
 
 
 class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
-    """The head of a request."""
+    """This is the head of a request."""
 
     circuit: str
     present: list[bool]
 
 
 class EvaldAnswer(msgspec.Struct, omit_defaults=True):
-    """The head of a response."""
+    """This is the head of a response."""
 
     wall_s: float = 0.0
     rss_bytes: int = 0
@@ -43,7 +43,7 @@ class EvaldAnswer(msgspec.Struct, omit_defaults=True):
     error: str = ""
     hint: str = ""
     pinned: bool = False
-    """At the start: every evaluator of this machine is in the same class."""
+    """True in the first answer if every evaluator of this machine is in the same class."""
 
 
 def main() -> int:

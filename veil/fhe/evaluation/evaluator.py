@@ -1,4 +1,4 @@
-"""Evaluator in a supervised child: the node process itself never imports Concrete.
+"""Evaluates in a supervised child: the node process itself never imports Concrete.
 
 The child is started until its determinism class is one of the epoch's, and again when it dies. One evaluation runs at a
 time; each has a deadline, after which the child is ended, because native code cannot be interrupted. An evaluation whose
@@ -23,20 +23,21 @@ from veil.types import Epoch
 log = logging.getLogger(__name__)
 
 START_ATTEMPTS = 12
-"""Children tried for the right class. With the Fourier plan pinned the first one is in it; without, one in three or so."""
+"""At most this many children are started to find one of the right class. With the Fourier plan pinned the first one is in it;
+without, one in three or so."""
 
 EVALUATIONS_WAITING_MAX = 64
-"""More than that many at once are refused."""
+"""The evaluator refuses more than this many evaluations at once."""
 
 START_DEADLINE_S = 60.0
 EVALUATE_DEADLINE_S = 30.0
 
 MEMORY_LIMIT_BYTES = 900 << 20
-"""Of the child; it needs about half of it."""
+"""The child may use this much memory; it needs about half of it."""
 
 
 ReadAgain = Callable[[], Awaitable[EpochMaterial]]
-"""Raises FheUnavailable."""
+"""Reads the epoch's material again. Raises FheUnavailable."""
 
 
 class _WrongClass(Exception):
@@ -82,12 +83,12 @@ class ChildEvaluator:
 
     @property
     def child_pid(self) -> int | None:
-        """Of the running child, for supervision and status."""
+        """Returns the pid of the running child, for supervision and status."""
         return self._child.pid if self._child is not None and self._child.alive else None
 
     @property
     def child_rss_bytes(self) -> int:
-        """The most memory that the child reported."""
+        """Returns the most memory that the child reported."""
         return self._child.rss_bytes if self._child is not None else 0
 
     async def start(self) -> None:
@@ -105,7 +106,7 @@ class ChildEvaluator:
             await child.kill()
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
-        """A caller that is cancelled leaves the evaluation running to its end, because ending it would cost the child."""
+        """Evaluates in turn. A caller that is cancelled leaves the evaluation running, because ending it would cost the child."""
         self._check(circuit, demand, telemetry)
         if len(self._waiting) >= EVALUATIONS_WAITING_MAX:
             raise FheUnavailable(f"{EVALUATIONS_WAITING_MAX} evaluations are waiting", hint="try again in a few seconds")
@@ -140,7 +141,7 @@ class ChildEvaluator:
                 vectors.check_telemetry(vector, self._key)
 
     async def _ready(self) -> EvalChild:
-        """The living child of the right class, started if need be. Called in turn only."""
+        """Returns the living child of the right class, started if need be. Called in turn only."""
         if self._closed:
             raise FheUnavailable("the evaluator is closed", hint="start it first")
         if self._child is not None and self._child.alive:

@@ -23,15 +23,15 @@ LIBRARY = "libConcretelangRuntime"
 SYMBOL = b"clock_gettime"
 
 FAST_MEASUREMENTS = frozenset({4, 8})
-"""Which measurements come out fast: the fifth algorithm (radix 8, decimation in frequency) for half the transform's size, and
-the whole transform built on it. Measurements 0..7 are the algorithms at half size, 8 the whole, 9..16 those at full size."""
+"""These measurements come out fast: the fifth algorithm (radix 8, decimation in frequency) for half the transform's size, and the
+whole transform built on it. Measurements 0..7 are the algorithms at half size, 8 the whole, 9..16 those at full size."""
 
 FAST_NS, SLOW_NS = 5_000_000, 20_000_000
 
 _PT_DYNAMIC = 2
 _DT = {"rela": 7, "rela_bytes": 8, "strings": 5, "symbols": 6, "plt": 23, "plt_bytes": 2}
 _RELOCATIONS = (6, 7)
-"""R_X86_64_GLOB_DAT and R_X86_64_JUMP_SLOT: entries that hold a function's address."""
+"""Entries of these types hold a function's address: R_X86_64_GLOB_DAT and R_X86_64_JUMP_SLOT."""
 _SYMBOL_BYTES, _RELA_BYTES, _DYNAMIC_BYTES = 24, 24, 16
 
 _Clock = ctypes.CFUNCTYPE(ctypes.c_int, ctypes.c_int, ctypes.POINTER(ctypes.c_int64))
@@ -72,7 +72,7 @@ def pinned() -> Iterator[bool]:
 
 
 def _slots() -> list[int]:
-    """Addresses of the pointers through which the loaded runtime calls the clock; none where the layout is unknown."""
+    """Returns addresses of the pointers through which the loaded runtime calls the clock; none where the layout is unknown."""
     base = _base_address()
     if base is None or platform.machine() != "x86_64":
         return []
@@ -101,7 +101,7 @@ def _base_address() -> int | None:
 
 
 def _dynamic(base: int) -> dict[int, int]:
-    """The dynamic section of the library at ``base``; the C library has made its pointers absolute."""
+    """Returns the dynamic section of the library at ``base``; the C library has made its pointers absolute."""
     header = base + _word(base + 32)
     count = ctypes.c_uint16.from_address(base + 56).value
     size = ctypes.c_uint16.from_address(base + 54).value

@@ -1,4 +1,4 @@
-"""Which determinism classes this machine's evaluators reach, known before there is an epoch.
+"""Finds out which determinism classes this machine's evaluators reach, before there is an epoch.
 
 Two machines whose processors take different paths through the Fourier transform give results that differ in the last bits, and
 then members cannot check each other. An epoch's own known answer tells classes apart, but only once its keys exist. So a
@@ -22,14 +22,14 @@ from veil.fhe.material import Parameters
 from veil.types import Digest
 
 PROBE_DEADLINE_S = 120.0
-"""Of one child: compiling, making up keys and one small evaluation take 1 to 3 s on an idle machine."""
+"""One child has this long: compiling, making up keys and one small evaluation take 1 to 3 s on an idle machine."""
 
 PROBES_MAX = 6
-"""Children started where the Fourier plan cannot be pinned: each draws one of a few classes."""
+"""This many children are started where the Fourier plan cannot be pinned: each draws one of a few classes."""
 
 
 class DeterminismProbe(msgspec.Struct, frozen=True, kw_only=True):
-    """What one child found. Digests in hexadecimal."""
+    """Holds what one child found, with digests in hexadecimal."""
 
     inputs: str
     known: str
@@ -38,18 +38,19 @@ class DeterminismProbe(msgspec.Struct, frozen=True, kw_only=True):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Reachable:
-    """The classes that evaluators of this machine were seen in, for one parameter set."""
+    """Lists the classes that evaluators of this machine were seen in, for one parameter set."""
 
     parameters: Parameters
     inputs: Digest
-    """Of circuit, keys and ciphertexts: classes of different inputs cannot be compared."""
+    """This digest covers circuit, keys and ciphertexts: classes of different inputs cannot be compared."""
     classes: tuple[Digest, ...]
-    """Sorted. One where the Fourier plan can be pinned."""
+    """The classes are sorted. There is one where the Fourier plan can be pinned."""
     pinned: bool
 
 
 async def reachable_classes(parameters: Parameters) -> Reachable:
-    """1 to 3 s, or six times that where the plan cannot be pinned. Raises EvaluatorMissing, FheUnavailable, DeadlineExceeded."""
+    """Probes this machine's classes in 1 to 3 s, or six times that where the plan cannot be pinned. Raises EvaluatorMissing,
+    FheUnavailable, DeadlineExceeded."""
     installed.check()
     found = [await _probe(parameters)]
     while not found[0].pinned and len(found) < PROBES_MAX:

@@ -1,4 +1,4 @@
-"""The child that finds out this process's determinism class without an epoch (``python -m veil.fhe.evaluation.probe_child``)."""
+"""This child finds out its own determinism class without an epoch (``python -m veil.fhe.evaluation.probe_child``)."""
 
 import hashlib
 import sys
@@ -16,10 +16,10 @@ from veil.fhe.evaluation.probe import DeterminismProbe
 from veil.fhe.material import Parameters
 
 PLACES = 4
-"""Look-ups of the probe."""
+"""The probe makes this many look-ups."""
 
 TABLE = tuple((5 * value * value + 3 * value + 1) % 16 for value in range(16))
-"""Any table without symmetry, of the width that all circuits have."""
+"""Any table serves that has no symmetry and the width that all circuits have."""
 
 _DOMAIN = b"veil/probe.2"
 
@@ -39,7 +39,7 @@ def main() -> int:
 
 
 def probe(parameters: Parameters) -> DeterminismProbe:
-    """Compile, make up keys and ciphertexts, evaluate once."""
+    """Compiles, makes up keys and ciphertexts, and evaluates once."""
     from veil.fhe.concrete_import import fhe
 
     circuit = compiled(parameters)
@@ -58,7 +58,7 @@ def probe(parameters: Parameters) -> DeterminismProbe:
 
 
 def _selected() -> values.Rows:
-    """Inputs of PLACES look-ups, as a demand selects them from tables."""
+    """Returns inputs of PLACES look-ups, as a demand selects them from tables."""
     demand = _words("demand", (2, 2, vectors.DIMENSION)) >> np.uint64(16) << np.uint64(16)
     rows: values.Rows = Selector(demand).select(_words("tables", (PLACES, 2, vectors.DIMENSION)))[0]
     return rows
@@ -69,7 +69,7 @@ def _words(name: str, shape: tuple[int, ...]) -> values.Rows:
 
 
 def compiled(parameters: Parameters) -> Any:
-    """A look-up of each kind that circuits have in each place, compiled as they are."""
+    """Returns a look-up of each kind that circuits have in each place, compiled as they are."""
     from veil.fhe.circuits.configuration import configuration, with_output_width
     from veil.fhe.concrete_import import fhe
 
@@ -87,7 +87,7 @@ def compiled(parameters: Parameters) -> Any:
 
 
 def _stream(name: str, size_bytes: int) -> bytes:
-    """The same bytes on every machine; nobody knows a secret for them."""
+    """Returns the same bytes on every machine; nobody knows a secret for them."""
     return hashlib.shake_256(_DOMAIN + name.encode()).digest(size_bytes)
 
 

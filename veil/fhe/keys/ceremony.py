@@ -1,4 +1,4 @@
-"""A key ceremony as its caller sees it: from a plan to an epoch's public material, and a sealed share for each member.
+"""Holds a key ceremony: it turns a plan into an epoch's public material, and a sealed share for each member.
 
 The secret key and its shares are in child processes alone, which allow neither debuggers nor core files
 (:mod:`veil.fhe.keys.dealer`). This process gets shares in boxes that their members open.
@@ -41,7 +41,7 @@ async def hold_ceremony(
     parameters: str = "plain",
     encoding: Encoding | None = None,
 ) -> CeremonyResult:
-    """A new epoch: ``threshold`` of ``committee`` decrypt; ``circuits`` share one key set. About 10 s.
+    """Makes a new epoch in about 10 s: ``threshold`` of ``committee`` decrypt; ``circuits`` share one key set.
 
     Raises ConfigInvalid unless 1 <= threshold <= members < 2 * threshold; EvaluatorMissing without Concrete; FheUnavailable when
     the epoch would not work.

@@ -1,4 +1,4 @@
-"""The child in which an epoch's secret key lives and dies (``python -m veil.fhe.keys.ceremony_child``).
+"""An epoch's secret key lives and dies in this child (``python -m veil.fhe.keys.ceremony_child``).
 
 Compiles the circuits, generates keys, makes the public key and the shares, and writes all of it to its parent, the dealer,
 through a pipe: the secret itself exists in this process only, the shares together in these two and the pipe, never on a disk.
@@ -32,7 +32,7 @@ from veil.fhe.material import CircuitMaterial, EpochMaterial, Parameters
 from veil.types import Epoch
 
 SEED_BITS = 128
-"""All that Concrete takes."""
+"""Concrete takes no more bits of seed than this."""
 
 
 def main() -> int:
@@ -50,7 +50,7 @@ def main() -> int:
 
 
 def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
-    """The material (its classes still empty), then each member's share."""
+    """Returns the material (its classes still empty), then each member's share."""
     from veil.fhe.circuits.build import compiled  # imports Concrete: only here
 
     circuits = compiled(plan.circuits, plan.parameters)
@@ -97,15 +97,15 @@ def _material(spec: CircuitSpec, circuit: Any) -> CircuitMaterial:
 
 @dataclass(frozen=True, slots=True)
 class _Gates:
-    """What all inputs, or all outputs, have in common."""
+    """Holds what all inputs, or all outputs, have in common."""
 
     key_id: int
     deviation: float
-    """Of fresh noise, as a fraction of the torus."""
+    """Fresh noise has this standard deviation, as a fraction of the torus."""
 
 
 def _check_gates(materials: tuple[CircuitMaterial, ...], parameters: Parameters) -> tuple[_Gates, _Gates]:
-    """Inputs and outputs, which may be under two keys.
+    """Returns what inputs and what outputs have in common; they may be under two keys.
 
     Raises CiphertextInvalid unless widths and dimensions are those that the wire forms assume.
     """
@@ -126,7 +126,7 @@ def _common(gates: Iterable[list[dict[str, Any]]], width: int) -> _Gates:
 
 
 def _known_input(public: publickey.PublicKey, encoding: Encoding, candidates: int) -> bytes:
-    """A public question whose answer tells evaluators' classes apart."""
+    """Returns a public question whose answer tells evaluators' classes apart."""
     slots, tables = known_question(encoding, candidates)
     is_table = encoding.demands == "pads"
     demand = selection.encrypt_table(public, selection.selecting(slots)) if is_table else selection.encrypt_demand(public, slots)

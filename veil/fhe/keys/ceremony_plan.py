@@ -1,4 +1,4 @@
-"""What a ceremony is asked for, and which requests are refused."""
+"""Defines what a ceremony is asked for, and which requests are refused."""
 
 from typing import cast, get_args
 
@@ -15,7 +15,7 @@ from veil.types import Figures
 
 
 class CeremonyPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_only=True):
-    """``members`` share holders, of which ``threshold`` decrypt; ``circuits`` share one key set."""
+    """Asks for ``members`` share holders, of which ``threshold`` decrypt; ``circuits`` share one key set."""
 
     epoch: int
     members: int
@@ -25,7 +25,8 @@ class CeremonyPlan(msgspec.Struct, frozen=True, forbid_unknown_fields=True, kw_o
 
 
 def known_question(encoding: Encoding, candidates: int) -> tuple[tuple[int, ...], list[Table]]:
-    """The slots and tables whose encryption is an epoch's known input: candidates of all levels, the last without room."""
+    """Returns the slots and tables whose encryption is an epoch's known input: candidates of all levels, the last without
+    room."""
     slots = encoding.slots(Figures(**dict.fromkeys(Figures.__slots__, 1)))
     tables = [encoding.padding() for _ in range(candidates)]
     for place, table in enumerate(tables[:-1]):
@@ -35,7 +36,7 @@ def known_question(encoding: Encoding, candidates: int) -> tuple[tuple[int, ...]
 
 
 def make_plan(epoch: int, members: int, threshold: int, circuits: tuple[CircuitSpec, ...], parameters: str) -> CeremonyPlan:
-    """Raises ConfigInvalid for an impossible or unsafe request."""
+    """Returns the plan. Raises ConfigInvalid for an impossible or unsafe request."""
     if not 1 <= threshold <= members <= MEMBERS_MAX:
         raise ConfigInvalid(
             f"a threshold of {threshold} in a committee of {members}", hint=f"1 <= threshold <= members <= {MEMBERS_MAX}"

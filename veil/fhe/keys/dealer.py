@@ -1,9 +1,9 @@
-"""The dealer of a key ceremony (``python -m veil.fhe.keys.dealer``): it holds all shares for a moment, and gives out sealed ones.
+"""The dealer of a key ceremony (``python -m veil.fhe.keys.dealer``) holds all shares for a moment, and gives out sealed ones.
 
-A child of its own compiles the circuits and deals; the secret key dies with it. The dealer is trusted for that moment: whoever
-reads its memory then has all shares, so it allows neither debuggers nor core files. It starts a few evaluators to find the
-determinism class that is most common on this machine, and decrypts the known answer with the fresh shares: an epoch that does
-not work is not published.
+A child of its own compiles the circuits and deals; the secret key dies with it. The dealer is trusted for that moment: an
+attacker who reads its memory then has all shares, so it allows neither debuggers nor core files. It starts a few evaluators to
+find the determinism class that is most common on this machine, and decrypts the known answer with the fresh shares: an epoch that
+does not work is not published.
 """
 
 import asyncio
@@ -31,10 +31,10 @@ from veil.types import Digest, PeerId, Secret
 KEYS_DEADLINE_S = 300.0
 
 CLASS_PROBES = 5
-"""Evaluators started, at most, to find the common class where they draw one: one is enough where the Fourier plan is pinned."""
+"""At most this many evaluators are started to find the common class: one is enough where the Fourier plan is pinned."""
 
 CLASS_MAJORITY = 2
-"""No more are started once this many agree."""
+"""No more evaluators are started once this many agree."""
 
 DEADLINE_S = KEYS_DEADLINE_S + CLASS_PROBES * (evaluator.START_DEADLINE_S + evaluator.EVALUATE_DEADLINE_S)
 
@@ -64,7 +64,8 @@ async def _deal_into(answer: list[bytes], request: Sequence[bytes]) -> None:
 
 
 async def deal(plan: bytes, encoding: bytes, committee: Sequence[PeerId]) -> list[bytes]:
-    """The epoch's material, then the share of each of ``committee``, sealed to it. Raises FheUnavailable, DeadlineExceeded."""
+    """Returns the epoch's material, then the share of each of ``committee``, sealed to it. Raises FheUnavailable,
+    DeadlineExceeded."""
     dealt = await answer_of("veil.fhe.keys.ceremony_child", [plan, encoding], deadline_s=KEYS_DEADLINE_S)
     material, shares = EpochMaterial.from_bytes(dealt[0]), [Secret(share) for share in dealt[1:]]
     known, result = await _common_class(material)
@@ -74,7 +75,7 @@ async def deal(plan: bytes, encoding: bytes, committee: Sequence[PeerId]) -> lis
 
 
 async def _common_class(material: EpochMaterial) -> tuple[Digest, bytes]:
-    """The class that most of a few evaluators are in, and that class's known answer."""
+    """Returns the class that most of a few evaluators are in, and that class's known answer."""
     seen: Counter[Digest] = Counter()
     results: dict[Digest, bytes] = {}
     demand, *telemetry = frames.unpack(material.known_input)

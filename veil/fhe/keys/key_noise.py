@@ -1,8 +1,8 @@
-"""Noise of the operating system's randomness in the evaluation keys, beside that of Concrete.
+"""Adds noise from the operating system's randomness to the evaluation keys, beside that of Concrete.
 
-Concrete seeds the noise of evaluation keys by the processor's RDSEED alone. Whoever knows that seed knows the noise, and finds
-the secret keys by linear algebra. So each body gets a little more noise, drawn here. It is too little to matter for look-ups,
-and enough that a processor with predictable random numbers does not give the keys away.
+Concrete seeds the noise of evaluation keys by the processor's RDSEED alone. An attacker who knows that seed knows the noise, and
+finds the secret keys by linear algebra. So each body gets a little more noise, drawn here. It is too little to matter for
+look-ups, and enough that a processor with predictable random numbers does not give the keys away.
 """
 
 import json
@@ -13,11 +13,12 @@ from veil.fhe import values
 from veil.fhe.encryption import ring
 
 PART = 1 / 8
-"""Of Concrete's standard deviation: 1.6 % more variance. Alone it makes an LWE instance of over 100 bits, with Concrete's 128."""
+"""The added noise has this part of Concrete's standard deviation: 1.6 % more variance. Alone it makes an LWE instance of over 100
+bits, with Concrete's 128."""
 
 
 def with_noise(evaluation_keys: bytes, client: bytes) -> bytes:
-    """The same keys, serialised, each body with fresh noise. ``client``: the specification that they were made for."""
+    """Returns the same keys, serialised, each body with fresh noise. ``client``: the specification that they were made for."""
     keyset = json.loads(client)["keyset"]
     variances = [key["params"]["variance"] for kind in values.KEY_KINDS for key in keyset[kind]]
     keys = zip(values.payloads(evaluation_keys), variances, strict=True)

@@ -1,4 +1,4 @@
-"""A batch of pads as it travels: made by a node in the background, checked by committee members before any pad of it is used."""
+"""A node makes a batch of pads in the background, and committee members check it before any pad of it is used."""
 
 import hashlib
 import os
@@ -21,7 +21,7 @@ _HEADER = struct.Struct(">4sBxHQ16s")
 _MAGIC = b"VLPB"
 
 _R_BITS, _ERROR_BITS, _TABLE_BITS = 32, 48, 8
-"""Of each coefficient of an answer, which is signed but for tables."""
+"""Each coefficient of an answer has this many bits, and is signed except in tables."""
 
 _ROW = (ROWS, vectors.DIMENSION)
 _PARTS = (
@@ -36,22 +36,23 @@ BATCH_BYTES = _HEADER.size + sum(_PARTS)
 
 @dataclass(frozen=True, slots=True)
 class Made:
-    """A batch of this node's own. Whoever has ``tables`` reads every difference that was sent under them: never on a disk."""
+    """Holds a batch of this node's own. ``tables`` reveal every difference that was sent under them: never write them to a
+    disk."""
 
     content: bytes
-    """For everybody: the pads and their proof."""
+    """The pads and their proof are public."""
     tables: npt.NDArray[np.uint8]
-    """(PADS, slots)."""
+    """The pads' tables have the shape (PADS, slots)."""
     pads: tuple[bytes, ...]
-    """As :func:`check` gives them."""
+    """The pads are as :func:`check` returns them."""
     seeds: tuple[bytes, ...] = ()
-    """Of which each was made: as secret as its table."""
+    """Each pad was made of one of these seeds, which is as secret as its table."""
     digests: tuple[bytes, ...] = ()
-    """Of the pads."""
+    """Each pad has its SHA-256 digest here."""
 
 
 def make(key: PublicKey, context: bytes, blinding: Blinding = WIDE) -> Made:
-    """A fresh batch for whoever ``context`` names. About a second of one core."""
+    """Makes a fresh batch for the node that ``context`` names. Takes about a second of one core."""
     seeds = tuple(os.urandom(SEED_BYTES) for _ in range(PADS))
     sent, openings = _encrypted(key, seeds)
     proof = prove(key, context, sent, openings, blinding)
@@ -69,15 +70,16 @@ def make(key: PublicKey, context: bytes, blinding: Blinding = WIDE) -> Made:
 
 
 def remake(key: PublicKey, seed: bytes) -> tuple[bytes, npt.NDArray[np.uint8]]:
-    """The pad that was made of ``seed``, as members have it, and its table. About a millisecond."""
+    """Returns the pad that was made of ``seed``, as members have it, and its table. About a millisecond."""
     sent, openings = _encrypted(key, (seed,))
     return _telemetry(key, sent)[0], openings.tables[0].astype(np.uint8)
 
 
 def check(key: PublicKey, context: bytes, content: bytes, blinding: Blinding = WIDE) -> tuple[bytes, ...]:
-    """The pads of a batch, each a ciphertext of the form of telemetry, in their order. Half a second of one core.
+    """Returns the pads of a batch, each a ciphertext of the form of telemetry, in their order. Half a second of one core.
 
-    Raises CiphertextInvalid unless ``content`` is a batch under ``key`` whose proof shows that whoever ``context`` names made it.
+    Raises CiphertextInvalid unless ``content`` is a batch under ``key`` whose proof shows that the node that ``context`` names
+    made it.
     """
     if len(content) != BATCH_BYTES:
         raise _invalid(f"a batch of pads of {len(content)} bytes, {BATCH_BYTES} expected")
@@ -97,7 +99,7 @@ def check(key: PublicKey, context: bytes, content: bytes, blinding: Blinding = W
 
 
 def _encrypted(key: PublicKey, seeds: tuple[bytes, ...]) -> tuple[ring.Polynomial, PadOpenings]:
-    """Pads as they are sent, and their openings: what is rounded off counts as errors."""
+    """Returns pads as they are sent, and their openings: what is rounded off counts as errors."""
     openings = drawn(key, seeds)
     exact = openings.encrypt(key)
     unsent = np.uint64((1 << (64 - PAD_BITS)) - 1)

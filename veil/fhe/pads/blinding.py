@@ -1,4 +1,4 @@
-"""What hides the openings in a proof's answers: how it is drawn, when an answer tells nothing of them, and what answers may be.
+"""Blinds hide the openings in a proof's answers. This module draws them, and says which answers are safe to show and valid.
 
 WIDE blinds are uniform. NARROW ones are Gaussians of a few times the length of what they hide, and an answer is thrown away
 with the probability that makes all answers alike. What a narrow proof leaves of noise is little enough for
@@ -30,18 +30,18 @@ _ERROR_LOG2 = (MASK_ERROR_LOG2, BODY_ERROR_LOG2)
 
 
 class Blinding(Protocol):
-    """``version``: of a batch that is proven with it."""
+    """Hides openings in one way; a batch that is proven with it has its ``version``."""
 
     version: int
 
     def draw(self, rows: int) -> PadOpenings: ...
 
     def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
-        """Whether answers that are ``hidden`` and blinds are to be shown: then they are as likely whatever is hidden."""
+        """True if the answers, which are ``hidden`` plus blinds, may be shown: then they are as likely whatever is hidden."""
         ...
 
     def holds(self, answers: PadOpenings) -> bool:
-        """Whether they are as small as they have to be."""
+        """True if the answers are as small as they have to be."""
         ...
 
 
@@ -57,7 +57,8 @@ class Wide:
         return self.holds(answers)
 
     def holds(self, answers: PadOpenings) -> bool:
-        """Each answer is as likely whatever the openings are, as long as their sums are within R_SUM and ERROR_SUM."""
+        """True within bounds in which each answer is as likely whatever the openings are, if their sums are within R_SUM and
+        ERROR_SUM."""
         inside = _is_inside(answers.r, (1 << R_LOG2) - R_SUM)
         return inside and all(
             _is_inside(answers.errors[:, part], (1 << log2) - ERROR_SUM) for part, log2 in enumerate(_ERROR_LOG2)
@@ -72,7 +73,8 @@ class Narrow:
         return PadOpenings(drawn[0], np.stack(drawn[1:], axis=1), _tables(rows))
 
     def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
-        """With probability f(z) / (M g(z)): f is the density of a blind, g that of a blind moved by what it hides."""
+        """Keeps answers with probability f(z) / (M g(z)): f is the density of a blind, g that of a blind moved by what it
+        hides."""
         moved = least = 0.0
         for answer, secret, deviation, length in zip(_parts(answers), _parts(hidden), DEVIATIONS, LENGTHS, strict=True):
             own = secret.astype(np.float64).ravel() / deviation
@@ -85,7 +87,7 @@ class Narrow:
         return math.log(drawn) <= -moved - TAIL * math.sqrt(least) - least / 2 and self.holds(answers)
 
     def holds(self, answers: PadOpenings) -> bool:
-        """No value of their transforms is larger than chance makes it: nothing is a few waves, which would add up in products."""
+        """True if no value of their transforms is larger than chance makes it: a few strong waves would add up in products."""
         parts = zip(_parts(answers), DEVIATIONS, strict=True)
         return all(np.abs(ring.transformed(part)).max() <= AMPLITUDE_MAX * deviation for part, deviation in parts)
 

@@ -1,7 +1,7 @@
-"""What a node sends in a round instead of a ciphertext: its table less the pad's, modulo 32, in clear.
+"""In a round a node sends no ciphertext, but its table less the pad's, modulo 32, in clear.
 
-Whoever does not know the pad's table learns nothing from it. TWO differences under one pad are the difference of two tables: a
-pad is used once, ever.
+A party that does not know the pad's table learns nothing from it. TWO differences under one pad are the difference of two tables:
+a pad is used once, ever.
 """
 
 import numpy as np
@@ -17,13 +17,14 @@ DIFFERENCE_BYTES = vectors.DIMENSION * _BITS // 8
 
 
 def difference(table: Table, pad_table: Table) -> bytes:
-    """5 bits a slot, the lowest first."""
+    """Returns ``table`` less the pad's, packed with 5 bits a slot, the lowest first."""
     less = (table.astype(np.int16) - pad_table) % PHASES
     return np.packbits((less[:, None] >> np.arange(_BITS)) & 1, bitorder="little").tobytes()
 
 
 def add(pad: bytes, key: KeyName, sent: bytes) -> bytes:
-    """The telemetry vector of the table that ``sent`` is the difference of. Raises CiphertextInvalid for another length."""
+    """Returns the telemetry vector of the table that ``sent`` is the difference of. Raises CiphertextInvalid for another
+    length."""
     if len(sent) != DIFFERENCE_BYTES:
         raise CiphertextInvalid(
             f"a difference of {len(sent)} bytes, {DIFFERENCE_BYTES} expected", hint="all members need the same version of veil"

@@ -1,4 +1,4 @@
-"""One proof that a whole batch of pads is well-formed: its maker knows what each was made of, all of it small.
+"""One proof shows that a whole batch of pads is well-formed: its maker knows what each was made of, all of it small.
 
 An encryption (a r + e1, b r + e2 + m 2^59) is linear in its *opening* (r, e1, e2, m), m modulo 32. The prover encrypts ROWS
 random openings, the blinds. A hash of the pads and of these draws a matrix C of zeros and ones; row j of the answer is blind j
@@ -34,7 +34,7 @@ class PadProof:
 
 
 def prove(key: PublicKey, context: bytes, pads: ring.Polynomial, openings: PadOpenings, blinding: Blinding = WIDE) -> PadProof:
-    """That whoever names itself in ``context`` knows ``openings`` of ``pads`` (n, mask and body, N). About a second."""
+    """Proves that the node named in ``context`` knows ``openings`` of ``pads`` (n, mask and body, N). Takes about a second."""
     statement = _statement(key, context, pads)
     for _ in range(TRIES_MAX):
         blinds = blinding.draw(ROWS)
@@ -48,7 +48,7 @@ def prove(key: PublicKey, context: bytes, pads: ring.Polynomial, openings: PadOp
 
 
 def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: PadProof, blinding: Blinding = WIDE) -> bool:
-    """Whether whoever ``context`` names is shown to be able to open each of ``pads``, multiples of 2^(64-PAD_BITS)."""
+    """True if the proof shows that the node named in ``context`` can open each of ``pads``, multiples of 2^(64-PAD_BITS)."""
     if not blinding.holds(proof.answers):
         return False
     blinds = proof.answers.encrypt(key) - _pad_sums(_matrix(proof.seed, len(pads)), pads)
@@ -56,7 +56,7 @@ def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: PadPr
 
 
 def _statement(key: PublicKey, context: bytes, pads: ring.Polynomial) -> bytes:
-    """What is proven, and of whom: digests, so that no part can be taken for another."""
+    """Returns what is proven, and of whom: digests, so that no part can be taken for another."""
     parts = (key.to_bytes(), context, pads.astype("<u8").tobytes())
     return b"veil/pads-proof/1" + b"".join(hashlib.sha256(part).digest() for part in parts)
 
@@ -66,19 +66,19 @@ def _seed(statement: bytes, blinds: ring.Polynomial) -> bytes:
 
 
 def _matrix(seed: bytes, pads: int) -> npt.NDArray[np.float64]:
-    """C (ROWS, pads), row by row from the highest bit of the stream's first byte on."""
+    """Returns the matrix C (ROWS, pads), row by row from the highest bit of the stream's first byte on."""
     stream = hashlib.shake_256(b"veil/pads-matrix/1" + seed).digest(ROWS * pads // 8)
     return np.unpackbits(np.frombuffer(stream, np.uint8)).reshape(ROWS, pads).astype(np.float64)
 
 
 def _small_sums(chosen: npt.NDArray[np.float64], numbers: ring.Small) -> ring.Small:
-    """``chosen`` times ``numbers`` (n, ...). Doubles are exact below 2^53."""
+    """Returns ``chosen`` times ``numbers`` (n, ...). Doubles are exact below 2^53."""
     sums = chosen @ numbers.reshape(len(numbers), -1).astype(np.float64)
     return sums.astype(np.int64).reshape(-1, *numbers.shape[1:])
 
 
 def _pad_sums(chosen: npt.NDArray[np.float64], pads: ring.Polynomial) -> ring.Polynomial:
-    """The same modulo 2^64 for words of PAD_BITS, in two limbs."""
+    """Returns ``chosen`` times ``pads`` modulo 2^64, for words of PAD_BITS, in two limbs."""
     low, limb = 64 - PAD_BITS, np.uint64((1 << _PAD_LIMB_BITS) - 1)
     total = np.zeros((ROWS, *pads.shape[1:]), dtype=np.uint64)
     for shift in (np.uint64(low), np.uint64(low + _PAD_LIMB_BITS)):

@@ -1,5 +1,5 @@
-"""Compose files as manifests: a service is a Deployment, or a Job if others wait for its end; a volume is a claim. One that has a
-hostname is a StatefulSet.
+"""Converts compose files to manifests: a service is a Deployment, or a Job if others wait for its end; a volume is a claim. A
+service that has a hostname is a StatefulSet.
 
 What has no equal is remarked, never left out in silence. Files that a service mounts travel in ConfigMaps and Secrets.
 """
@@ -23,12 +23,12 @@ from veil.types import Obj
 
 
 class Converted(NamedTuple):
-    """A manifest, and what its author should know of it."""
+    """Holds a manifest, and what its author should know of it."""
 
     manifest: Obj
     remarks: tuple[str, ...]
     lines: tuple[int, ...] = ()
-    """Of the compose file, for each remark."""
+    """Each remark is about this line of the compose file."""
 
 
 def convert(
@@ -40,9 +40,9 @@ def convert(
     folder: str = "",
     unset: AbstractSet[str] = frozenset(),
 ) -> list[Converted]:
-    """The manifests of a compose file, those first that others need. ``folder`` is the one that it is in.
+    """Returns the manifests of a compose file, each before those that need it. The file is in ``folder``.
 
-    ``unset`` are variables that others name and nobody sets.
+    ``unset`` are variables that are named elsewhere and not set.
 
     Raises ManifestInvalid, also where data would be lost or a network opened.
     """
@@ -74,7 +74,7 @@ def convert(
 
 
 def _asleep(services: Obj, profiles: str) -> list[str]:
-    """Those that Compose does not start, as they are for other occasions."""
+    """Returns the services that Compose does not start, because none of their profiles is chosen."""
     chosen = {one.strip() for one in profiles.split(",")}
     return [name for name, one in services.items() if one.get("profiles") and not chosen & {"*", *map(str, one["profiles"])}]
 
@@ -94,7 +94,7 @@ def _services(located: Located, project: Project) -> list[Converted]:
 
 @contextmanager
 def _wrong(located: Located, path: Path) -> Iterator[None]:
-    """What is not as compose files are is told with its place."""
+    """Reports a malformed part of the compose file with its place."""
     try:
         yield
     except (ValueError, TypeError, KeyError, AttributeError) as error:
@@ -103,7 +103,7 @@ def _wrong(located: Located, path: Path) -> Iterator[None]:
 
 
 def _ready(located: Located, value: Any, path: Path, variables: Mapping[str, str], unset: set[str]) -> Any:
-    """With variables replaced, and numbers of an environment as they were typed."""
+    """Returns ``value`` with variables replaced, and with the numbers of an environment as they were typed."""
     if isinstance(value, dict):
         return {name: _ready(located, one, (*path, name), variables, unset) for name, one in value.items()}
     if isinstance(value, list):
@@ -193,6 +193,6 @@ def _finished(draft: ServiceDraft) -> list[Converted]:
 
 
 def _has_what_one_alone_can_have(draft: ServiceDraft) -> bool:
-    """A port of its node, or files that two versions of a program would spoil together."""
+    """True if it has a port of its node, or files that two versions of a program would spoil together."""
     ports, volumes = draft.container.get("ports", ()), draft.pod.get("volumes", ())
     return any("hostPort" in port for port in ports) or any("persistentVolumeClaim" in volume for volume in volumes)

@@ -1,4 +1,4 @@
-"""What one service of a compose file has become so far, and what all of them share."""
+"""Holds what one service of a compose file has become so far, and what all services share."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
@@ -8,18 +8,18 @@ from veil.types import Obj
 
 
 class Program(bytes):
-    """The content of a file that can be run."""
+    """Marks the content of a file that can be run."""
 
 
 Found = bytes | Mapping[str, bytes] | None
-"""A file's content, the files of a directory by their paths in it, or nothing."""
+"""A path leads to a file's content, to the files of a directory by their paths in it, or to nothing."""
 
 
 @dataclass
 class Project:
-    """``look`` gives what is at a path beside the compose file, which is in ``folder``.
+    """Holds what all services share. ``look`` gives what is at a path beside the compose file, which is in ``folder``.
 
-    ``awaited``: services whose end others wait for.
+    ``awaited`` are the services whose end others wait for.
     """
 
     document: Obj
@@ -28,16 +28,16 @@ class Project:
     awaited: set[str]
     folder: str = ""
     written: set[str] = field(default_factory=set)
-    """Folders beside the file that any service writes to."""
+    """Some service writes to each of these folders beside the file."""
     shared: dict[str, Obj] = field(default_factory=dict)
-    """Secrets, ConfigMaps, Services and PersistentVolumeClaims of the whole file, by kind and name."""
+    """The whole file shares these Secrets, ConfigMaps, Services and PersistentVolumeClaims, by kind and name."""
     claimed: dict[str, str] = field(default_factory=dict)
-    """What each PersistentVolumeClaim stands for, by its name."""
+    """Maps the name of each PersistentVolumeClaim to what it stands for."""
 
 
 @dataclass
 class ServiceDraft:
-    """What one service has become so far."""
+    """Holds what one service has become so far."""
 
     name: str
     service: Obj
@@ -46,12 +46,12 @@ class ServiceDraft:
     pod: Obj = field(default_factory=dict)
     spec: Obj = field(default_factory=dict)
     open_ports: list[Obj] = field(default_factory=list)
-    """Those that clients outside reach, as a Service has them."""
+    """Clients outside reach these ports, written as a Service has them."""
     files: dict[str, bytes] = field(default_factory=dict)
     has_name_that_stays: bool = False
-    """Whether programs know themselves by one name after each change."""
+    """True if its programs know themselves by the same name after each change."""
     notes: dict[str, str] = field(default_factory=dict)
-    """Annotations of the workload."""
+    """The workload gets these annotations."""
     remarks: list[str] = field(default_factory=list)
 
     def mount(self, volume: Obj, path: str, **more: Any) -> None:

@@ -1,4 +1,4 @@
-"""What each field of a compose file's service stands for. What has no equal is remarked."""
+"""Translates each field of a compose file's service. What has no equal is remarked."""
 
 import base64
 from collections.abc import Callable, Mapping
@@ -53,7 +53,7 @@ def _restart(draft: ServiceDraft, value: Any) -> None:
 
 
 def _entrypoint(draft: ServiceDraft, value: Any) -> None:
-    """An empty one takes the image's away. Raises ValueError where nothing is left to run."""
+    """Sets the command; an empty entrypoint takes the image's away. Raises ValueError where nothing is left to run."""
     command = words(draft.service.get("command") or ())
     if not value and not command:
         raise ValueError("is empty, and there is no command: name what is to run, as the image's own command is not known here")
@@ -70,7 +70,7 @@ def _command(draft: ServiceDraft, value: Any) -> None:
 
 
 def _kept(kind: str, folder: str) -> Callable[[ServiceDraft, Any], None]:
-    """Secrets or configs of the whole file, which a service names."""
+    """Returns the translation of the secrets or configs of the whole file that a service names."""
 
     def apply(draft: ServiceDraft, value: Any) -> None:
         plural = f"{kind.lower().replace('map', '')}s"
@@ -202,7 +202,7 @@ def _dns(name: str, of: Callable[[Any], Any] = words) -> Callable[[ServiceDraft,
 
 
 def _extends(draft: ServiceDraft, value: Any) -> None:
-    """What it stands for may close a network, or keep data."""
+    """Refuses ``extends``: what it stands for may close a network, or keep data."""
     raise ValueError("is not read: convert the file that `docker compose config` prints")
 
 
@@ -215,13 +215,13 @@ def _depends_on(draft: ServiceDraft, value: Any) -> None:
 
 
 def _hostname(draft: ServiceDraft, value: Any) -> None:
-    """Programs keep data under it, so that it has to stay."""
+    """Asks for a hostname that stays, because programs keep data under it."""
     draft.has_name_that_stays = True
     draft.remarks.append(f"hostname: {draft.name}-0 instead of {text(value)}, and it stays")
 
 
 def _into(*path: str, of: Callable[[Any], Any] = text) -> Callable[[ServiceDraft, Any], None]:
-    """A field that only has another name."""
+    """Returns the translation of a field that only has another name."""
 
     def apply(draft: ServiceDraft, value: Any) -> None:
         part = getattr(draft, path[0])
@@ -278,10 +278,10 @@ FIELDS: Mapping[str, Callable[[ServiceDraft, Any], None]] = {
 ORDER = {name: place for place, name in enumerate(FIELDS)}
 
 HEALTH_DEFAULT_S = 30
-"""Docker's, of a health check that says no interval or no timeout. A probe's would be 1 s for an answer."""
+"""Docker takes this for a health check that names no interval or no timeout. A probe's would be 1 s for an answer."""
 
 NEEDLESS = ("profiles", "expose", "init", "tty", "stdin_open", "logging", "platform", "pull_policy")
-"""Fields that ask for what is so anyway, as services find each other at any port, or that the whole file is read for."""
+"""These fields ask for what is so anyway, as services find each other at any port, or they are read for the whole file."""
 
 WITHOUT = {
     "privileged": "no container is; ask for what it needs by capabilities",
@@ -290,4 +290,4 @@ WITHOUT = {
     "deploy.mode": "write a DaemonSet for one on each node, a Job for what ends",
     "deploy.placement": "choose nodes by nodeSelector",
 }
-"""Fields that have no equal, and the way out."""
+"""Maps each field that has no equal to what the author can do instead."""

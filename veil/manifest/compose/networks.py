@@ -1,5 +1,5 @@
-"""The networks of a compose file, as NetworkPolicies: who is on no common network does not connect, and what is on internal ones
-alone has no way out. A service that has another network than its own is refused where it would get more than that.
+"""Converts the networks of a compose file to NetworkPolicies: services without a common network do not connect, and a service on
+internal ones alone has no way out. A service that has another network than its own is refused where it would get more than that.
 """
 
 from collections.abc import Iterator, Mapping
@@ -10,20 +10,20 @@ from veil.manifest.compose.values import dns_name, is_true, text
 from veil.types import Obj
 
 USUAL = "default"
-"""The network of services that name none."""
+"""Services that name no network are on this one."""
 
 DOCKERS_OWN = ""
-"""The network of services with ``network_mode: bridge``, which no network of a compose file is."""
+"""Services with ``network_mode: bridge`` are on this network, which is none of the compose file's."""
 
 APART = ("host", "none")
-"""Modes of services that policies are not for: one has the machine's network, the other has none."""
+"""Policies do not apply to services in these modes: one has the machine's network, the other has none."""
 
 _ANYWHERE = {"ipBlock": {"cidr": "0.0.0.0/0"}}
-"""All that is no instance: clients at an entrance, and servers outside."""
+"""This peer is everything but instances: clients at an entrance, and servers outside."""
 
 
 def network_mode(draft: ServiceDraft, value: Any) -> None:
-    """Raises ValueError for another container's network.
+    """Translates ``network_mode``. Raises ValueError for another container's network.
 
     Containers of one pod share a network as well, but it is the pod's: it stays open while a program that guards it is not there.
     """
@@ -44,7 +44,7 @@ def network_mode(draft: ServiceDraft, value: Any) -> None:
 
 
 def networks(draft: ServiceDraft, value: Any) -> None:
-    """What they come to is in :func:`policies`."""
+    """Translates a service's aliases and remarks on external networks; :func:`policies` does the rest."""
     known = draft.project.document.get("networks") or {}
     for joined in value.values() if isinstance(value, dict) else ():
         for name in (joined or {}).get("aliases") or ():
@@ -62,12 +62,12 @@ def links(draft: ServiceDraft, value: Any) -> None:
 
 
 def container_name(draft: ServiceDraft, value: Any) -> None:
-    """By which others find it as well."""
+    """Lets other services find this one by its container's name as well."""
     called(draft, draft.name, text(value))
 
 
 def called(draft: ServiceDraft, service: str, name: str) -> None:
-    """A Service without ports leads to all of them."""
+    """Gives ``service`` a further name, by a Service without ports, which leads to all of them."""
     if name == service or name in map(dns_name, draft.project.document["services"]):
         return
     if name != dns_name(name):
@@ -78,7 +78,7 @@ def called(draft: ServiceDraft, service: str, name: str) -> None:
 
 
 def policies(document: Obj) -> Iterator[Obj]:
-    """A NetworkPolicy for each service that does not reach all others, or has no way out. Raises ValueError."""
+    """Yields a NetworkPolicy for each service that does not reach all others, or has no way out. Raises ValueError."""
     known = document.get("networks") or {}
     internal = {name for name, one in known.items() if isinstance(one, dict) and is_true(one.get("internal"))}
     joined = {

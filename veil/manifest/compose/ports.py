@@ -1,4 +1,4 @@
-"""The ports that a compose file publishes.
+"""Converts the ports that a compose file publishes.
 
 Services reach each other at any port, as in Docker, because containers list none. What is published is a Service of type
 LoadBalancer. Datagrams cannot come in there, so that their ports are listed as ports of the node, and others close.
@@ -13,7 +13,7 @@ from veil.types import Obj
 
 
 def ports(draft: ServiceDraft, value: Any) -> None:
-    """Raises ValueError for what is no port."""
+    """Translates ``ports``. Raises ValueError for what is no port."""
     if text(draft.service.get("network_mode")) in ("host", "none"):
         return
     found = [port for one in value for port in ports_of(one)]
@@ -42,7 +42,8 @@ def _is_everywhere(port: Port) -> bool:
 
 
 def published(name: str, open_ports: list[Obj]) -> Obj:
-    """The Service that opens ports to clients outside. It has another name than the workload, whose own leads to all ports."""
+    """Returns the Service that opens ports to clients outside. It has another name than the workload, whose own leads to all
+    ports."""
     return {
         "apiVersion": "v1",
         "kind": "Service",

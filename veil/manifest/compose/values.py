@@ -1,4 +1,4 @@
-"""The small notations of compose files: ports, durations, sizes, names.
+"""Parses the small notations of compose files: ports, durations, sizes, names.
 
 Source: the Compose specification.
 """
@@ -22,29 +22,29 @@ _PORT = re.compile(
 
 
 def words(value: Any) -> list[str]:
-    """A command, as a list or as a shell would split it."""
+    """Returns the words of a command that is a list, or splits a text as a shell would."""
     return shlex.split(value) if isinstance(value, str) else [text(one) for one in value]
 
 
 def as_it_is(value: str) -> str:
-    """So written that no reference to a variable is seen in it: manifests have them as ``$(NAME)``."""
+    """Escapes ``value`` so that nothing in it is taken for a variable: manifests write those as ``$(NAME)``."""
     return _REFERENCE.sub("$$(", value)
 
 
 def text(value: Any) -> str:
-    """A plain value as it was meant."""
+    """Returns a plain value as it was meant."""
     if isinstance(value, dict | list):
         raise ValueError("a list or a mapping, where one value should be")
     return str(value).lower() if isinstance(value, bool) else "" if value is None else str(value)
 
 
 def is_true(value: Any) -> bool:
-    """A yes or no, also as the text of a variable."""
+    """True if the value means yes, also as the text of a variable."""
     return text(value).lower() in ("true", "yes", "on", "y", "1")
 
 
 def pairs(value: Any) -> Iterator[tuple[str, str | None]]:
-    """What is written as a mapping, or as a list of ``NAME=VALUE``. None: a name alone."""
+    """Yields names and values of a mapping, or of a list of ``NAME=VALUE``. A name alone has the value None."""
     if isinstance(value, dict):
         for name, one in value.items():
             yield name, None if one is None else text(one)
@@ -55,7 +55,7 @@ def pairs(value: Any) -> Iterator[tuple[str, str | None]]:
 
 
 def quantity(value: Any) -> str:
-    """A size as manifests have it. Raises ValueError."""
+    """Returns a size as manifests have it. Raises ValueError."""
     match = _SIZE.match(text(value))
     if match is None:
         raise ValueError(f"{value!r} is no size: for example 512m")
@@ -66,7 +66,7 @@ def quantity(value: Any) -> str:
 
 
 def seconds(value: Any) -> int:
-    """A duration, in whole seconds, one at least. Raises ValueError."""
+    """Returns a duration, in whole seconds, one at least. Raises ValueError."""
     pieces = _DURATION.findall(text(value))
     if "".join(number + unit for number, unit in pieces) != text(value) or not pieces:
         raise ValueError(f"{value!r} is no duration: for example 1m30s")
@@ -74,18 +74,18 @@ def seconds(value: Any) -> int:
 
 
 class Port(NamedTuple):
-    """One port that is published."""
+    """Describes one port that is published."""
 
     inside: int
     outside: int
-    """0: Docker takes any that is free."""
+    """With 0, Docker takes any port that is free."""
     protocol: str
     address: str
-    """Empty, or the only one of the machine at which it is open."""
+    """The port is open at this address of the machine alone; empty for all."""
 
 
 def ports_of(value: Any) -> list[Port]:
-    """Of one entry. Where any port of a range will do, it is the first. Raises ValueError."""
+    """Returns the ports of one entry. Where any port of a range will do, it takes the first. Raises ValueError."""
     if isinstance(value, dict):
         protocol, address = text(value.get("protocol", "tcp")), text(value.get("host_ip"))
         outside, inside = text(value.get("published")), text(value["target"])
@@ -108,12 +108,12 @@ def _range(value: str) -> list[int]:
 
 
 def dns_name(name: str) -> str:
-    """As names of objects have to be."""
+    """Returns ``name`` in the form that names of objects must have."""
     return re.sub(r"[^a-z0-9]+", "-", name.lower()).strip("-")[:63].rstrip("-") or "x"
 
 
 def extra_hosts(value: Any) -> dict[str, list[str]]:
-    """Names by their address, each written as ``NAME=ADDRESS`` or ``NAME:ADDRESS``."""
+    """Returns host names by their address; each entry is written as ``NAME=ADDRESS`` or ``NAME:ADDRESS``."""
     given = value.items() if isinstance(value, dict) else (re.split("[=:]", text(one), maxsplit=1) for one in value)
     found: dict[str, list[str]] = {}
     for name, address in given:
@@ -122,6 +122,6 @@ def extra_hosts(value: Any) -> dict[str, list[str]]:
 
 
 def dns_options(value: Any) -> list[Obj]:
-    """``dns_opt``: each ``NAME`` or ``NAME:VALUE``."""
+    """Converts ``dns_opt``, whose entries are ``NAME`` or ``NAME:VALUE``."""
     parted = (text(one).partition(":") for one in value)
     return [{"name": name, **({"value": said} if colon else {})} for name, colon, said in parted]

@@ -1,4 +1,4 @@
-"""The variables of compose files, and the files that set them.
+"""Replaces the variables of compose files, and reads the files that set them.
 
 Source: the Compose specification ("Interpolation"), and Docker's "Syntax for environment variables files".
 """
@@ -11,19 +11,20 @@ _VARIABLE = re.compile(
     re.ASCII,
 )
 _NAME = re.compile(r"\s*(?:export\s+)?([\w.\[\]-]+)[^\S\n]*(?:[=:][^\S\n]*|(?=\n|\Z))")
-"""With what is before its value. ``NAME: VALUE`` is taken as well, and a name alone has the environment's value."""
+"""Matches a name and what stands before its value. ``NAME: VALUE`` is taken as well, and a name alone has the environment's
+value."""
 _NOTHING = re.compile(r"\s*(?:#[^\n]*)?(?:\n|\Z)")
 _QUOTED = re.compile(r"""(["'])((?:\\.|(?!\1)[^\\])*)\1[^\n]*""", re.DOTALL)
-"""May have several lines. What follows on the last one is a comment."""
+"""A quoted value may have several lines. What follows on the last one is a comment."""
 _PLAIN = re.compile(r"(?:(?!\s#)[^\n])*")
 _ESCAPE = re.compile(r"\\(.)", re.DOTALL)
 _MEANT = {"n": "\n", "r": "\r", "t": "\t", "a": "\a", "b": "\b", "f": "\f", "v": "\v", "$": "$$", '"': '"', "\\": "\\"}
-"""Of escapes in double quotes. A dollar stays one: two of them stand for it."""
+"""Maps each escape in double quotes to what it means. A dollar stays one: two of them stand for it."""
 
 
 def filled(text: str, variables: Mapping[str, str], unset: set[str]) -> str:
-    """``text`` with its variables replaced. Those that are not set are empty, and put into ``unset``. Raises ValueError for what
-    has to be set."""
+    """Returns ``text`` with its variables replaced. Variables that are not set are empty, and put into ``unset``. Raises
+    ValueError for what has to be set."""
 
     def value(match: re.Match[str]) -> str:
         if match["escaped"]:
@@ -46,8 +47,8 @@ def filled(text: str, variables: Mapping[str, str], unset: set[str]) -> str:
 
 
 def variables_of(content: str, environment: Mapping[str, str], unset: set[str]) -> dict[str, str]:
-    """Of a file such as ``.env``. What it names of others is looked up in the ``environment`` first, and then in the file before
-    it. Names of none are put into ``unset``. Raises ValueError for what is no such file, with the line."""
+    """Returns the variables of a file such as ``.env``. A variable that a value names is looked up in ``environment`` first, then
+    in the lines before; unknown names are put into ``unset``. Raises ValueError, with the line, for a malformed file."""
     found: dict[str, str] = {}
     content = content.replace("\r\n", "\n")
     at = 0
@@ -75,7 +76,7 @@ def variables_of(content: str, environment: Mapping[str, str], unset: set[str]) 
 
 
 def _meant(value: re.Match[str], known: Mapping[str, str], unset: set[str]) -> str:
-    """``value``: of _QUOTED, or of _PLAIN, which has no groups."""
+    """Returns the text that a match of _QUOTED means, or one of _PLAIN, which has no groups."""
     if value.re is _PLAIN:
         text = value[0].strip()
         return filled("" if text.startswith("#") else text.replace("\\$", "$$"), known, unset)

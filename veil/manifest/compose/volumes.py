@@ -1,4 +1,4 @@
-"""What a service of a compose file mounts: claims for what it writes, ConfigMaps for files that travel along.
+"""Converts what a service of a compose file mounts: to claims for what it writes, to ConfigMaps for files that travel along.
 
 What would be empty, or gone with the next change, is refused.
 """
@@ -14,35 +14,35 @@ from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.types import Obj
 
 VOLUME_SIZE = "1Gi"
-"""Of volumes: compose files do not say how large they are."""
+"""Each volume gets this size: compose files do not say how large they are."""
 
 CONTENT_MAX_BYTES = 200 * 1024
-"""Of one file that is mounted: all that a template names has to fit into it."""
+"""One mounted file may be this large: all files that a template names have to fit into the template."""
 
 FILES_MAX = 100
-"""In one folder that travels along."""
+"""A folder that travels along may have this many files."""
 
 PROGRAM_MODE = 0o555
 
 _NO_KEY = re.compile(r"[^-._a-zA-Z0-9]")
-"""What names of files have, and keys of ConfigMaps do not."""
+"""Matches the characters that names of files may have, and keys of ConfigMaps may not."""
 
 _OF_THE_MACHINE = (
     *("/dev", "/proc", "/sys", "/run", "/var/run", "/tmp/.X11-unix"),  # noqa: S108
     *("/etc/localtime", "/etc/timezone", "/etc/machine-id"),
 )
-"""Paths that have nobody's data."""
+"""These paths belong to a machine and hold no user's data."""
 
 
 class _Mount(NamedTuple):
-    """One entry of ``volumes``."""
+    """Describes one entry of ``volumes``."""
 
     kind: str
     source: str
     target: str
     read_only: bool
     part: str
-    """A folder of a named volume, instead of the whole."""
+    """Names a folder of a named volume that is mounted instead of the whole."""
 
 
 def _mount_of(one: Any) -> _Mount:
@@ -59,7 +59,7 @@ def _mount_of(one: Any) -> _Mount:
 
 
 def volumes(draft: ServiceDraft, value: Any) -> None:
-    """Raises ValueError for data that would be lost."""
+    """Translates ``volumes``. Raises ValueError for data that would be lost."""
     for mount in map(_mount_of, value):
         if mount.kind == "tmpfs":
             tmpfs(draft, mount.target)
@@ -72,7 +72,7 @@ def volumes(draft: ServiceDraft, value: Any) -> None:
 
 
 def written_folders(service: Obj, folder: str) -> set[str]:
-    """Those beside the compose file that it writes to. Raises ValueError."""
+    """Returns the folders beside the compose file that ``service`` writes to. Raises ValueError."""
     mounts = map(_mount_of, service.get("volumes") or ())
     return {_beside(mount.source, folder) for mount in mounts if mount.kind == "bind" and not mount.read_only}
 
@@ -88,7 +88,7 @@ def tmpfs(draft: ServiceDraft, value: Any) -> None:
 
 
 def _volume(draft: ServiceDraft, mount: _Mount) -> None:
-    """A named one, or one that Docker keeps for this service alone."""
+    """Mounts a named volume, or one that Docker keeps for this service alone."""
     said = (draft.project.document.get("volumes") or {}).get(mount.source) or {}
     options = said.get("driver_opts") or {}
     device, kind = text(options.get("device")), text(options.get("type"))
@@ -152,13 +152,13 @@ def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> 
 
 
 def _is_called_as_a_file(path: str) -> bool:
-    """``conf.d`` and ``.data`` are folders."""
+    """True if the name looks like a file's: ``conf.d`` and ``.data`` are folders."""
     name = path.rsplit("/", 1)[-1].lstrip(".")
     return "." in name and not name.endswith(".d")
 
 
 def _beside(source: str, folder: str) -> str:
-    """From the compose file on, where it is below: `docker compose config` writes whole paths."""
+    """Returns the path from the compose file's folder, if it is below that: `docker compose config` writes whole paths."""
     source = normpath(source)
     if folder and source.startswith(f"{folder}/"):
         source = source.removeprefix(f"{folder}/")
@@ -166,7 +166,7 @@ def _beside(source: str, folder: str) -> str:
 
 
 def _folder(draft: ServiceDraft, source: str, target: str) -> None:
-    """What is written there stays."""
+    """Mounts a claim for a folder, so that what is written there stays."""
     own = f"folder-{source}"
     for other in draft.project.claimed.values():
         if other.startswith(f"{own}/") or own.startswith(f"{other}/"):
@@ -190,7 +190,7 @@ def _file(draft: ServiceDraft, path: str, content: bytes) -> None:
 
 
 def check_size(path: str, content: bytes) -> None:
-    """Raises ValueError for what no manifest can have."""
+    """Raises ValueError for a file that is too large for a manifest."""
     if len(content) > CONTENT_MAX_BYTES:
         limit = f"{CONTENT_MAX_BYTES // 1024} KiB"
         raise ValueError(f"{path} is over {limit}, and would be missing: put it into the image, or copy it into a named volume")

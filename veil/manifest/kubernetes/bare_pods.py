@@ -1,4 +1,4 @@
-"""A Pod that nobody owns, as `kubectl run` makes one, is a Workload with one replica, which has the workload's own name."""
+"""A Pod without an owner, as `kubectl run` makes one, is a Workload with one replica, which has the workload's own name."""
 
 import re
 from collections.abc import Iterator
@@ -22,12 +22,12 @@ _ANNOTATION = re.compile(r"metadata\.annotations\['(.+)'\]")
 
 
 def holds(workload: Obj) -> bool:
-    """Whether it is shown as a Pod that nobody owns."""
+    """True if the Workload is shown as a Pod without an owner."""
     return is_bare(workload.get("spec") or {})
 
 
 def workload_of(pod: Obj) -> Obj:
-    """The Workload that such a Pod stands for."""
+    """Returns the Workload that such a Pod stands for."""
     if not isinstance(pod.get("spec"), dict):
         return OWNER.workload_of(pod, _ours)
     metadata = pod.get("metadata")
@@ -35,7 +35,7 @@ def workload_of(pod: Obj) -> Obj:
 
 
 def _of_template(metadata: object, pod: Obj) -> Obj:
-    """What its programs can ask for: its labels, and the annotations that it names."""
+    """Returns what its programs can ask for: its labels, and the annotations that it names."""
     if not isinstance(metadata, dict):
         return {}
     notes = metadata.get("annotations") or {}
@@ -64,7 +64,8 @@ def _ours(spec: Obj) -> None:
 
 
 def pod_of(workload: Obj) -> Obj:
-    """A valid Workload as such a Pod: the inverse of :func:`workload_of`. Its status says that nothing is known of it yet."""
+    """Returns a valid Workload as such a Pod: the inverse of :func:`workload_of`. Its status says that nothing is known of it
+    yet."""
     shown = OWNER.shown(workload, lambda spec, labels, kept: None)
     template = shown["spec"].get("template") or {"spec": {}}
     spec = {name: value for name, value in template["spec"].items() if name != "identity"}
@@ -72,7 +73,7 @@ def pod_of(workload: Obj) -> Obj:
 
 
 def running(workload: Obj, pod: Obj) -> Obj:
-    """The ``pod`` that shows the Instance of ``workload``, with what its author wrote."""
+    """Returns the ``pod`` that shows the Instance of ``workload``, with what its author wrote."""
     written = pod_of(workload)
     own = {name: written["metadata"][name] for name in ("name", "uid", "annotations") if name in written["metadata"]}
     return {
@@ -83,13 +84,13 @@ def running(workload: Obj, pod: Obj) -> Obj:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Where the Pod that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields where the Pod that ``workload`` was written as asks for something, and why nothing comes of it."""
     for path, why in OWNER.unheard(workload):
         yield _of_pod(path), why
 
 
 def schema() -> Schema:
-    """The fields of such a Pod, made of the Workload's: for those who ask what there is."""
+    """Returns the schema of such a Pod, made of the Workload's, for clients that ask which fields there are."""
     whole = OWNER.schema({})
     spec = template_schema(schemas.schema("Workload"))["properties"]["spec"]
     status = described("What its only replica does.", {})
@@ -101,7 +102,7 @@ def schema() -> Schema:
 
 
 def written_at(path: Path) -> Path:
-    """Where such a Pod has what a Workload has at ``path``."""
+    """Returns where such a Pod has what a Workload has at ``path``."""
     return _of_pod(pod_owners.written_at(path))
 
 

@@ -1,4 +1,4 @@
-"""The templates that DaemonSets and StatefulSets had, as `kubectl rollout history` and `undo` look for them.
+"""Shows the templates that DaemonSets and StatefulSets had, as `kubectl rollout history` and `undo` look for them.
 
 Each has the patch that brings its template back. Here, that is all in which a Workload's template differs: also annotations, and
 volumeClaimTemplates.
@@ -12,12 +12,12 @@ from veil.types import Obj
 
 
 def holds(workload: Obj) -> bool:
-    """Whether its templates are shown in this form."""
+    """True if the Workload's templates are shown as ControllerRevisions."""
     return daemonsets.holds(workload) or statefulsets.holds(workload)
 
 
 def controller_revision(revision: Obj) -> Obj:
-    """Of an object of :mod:`veil.objects.revisions`."""
+    """Returns an object of :mod:`veil.objects.revisions` as a ControllerRevision."""
     workload, number = revision["spec"]["workload"], revision["spec"]["revision"]
     was = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
     spec, notes = was["spec"], was["metadata"].get("annotations") or {}
@@ -41,7 +41,7 @@ def controller_revision(revision: Obj) -> Obj:
 
 
 def workload_of(shown: Obj) -> Obj:
-    """The Workload with nothing but what ``shown`` brings back."""
+    """Returns the Workload with nothing but what ``shown`` brings back."""
     metadata, data = shown["metadata"], shown["data"]
     form = form_of(APPS_VERSION, metadata["ownerReferences"][0]["kind"])
     assert form is not None

@@ -1,4 +1,4 @@
-"""A CronJob as Kubernetes writes it: ours has the Workload of each run where that one has a Job's template."""
+"""Translates a CronJob as Kubernetes writes it: ours has the Workload of each run where Kubernetes' has a Job's template."""
 
 from collections.abc import Iterator
 
@@ -13,17 +13,17 @@ from veil.types import Obj
 KIND = "CronJob"
 
 LABEL_CRONJOB = "veil.dev/cronjob"
-"""The label of each run that names its CronJob."""
+"""This label of each run names its CronJob."""
 
 _OF_NO_RUN = ("name", "namespace", "creationTimestamp")
-"""What kubectl writes into a template's metadata, and each run has for itself."""
+"""kubectl writes these into a template's metadata, but each run has its own."""
 
 NAME_MAX_CHARS = 52
-"""As in Kubernetes: the names of its runs have eleven more."""
+"""A name is at most this long, as in Kubernetes: the names of its runs have eleven characters more."""
 
 
 def ours(cronjob: Obj) -> Obj:
-    """What has another form than it should is left to the schema."""
+    """Returns Kubernetes' CronJob in our form. What is malformed is left to the schema."""
     new: Obj = {**cronjob, "apiVersion": API_VERSION, "kind": KIND}
     new.pop("status", None)
     spec = cronjob.get("spec")
@@ -38,7 +38,7 @@ def ours(cronjob: Obj) -> Obj:
 
 
 def shown(cronjob: Obj) -> Obj:
-    """The inverse of :func:`ours`, for a valid one."""
+    """Returns a valid CronJob in Kubernetes' form: the inverse of :func:`ours`."""
     spec = dict(cronjob.get("spec") or {})
     if workload := spec.pop("workload", None):
         named = {"name": cronjob["metadata"]["name"], **workload.get("metadata", {})}
@@ -50,7 +50,7 @@ def shown(cronjob: Obj) -> Obj:
 
 
 def written_at(path: Path) -> Path:
-    """Where Kubernetes' form has what ours has at ``path``."""
+    """Returns where Kubernetes' form has what ours has at ``path``."""
     match path:
         case ("spec", "workload", "spec", *rest):
             return ("spec", "jobTemplate", *jobs.written_at(("spec", *rest)))
@@ -60,14 +60,14 @@ def written_at(path: Path) -> Path:
 
 
 def ignored(cronjob: Obj) -> Iterator[tuple[Path, str]]:
-    """Where its Job's template asks for something, and why nothing comes of it."""
+    """Yields where its Job's template asks for something, and why nothing comes of it."""
     run = (cronjob.get("spec") or {}).get("workload") or {}
     for path, why in jobs.ignored({"metadata": run.get("metadata", {})}):
         yield ("spec", "jobTemplate", *path), why
 
 
 def broken(cronjob: Obj) -> Iterator[tuple[Path, str]]:
-    """What a CronJob, which its schema allows, must keep to; but for what its Workload must."""
+    """Yields the rules that a CronJob breaks although its schema allows it, apart from those of its Workload."""
     spec = cronjob["spec"]
     if len(cronjob["metadata"]["name"]) > NAME_MAX_CHARS:
         yield ("metadata", "name"), f"has over {NAME_MAX_CHARS} characters: its runs are named after it"
@@ -77,7 +77,7 @@ def broken(cronjob: Obj) -> Iterator[tuple[Path, str]]:
 
 
 def workload_for(cronjob: Obj, name: str) -> Obj:
-    """The Workload ``name`` that is one run of it."""
+    """Returns the Workload ``name`` that is one run of ``cronjob``."""
     workload, namespace = cronjob["spec"]["workload"], cronjob["metadata"].get("namespace", "default")
     metadata = workload.get("metadata", {})
     labels = {**metadata.get("labels", {}), LABEL_CRONJOB: cronjob["metadata"]["name"]}
@@ -90,7 +90,7 @@ def workload_for(cronjob: Obj, name: str) -> Obj:
 
 
 def schema() -> Schema:
-    """The fields of Kubernetes' form: for those who ask what there is."""
+    """Returns the schema of Kubernetes' form, for clients that ask which fields there are."""
     whole, job = schemas.schema(KIND), jobs.schema()["properties"]["spec"]
     spec = whole["properties"]["spec"]
     fields = {name: field for name, field in spec["properties"].items() if name != "workload"}

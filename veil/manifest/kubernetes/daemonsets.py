@@ -18,16 +18,16 @@ KIND = "DaemonSet"
 IGNORED = {
     "revisionHistoryLimit": "",
 }
-"""Fields of a DaemonSet that change nothing here, and what their author should know."""
+"""These fields of a DaemonSet change nothing here; each maps to what its author should know."""
 
 OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector",))
 
 _ROLLING = {"type": "RollingUpdate", "maxUnavailable": 1, "maxSurge": 0}
-"""Kubernetes' own: on each node the old one ends first."""
+"""This is Kubernetes' default: on each node the old pod ends first."""
 
 
 def holds(workload: Obj) -> bool:
-    """Whether it is shown as a DaemonSet."""
+    """True if the Workload is shown as a DaemonSet."""
     spec = workload.get("spec") or {}
     return bool(spec.get("everyNode")) and not spec.get("ordered") and not is_to_end(spec)
 
@@ -44,7 +44,7 @@ def workload_of(daemonset: Obj) -> Obj:
 
 
 def daemonset_of(workload: Obj) -> Obj:
-    """A valid Workload as a DaemonSet: the inverse of :func:`workload_of`."""
+    """Returns a valid Workload as a DaemonSet: the inverse of :func:`workload_of`."""
 
     def change(spec: Obj, labels: Obj, kept: Obj) -> None:
         for name in ("replicas", "everyNode"):
@@ -59,7 +59,7 @@ def daemonset_of(workload: Obj) -> Obj:
 
 
 def status_of(workload: Obj) -> Obj:
-    """What `kubectl get daemonsets` and `kubectl rollout status` look at."""
+    """Returns what `kubectl get daemonsets` and `kubectl rollout status` look at."""
     status, wanted = workload["status"] or {}, int((workload.get("spec") or {}).get("replicas", 1))
     available = available_of(status)
     counts = {
@@ -75,12 +75,12 @@ def status_of(workload: Obj) -> Obj:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Where the DaemonSet that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields where the DaemonSet that ``workload`` was written as asks for something, and why nothing comes of it."""
     return OWNER.unheard(workload)
 
 
 def schema() -> Schema:
-    """The fields of a DaemonSet, made of the Workload's: for those who ask what there is."""
+    """Returns the schema of a DaemonSet, made of the Workload's, for clients that ask which fields there are."""
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     strategy = fields["strategy"]
     figures = {name: strategy["properties"][name] for name in ("maxSurge", "maxUnavailable")}
@@ -95,7 +95,7 @@ def schema() -> Schema:
 
 
 def written_at(path: Path) -> Path:
-    """Where a DaemonSet has what a Workload has at ``path``."""
+    """Returns where a DaemonSet has what a Workload has at ``path``."""
     match path:
         case ("spec", "strategy", name) if name != "type":
             return ("spec", "updateStrategy", "rollingUpdate", name)

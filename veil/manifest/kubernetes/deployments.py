@@ -16,13 +16,13 @@ APPS_VERSION = "apps/v1"
 KIND = "Deployment"
 
 REVISION = "deployment.kubernetes.io/revision"
-"""The annotation by which kubectl counts templates: here, the generation in which each was new."""
+"""kubectl counts templates by this annotation: here it is the generation in which each was new."""
 
 IGNORED = {
     "revisionHistoryLimit": "",
     "progressDeadlineSeconds": "a rollout waits as long as it takes",
 }
-"""Fields of a Deployment that change nothing here, and what their author should know."""
+"""These fields of a Deployment change nothing here; each maps to what its author should know."""
 
 OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector",))
 
@@ -31,18 +31,18 @@ REASONS = {
     ("Progressing", "RollingOut"): "ReplicaSetUpdated",
     ("Progressing", "Paused"): "DeploymentPaused",
 }
-"""What Kubernetes calls the reasons of a Workload. Helm, Flux and others go by them.
-Source: "Deployments" in Kubernetes' documentation, "Deployment status"."""
+"""Maps the reasons of a Workload to what Kubernetes calls them. Helm, Flux and others go by them. Source: "Deployments" in
+Kubernetes' documentation, "Deployment status"."""
 
 
 def holds(workload: Obj) -> bool:
-    """Whether it is shown as a Deployment: what is to end is a Job, what is on every node a DaemonSet, and so on."""
+    """True if the Workload is shown as a Deployment: what is to end is a Job, what is on every node a DaemonSet, and so on."""
     spec = workload.get("spec") or {}
     return not is_to_end(spec) and not is_bare(spec) and not spec.get("everyNode") and not spec.get("ordered")
 
 
 def workload_of(deployment: Obj) -> Obj:
-    """The Workload that a Deployment stands for."""
+    """Returns the Workload that a Deployment stands for."""
 
     def change(spec: Obj) -> None:
         if isinstance(spec.get("strategy"), dict):
@@ -57,7 +57,7 @@ def workload_of(deployment: Obj) -> Obj:
 
 
 def deployment_of(workload: Obj) -> Obj:
-    """A valid Workload as a Deployment: the inverse of :func:`workload_of`."""
+    """Returns a valid Workload as a Deployment: the inverse of :func:`workload_of`."""
 
     def change(spec: Obj, labels: Obj, kept: Obj) -> None:
         if strategy := spec.get("strategy"):
@@ -71,7 +71,7 @@ def deployment_of(workload: Obj) -> Obj:
 
 
 def replica_set(revision: Obj, workload: Obj | None = None) -> Obj:
-    """A template of a Workload, as the ReplicaSet that a Deployment would have of it.
+    """Returns a template of a Workload, as the ReplicaSet that a Deployment would have of it.
 
     ``workload``: the one whose present template it is, with its counts; None for a template that it had before.
     """
@@ -91,7 +91,7 @@ def replica_set(revision: Obj, workload: Obj | None = None) -> Obj:
 
 
 def _counts_of_newest(status: Obj) -> Obj:
-    """The pods of the newest template, as far as a Workload's ``status`` tells them from older ones.
+    """Returns the pods of the newest template, as far as a Workload's ``status`` tells them from older ones.
 
     While there are older ones they count as ready before any of the newest: a client that waits for the newest never stops
     too early.
@@ -108,7 +108,7 @@ def _counts_of_newest(status: Obj) -> Obj:
 
 
 def status_of(workload: Obj) -> Obj:
-    """What `kubectl rollout status` and others look at."""
+    """Returns what `kubectl rollout status` and others look at."""
     status = workload["status"] or {}
     wanted, available = int((workload.get("spec") or {}).get("replicas", 1)), available_of(status)
     counts = {"availableReplicas": available, "unavailableReplicas": max(0, wanted - available)}
@@ -118,7 +118,7 @@ def status_of(workload: Obj) -> Obj:
 
 
 def _reason_of(condition: Obj) -> str:
-    """Kubernetes' reason; the Workload's own where Kubernetes has none."""
+    """Returns Kubernetes' reason; the Workload's own where Kubernetes has none."""
     match condition["type"], condition["status"]:
         case "Available", "True":
             return "MinimumReplicasAvailable"
@@ -129,17 +129,17 @@ def _reason_of(condition: Obj) -> str:
 
 
 def available_of(status: Obj) -> int:
-    """Those that serve: all that are ready, unless they have to be so for a while."""
+    """Counts the replicas that serve: all that are ready, unless they have to be ready for a while."""
     return int(status["availableReplicas"] if "availableReplicas" in status else status.get("readyReplicas", 0))
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Where the Deployment that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields where the Deployment that ``workload`` was written as asks for something, and why nothing comes of it."""
     return OWNER.unheard(workload)
 
 
 def schema() -> Schema:
-    """The fields of a Deployment, made of the Workload's: for those who ask what there is."""
+    """Returns the schema of a Deployment, made of the Workload's, for clients that ask which fields there are."""
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     figures = {name: fields["strategy"]["properties"][name] for name in ("maxSurge", "maxUnavailable")}
     rolling = {
@@ -158,7 +158,7 @@ def schema() -> Schema:
 
 
 def written_at(path: Path) -> Path:
-    """Where a Deployment has what a Workload has at ``path``."""
+    """Returns where a Deployment has what a Workload has at ``path``."""
     match path:
         case ("spec", "strategy", name) if name != "type":
             return ("spec", "strategy", "rollingUpdate", name)
@@ -166,13 +166,13 @@ def written_at(path: Path) -> Path:
 
 
 def flat_strategy(strategy: Obj) -> Obj:
-    """A Workload's, of Kubernetes'."""
+    """Returns Kubernetes' strategy in the form of a Workload's."""
     new = {key: value for key, value in strategy.items() if key != "rollingUpdate"}
     return new | (strategy.get("rollingUpdate") or {})
 
 
 def nested_strategy(strategy: Obj) -> Obj:
-    """Kubernetes', of a Workload's."""
+    """Returns a Workload's strategy in Kubernetes' form."""
     if strategy.get("type") == "Recreate":
         return {"type": "Recreate"}
     figures = {key: value for key, value in strategy.items() if key != "type"}

@@ -1,4 +1,4 @@
-"""Kinds of Kubernetes that are another form of one of ours: how each is read, and how it is shown.
+"""Lists the kinds of Kubernetes that are another form of one of ours, and how each is read and shown.
 
 People and their tools write these forms. They are turned into ours before anything looks at them, and errors name the fields
 that were written.
@@ -22,7 +22,7 @@ POLICIES_VERSION = "networking.k8s.io/v1"
 
 
 class KubernetesForm(NamedTuple):
-    """``stored`` is our kind. ``read`` takes what anybody may have written, ``show`` a valid object."""
+    """Describes one form of our kind ``stored``. ``read`` takes any input, however malformed; ``show`` takes a valid object."""
 
     api_version: str
     kind: str
@@ -30,26 +30,26 @@ class KubernetesForm(NamedTuple):
     read: Callable[[Obj], Obj]
     show: Callable[[Obj], Obj]
     written_at: Callable[[Path], Path]
-    """Where the form has what ours has at a path."""
+    """Returns where the form has what ours has at a path."""
     schema: Callable[[], Schema]
     holds: Callable[[Obj], bool] = lambda obj: True
-    """Which of ours are shown in this form."""
+    """True for each of our objects that is shown in this form."""
     ignored: Callable[[Obj], Iterable[tuple[Path, str]]] = lambda obj: ()
-    """Where one that was written in this form asks for something, and why nothing comes of it."""
+    """Yields where an object that was written in this form asks for something, and why nothing comes of it."""
 
 
 def form_of(api_version: object, kind: object) -> KubernetesForm | None:
-    """None for our own kinds, and for what nobody knows."""
+    """Returns the form of that version and kind; None for our own kinds and for unknown ones."""
     return next((form for form in FORMS if (form.api_version, form.kind) == (api_version, kind)), None)
 
 
 def unheard(obj: Obj) -> list[tuple[Path, str]]:
-    """What ``obj`` was written to ask for, where that was written, and why nothing comes of it."""
+    """Returns where ``obj`` was written to ask for something, and why nothing comes of it."""
     return [one for form in FORMS if form.stored == obj["kind"] for one in form.ignored(obj)]
 
 
 def in_our_form(located: Located) -> Located:
-    """``located`` as ours, if it is written in one of these forms."""
+    """Returns ``located`` in our form, if it is written in one of Kubernetes'."""
     value = located.value
     form = form_of(value.get("apiVersion"), value.get("kind")) if isinstance(value, dict) else None
     if form is None:
@@ -58,7 +58,7 @@ def in_our_form(located: Located) -> Located:
 
 
 def _flat(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> KubernetesForm:
-    """A kind of ``v1`` whose fields stand beside its metadata, and below ``spec`` in ours."""
+    """Returns the form of a kind of ``v1`` whose fields stand beside its metadata, and below ``spec`` in ours."""
 
     def ours(obj: Obj) -> Obj:
         obj = read(obj)
@@ -88,7 +88,8 @@ def _with_texts(secret: Obj) -> Obj:
 
 
 def _service(obj: Obj) -> Obj:
-    """Its status and its address are the node's word. A port that leads to the same one need not say so."""
+    """Returns a Service in our form, without its status and its address, which the node sets. A port that leads to the same one
+    need not say so."""
     new = {**{name: value for name, value in obj.items() if name != "status"}, "apiVersion": API_VERSION}
     spec = new.get("spec")
     if isinstance(spec, dict) and is_shown_alone(spec.get("clusterIP")):
@@ -109,14 +110,14 @@ def _policy(obj: Obj) -> Obj:
 
 
 def _shown_policy(obj: Obj) -> Obj:
-    """Kubernetes' tools take what is not named for not narrowed."""
+    """Shows a policy with all its types: Kubernetes' tools take a direction that is not named as not narrowed."""
     spec = obj.get("spec")
     named = {"spec": {**spec, "policyTypes": [*types_of(spec)]}} if spec else {}
     return {**obj, "apiVersion": POLICIES_VERSION, **named}
 
 
 def _namespace(obj: Obj) -> Obj:
-    """Its finalizers are Kubernetes' own affair."""
+    """Returns a Namespace in our form, without the finalizers, which only Kubernetes uses."""
     spec = obj.get("spec")
     if isinstance(spec, dict):
         spec = {name: value for name, value in spec.items() if name != "finalizers"}

@@ -20,35 +20,35 @@ BATCH_VERSION = "batch/v1"
 KIND = "Job"
 
 BACKOFF_LIMIT_DEFAULT = 6
-"""Kubernetes' own."""
+"""This is Kubernetes' default."""
 
 _OF_TEMPLATE = ("activeDeadlineSeconds", "podFailurePolicy", "successPolicy")
-"""Fields that a Workload's template has, besides backoffLimit."""
+"""A Workload has these fields of a Job in its template, besides backoffLimit."""
 
 IGNORED = {
     "manualSelector": "",
     "completionMode": "",
     "podReplacementPolicy": "",
 }
-"""Fields of a Job that change nothing here, and what their author should know."""
+"""These fields of a Job change nothing here; each maps to what its author should know."""
 
 _INSTEAD = {
     "backoffLimitPerIndex": "is not taken: write backoffLimit, which counts for each pod here",
     "maxFailedIndexes": "is not taken: once a pod has failed for good no further one is begun",
 }
-"""What cannot be had, and the way out."""
+"""Maps each field that Veil refuses to what the author can do instead."""
 
 OWNER = PodOwner(BATCH_VERSION, KIND, IGNORED, kept=("selector",))
 
 
 def holds(workload: Obj) -> bool:
-    """Whether it is shown as a Job: what runs for ever is a Deployment."""
+    """True if the Workload is shown as a Job: what runs for ever is a Deployment."""
     spec = workload.get("spec") or {}
     return is_to_end(spec) and not is_bare(spec)
 
 
 def workload_of(job: Obj) -> Obj:
-    """The Workload that a Job stands for."""
+    """Returns the Workload that a Job stands for."""
     return OWNER.workload_of(job, _ours)
 
 
@@ -65,7 +65,7 @@ def _ours(spec: Obj) -> None:
 
 
 def job_of(workload: Obj) -> Obj:
-    """A valid Workload that is to end as a Job: the inverse of :func:`workload_of`.
+    """Returns a valid Workload that is to end as a Job: the inverse of :func:`workload_of`.
 
     Where it has no backoffLimit null says so: left out means Kubernetes' default.
     """
@@ -88,7 +88,8 @@ def job_of(workload: Obj) -> Obj:
 
 
 def status_of(workload: Obj) -> Obj:
-    """What `kubectl get jobs` and `kubectl wait` look at: of the conditions only those that hold, as Kubernetes has them."""
+    """Returns what `kubectl get jobs` and `kubectl wait` look at: of the conditions only those that hold, as Kubernetes has
+    them."""
     status, record = workload["status"] or {}, ended(workload)
     found = [one for one in status.get("conditions") or () if one["type"] in ("Complete", "Failed") and one["status"] == "True"]
     shown: Obj = {name: status[name] for name in ("active", "succeeded", "failed") if name in status}
@@ -102,12 +103,12 @@ def status_of(workload: Obj) -> Obj:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Where the Job that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields where the Job that ``workload`` was written as asks for something, and why nothing comes of it."""
     return OWNER.unheard(workload)
 
 
 def schema() -> Schema:
-    """The fields of a Job, made of the Workload's: for those who ask what there is."""
+    """Returns the schema of a Job, made of the Workload's, for clients that ask which fields there are."""
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     template = fields["template"]["properties"]
     return OWNER.schema(
@@ -125,7 +126,7 @@ def schema() -> Schema:
 
 
 def written_at(path: Path) -> Path:
-    """Where a Job has what a Workload has at ``path``."""
+    """Returns where a Job has what a Workload has at ``path``."""
     match path:
         case ("spec", "replicas"):
             return ("spec", "completions")

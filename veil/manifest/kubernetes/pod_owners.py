@@ -1,4 +1,4 @@
-"""Kubernetes' kinds that own pods, as forms of a Workload: a pod below their spec, and what a pod has no field for elsewhere.
+"""Kubernetes' kinds that own pods are forms of a Workload: they have a pod below their spec, and other fields elsewhere.
 
 One Workload is read and written under its own kind and under one of these. What a Workload has and they have no field for is
 shown as an annotation of ``ANNOTATED``. What they say and Veil has no use for is kept in an annotation of the node that was
@@ -37,29 +37,29 @@ ANNOTATED: Mapping[str, tuple[tuple[str, ...], object]] = {
     "veil.dev/fencing": (("template", "fencing"), None),
     "veil.dev/runtime-class": (("template", "runtimeClass"), None),
 }
-"""Fields of a Workload's spec that Kubernetes' kinds have as annotations, and what they are without one (None: left out).
+"""Kubernetes' kinds have these fields of a Workload's spec as annotations; each has a value without one (None: left out).
 
-Their template is sealed unless it says otherwise: whoever writes one does not expect its variables to be published. Its
-containers always have a network.
+Their template is sealed unless it says otherwise: the author of one does not expect its variables to be published. Its containers
+always have a network.
 """
 
 _LEFT_OUT = ""
-"""The annotation's value for a field that has a default here and is not in the Workload."""
+"""The annotation has this value for a field that has a default here and is not in the Workload."""
 
 
 class PodOwner(NamedTuple):
-    """One of Kubernetes' kinds that own pods."""
+    """Describes one of Kubernetes' kinds that own pods."""
 
     api_version: str
     kind: str
     ignored: Mapping[str, str]
-    """Fields of its spec that change nothing here, and what their author should know."""
+    """These fields of its spec change nothing here; each maps to what its author should know."""
     kept: tuple[str, ...]
-    """Others that are only shown again."""
+    """These further fields are only kept, to be shown again."""
 
     @property
     def note(self) -> str:
-        """The annotation with what is written in one and means nothing here."""
+        """Returns the name of the annotation that keeps what was written and means nothing here."""
         return f"veil.dev/{self._own}"
 
     @property
@@ -67,8 +67,8 @@ class PodOwner(NamedTuple):
         return self.kind.lower()
 
     def workload_of(self, obj: Obj, change: Callable[[Obj], None]) -> Obj:
-        """The Workload that ``obj`` stands for. ``change`` turns the fields of its spec into a Workload's, in place, once the
-        template is one. What has another form than it should is left to the Workload's schema."""
+        """Returns the Workload that ``obj`` stands for. ``change`` turns the fields of its spec into a Workload's, in place, once
+        the template is one. What has another form than it should is left to the Workload's schema."""
         new: Obj = {**obj, "apiVersion": API_VERSION, "kind": "Workload"}
         new.pop("status", None)
         metadata, spec = obj.get("metadata"), obj.get("spec")
@@ -94,8 +94,9 @@ class PodOwner(NamedTuple):
         return {**new, "metadata": {**metadata, "annotations": notes}, "spec": spec}
 
     def shown(self, workload: Obj, change: Callable[[Obj, Obj, Obj], None]) -> Obj:
-        """A valid Workload as this kind, without its status: the inverse of :meth:`workload_of`. ``change`` turns the rest of the
-        spec into this kind's, in place. It is given the labels of the pods, and what was kept of the spec, to show another."""
+        """Returns a valid Workload as this kind, without its status: the inverse of :meth:`workload_of`. ``change`` turns the
+        rest of the spec into this kind's, in place. It is given the labels of the pods, and what was kept of the spec, to show
+        another."""
         metadata, spec = dict(workload["metadata"]), dict(workload.get("spec") or {})
         notes = dict(metadata.get("annotations") or {})
         kept = IgnoredFields.read(notes.pop(self.note, ""), self._own)
@@ -121,11 +122,11 @@ class PodOwner(NamedTuple):
         return {**rest, "apiVersion": self.api_version, "kind": self.kind, "metadata": metadata, "spec": spec}
 
     def kept_of(self, workload: Obj) -> Obj:
-        """What was written of its spec and means nothing here."""
+        """Returns what was written of its spec and means nothing here."""
         return IgnoredFields.read((workload["metadata"].get("annotations") or {}).get(self.note, ""), self._own).own
 
     def unheard(self, workload: Obj) -> Iterator[tuple[Path, str]]:
-        """Where ``workload`` as it was written asks for something, and why nothing comes of it."""
+        """Yields where ``workload`` as it was written asks for something, and why nothing comes of it."""
         kept = IgnoredFields.read((workload["metadata"].get("annotations") or {}).get(self.note, ""), self._own)
         for part, path, ignored in (
             (kept.own, ("spec",), self.ignored),
@@ -146,9 +147,9 @@ class PodOwner(NamedTuple):
             )
 
     def schema(self, fields: Schema, instead: Mapping[str, str] | None = None) -> Schema:
-        """The fields of this kind, of whose spec ``fields`` are its own: for those who ask what there is.
+        """Returns the schema of this kind, whose spec has its own ``fields``, for clients that ask which fields there are.
 
-        ``instead``: what it has in Kubernetes alone, and the way out.
+        ``instead`` maps each field that only Kubernetes has to what the author can do instead.
         """
         workload = schemas.schema("Workload")
         spec = fields | nothing(self.ignored) | {"template": template_schema(workload)}
@@ -164,7 +165,7 @@ class PodOwner(NamedTuple):
 
 
 def written_at(path: Path) -> Path:
-    """Where Kubernetes' kinds have what a Workload has at ``path``, as far as that is the same in all of them."""
+    """Returns where Kubernetes' kinds have what a Workload has at ``path``, as far as that is the same in all of them."""
     match path:
         case ("spec", "template", "metadata", *_):
             return path

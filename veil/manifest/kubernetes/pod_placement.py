@@ -1,4 +1,5 @@
-"""Where pods go: the node selector, tolerations and affinity of a pod, and the placement of a Workload. The same in two forms."""
+"""Translates between the node selector, tolerations and affinity of a pod, and the placement of a Workload. Both say where pods
+go."""
 
 from collections.abc import Iterator
 from typing import Any
@@ -7,17 +8,17 @@ from veil.types import Obj
 
 HOST = "kubernetes.io/hostname"
 PLACING = ("nodeSelector", "tolerations", "affinity")
-"""The fields of a pod."""
+"""These fields of a pod say where it goes."""
 
 _REQUIRED = "requiredDuringSchedulingIgnoredDuringExecution"
 _PREFERRED = "preferredDuringSchedulingIgnoredDuringExecution"
 
 _OF_ALL = {"kubernetes.io/os": "linux", "beta.kubernetes.io/os": "linux"}
-"""What would be true of every node, and is no label of any."""
+"""These labels would be true of every node, and no node has them."""
 
 
 def placement_of(pod: Obj, labels: Obj) -> tuple[Obj, Obj]:
-    """The placement, taken out of ``pod``, whose pods have these ``labels``; and what of it means nothing here.
+    """Returns the placement, taken out of ``pod``, whose pods have these ``labels``; and what of it means nothing here.
 
     An affinity that a Workload cannot say stays in ``pod``.
     """
@@ -44,7 +45,8 @@ def placement_of(pod: Obj, labels: Obj) -> tuple[Obj, Obj]:
 
 
 def shown(placement: Obj, labels: Obj, kept: Obj) -> Obj:
-    """The fields of a pod: the inverse of :func:`placement_of`. What was written is shown as long as it means the same."""
+    """Returns the fields of a pod: the inverse of :func:`placement_of`. What was written is shown as long as it means the
+    same."""
     pod: Obj = {}
     selector, apart = dict(placement.get("nodeSelector") or {}), bool(placement.get("antiAffinity"))
     meant = _meant(kept.get("affinity"), labels)
@@ -64,18 +66,18 @@ def shown(placement: Obj, labels: Obj, kept: Obj) -> Obj:
 
 
 def selects(selector: Any, labels: Obj) -> bool:
-    """Whether a written selector still finds the pods: the template may have been changed since, as a Workload's."""
+    """True if a written selector still finds the pods: the template may have been changed since, as a Workload's."""
     matched = selector.get("matchLabels") if isinstance(selector, dict) else None
     return isinstance(matched, dict) and matched.items() <= labels.items()
 
 
 def prefers(affinity: Any) -> bool:
-    """Whether something is only wished for, which nobody looks at."""
+    """True if an affinity only prefers something, which placement ignores."""
     return isinstance(affinity, dict) and any(isinstance(part, dict) and part.get(_PREFERRED) for part in affinity.values())
 
 
 def _meant(affinity: Any, labels: Obj) -> tuple[bool, dict[str, str]] | None:
-    """Whether at most one of these pods is on a node, and which nodes have to be chosen; None for what cannot be said here."""
+    """Returns whether at most one of these pods is on a node, and which nodes to choose; None for what cannot be said here."""
     if not isinstance(affinity, dict):
         return None
     required = {
@@ -90,7 +92,7 @@ def _meant(affinity: Any, labels: Obj) -> tuple[bool, dict[str, str]] | None:
 
 
 def _chosen(affinity: Any) -> dict[str, str] | None:
-    """The node selector that says the same; None where there is none."""
+    """Returns the node selector that says the same; None where there is none."""
     try:
         (term,) = affinity[_REQUIRED]["nodeSelectorTerms"]
         found = dict(_labels_in(term["matchExpressions"]))
@@ -100,7 +102,7 @@ def _chosen(affinity: Any) -> dict[str, str] | None:
 
 
 def _labels_in(expressions: list[Any]) -> Iterator[tuple[str, str]]:
-    """Raises ValueError for one that no single label says."""
+    """Yields the label that each expression asks for. Raises ValueError for one that no single label says."""
     for one in expressions:
         name, values = one["key"], one["values"]
         if one["operator"] == "In" and _OF_ALL.get(name) in values:
@@ -112,7 +114,7 @@ def _labels_in(expressions: list[Any]) -> Iterator[tuple[str, str]]:
 
 
 def _is_apart(affinity: Any, labels: Obj) -> bool:
-    """Whether it says that at most one of these pods is on a node, and nothing else."""
+    """True if it says that at most one of these pods is on a node, and nothing else."""
     try:
         selector = affinity["podAntiAffinity"][_REQUIRED][0]["labelSelector"]
     except (KeyError, TypeError, IndexError):
@@ -122,7 +124,7 @@ def _is_apart(affinity: Any, labels: Obj) -> bool:
 
 
 def _with_labels(selector: Any) -> Any:
-    """With matchLabels in place of expressions that say the same."""
+    """Returns the selector with matchLabels in place of expressions that say the same."""
     try:
         same = {one["key"]: one["values"][0] for one in selector["matchExpressions"]}
         is_same = all(one["operator"] == "In" and len(one["values"]) == 1 for one in selector["matchExpressions"])
@@ -132,7 +134,7 @@ def _with_labels(selector: Any) -> Any:
 
 
 def _tolerations(listed: Any) -> tuple[Obj, list[Any]]:
-    """Those that name a value, as a Workload has them; the others."""
+    """Returns the tolerations that name a value, as a Workload has them, and then the others."""
     known: Obj = {}
     unknown = []
     for item in listed if isinstance(listed, list) else [listed]:

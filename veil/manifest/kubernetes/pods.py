@@ -1,4 +1,4 @@
-"""The pods of Kubernetes' kinds, and the template and placement of a Workload: the same in two forms.
+"""Translates between the pods of Kubernetes' kinds, and the template and placement of a Workload.
 
 What a pod says and Veil has no use for is set aside (:class:`IgnoredFields`), so that it can be shown again.
 """
@@ -41,7 +41,7 @@ IGNORED: Mapping[str, Mapping[str, str]] = {
         "resizePolicy": "",
     },
 }
-"""Fields of pods and of their containers that change nothing here, and what their author should know."""
+"""These fields of pods and of their containers change nothing here; each maps to what its author should know."""
 
 _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
     "hostPID": (False,),
@@ -54,7 +54,7 @@ _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
     "resourceClaims": ([],),
     "ephemeralContainers": ([],),
 }
-"""What these fields say when they change nothing: tools write them out."""
+"""With these values the fields change nothing: tools write them out."""
 
 _INSTEAD = {
     "pod": {
@@ -68,22 +68,23 @@ _INSTEAD = {
         "volumeDevices": "is not taken: data is in directories, which volumeMounts name",
     },
 }
-"""What cannot be had, and the way out."""
+"""Maps each field that Veil refuses to what the author can do instead."""
 
 _READ_ONLY = "readOnlyRootFilesystem"
 
 NUMBER, OWN_NAME = "Number", "Name"
-"""The ``identity`` of a template whose programs know themselves by their replica's number, and of one whose only replica has the
-workload's name: that is a Pod which nobody owns."""
+"""A template has the first ``identity`` if its programs know themselves by their replica's number, and the second if its only
+replica has the workload's name: that is a Pod without an owner."""
 
 
 def is_bare(spec: Obj) -> bool:
-    """Whether a Workload is shown as a Pod that nobody owns."""
+    """True if a Workload is shown as a Pod without an owner."""
     return (spec.get("template") or {}).get("identity") == OWN_NAME
 
 
 class IgnoredFields:
-    """What means nothing here, by where it stood: of the object itself, its pods, their metadata, their containers by name."""
+    """Keeps what means nothing here, by where it stood: in the object itself, its pods, their metadata, their containers by
+    name."""
 
     def __init__(self) -> None:
         self.own: Obj = {}
@@ -98,7 +99,7 @@ class IgnoredFields:
 
     @classmethod
     def read(cls, text: str, own: str) -> "IgnoredFields":
-        """Users can write annotations: what has another form is as if it were not there."""
+        """Reads the annotation. Users can write annotations, so a malformed one counts as absent."""
         kept = cls()
         try:
             parts = msgspec.json.decode(text or "{}", type=dict[str, dict[str, Any]])
@@ -110,7 +111,7 @@ class IgnoredFields:
 
 
 def is_as_it_is(name: str, value: Any) -> bool:
-    """Whether a pod's field says what is so anyway."""
+    """True if a pod's field says what is so anyway."""
     return value in _AS_IT_IS.get(name, ())
 
 
@@ -119,7 +120,7 @@ def taken(part: Obj, names: tuple[str, ...]) -> Obj:
 
 
 def template_of(template: Obj, kept: IgnoredFields) -> tuple[Obj, Obj]:
-    """Placement and template of a Workload, from what Kubernetes calls a template."""
+    """Returns the placement and the template of a Workload, from what Kubernetes calls a template."""
     said = template.get("metadata") or {}
     metadata = {key: value for key, value in said.items() if key != "creationTimestamp"} if isinstance(said, dict) else {}
     kept.metadata = taken(metadata, ("name", "namespace"))
@@ -164,7 +165,7 @@ def _in_capitals(names: Any) -> Any:
 
 
 def pod_of(template: Obj, placement: Obj, labels: Obj, kept: IgnoredFields) -> Obj:
-    """The pod of a valid Workload whose pods have these ``labels``."""
+    """Returns the pod of a valid Workload whose pods have these ``labels``."""
     pod = {**template, **{name: value for name, value in kept.pod.items() if name not in PLACING}}
     for kind in ("containers", "initContainers"):
         if kind in pod:
@@ -180,17 +181,17 @@ def _shown_container(container: Obj, kept: Obj) -> Obj:
 
 
 def described(description: str, properties: Schema) -> Schema:
-    """The schema of an object."""
+    """Returns the schema of an object."""
     return {"type": "object", "description": description, **({"properties": properties} if properties else {})}
 
 
 def nothing(ignored: Mapping[str, str]) -> Schema:
-    """The schemas of fields that change nothing."""
+    """Returns the schemas of fields that change nothing."""
     return {name: {"description": f"Changes nothing here{why and ': '}{why}."} for name, why in ignored.items()}
 
 
 def template_schema(workload: Schema) -> Schema:
-    """The fields of pods, made of the Workload's."""
+    """Returns the fields of pods, made of the Workload's."""
     fields = workload["properties"]["spec"]["properties"]
     template, placement = dict(fields["template"]["properties"]), fields["placement"]["properties"]
     metadata = template.pop("metadata")

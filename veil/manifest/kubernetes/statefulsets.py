@@ -24,10 +24,10 @@ IGNORED = {
     "revisionHistoryLimit": "",
     "persistentVolumeClaimRetentionPolicy": "data stays for a week after its StatefulSet, and as long as that is there",
 }
-"""Fields of a StatefulSet that change nothing here, and what their author should know."""
+"""These fields of a StatefulSet change nothing here; each maps to what its author should know."""
 
 _POLICIES = {"OrderedReady": False, "Parallel": True}
-"""What a podManagementPolicy says of ``parallel``."""
+"""Maps each podManagementPolicy to the value of ``parallel``."""
 
 TEMPLATES = "volumeClaimTemplates"
 
@@ -35,13 +35,13 @@ OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector", "serviceName", T
 
 
 def holds(workload: Obj) -> bool:
-    """Whether it is shown as a StatefulSet."""
+    """True if the Workload is shown as a StatefulSet."""
     spec = workload.get("spec") or {}
     return bool(spec.get("ordered")) and not is_to_end(spec)
 
 
 def workload_of(statefulset: Obj) -> Obj:
-    """The Workload that a StatefulSet stands for."""
+    """Returns the Workload that a StatefulSet stands for."""
     spec = statefulset.get("spec")
     claims = spec.get(TEMPLATES) if isinstance(spec, dict) else None
     return OWNER.workload_of(statefulset, lambda spec: _ours(spec, claims))
@@ -68,14 +68,15 @@ def _ours(spec: Obj, claims: object) -> None:
 
 
 def _unlike_ours(strategy: object) -> object:
-    """What of an updateStrategy the schema is to refuse: here replicas are replaced one by one, from the highest number down."""
+    """Returns what of an updateStrategy the schema is to refuse: here replicas are replaced one by one, from the highest number
+    down."""
     if not isinstance(strategy, dict):
         return strategy
     return {"type": strategy["type"]} if strategy.get("type", "RollingUpdate") != "RollingUpdate" else {}
 
 
 def _volume(claim: object) -> Obj:
-    """What has another form than it should, or asks for more than a directory, is left to the schema."""
+    """Returns a claim template as a volume. What is malformed, or asks for more than a directory, is left to the schema."""
     try:
         asked = dict(claim["spec"])  # type: ignore[index]
         size = asked.pop("resources")["requests"]["storage"]
@@ -86,7 +87,7 @@ def _volume(claim: object) -> Obj:
 
 
 def statefulset_of(workload: Obj) -> Obj:
-    """A valid Workload as a StatefulSet: the inverse of :func:`workload_of`."""
+    """Returns a valid Workload as a StatefulSet: the inverse of :func:`workload_of`."""
 
     def change(spec: Obj, labels: Obj, kept: Obj) -> None:
         spec.pop("ordered", None)
@@ -115,12 +116,12 @@ def _claim(volume: Obj) -> Obj:
 
 
 def claim_name(volume: str, workload: str, replica: int) -> str:
-    """The name of a replica's PersistentVolumeClaim."""
+    """Returns the name of a replica's PersistentVolumeClaim."""
     return f"{volume}-{workload}-{replica}"
 
 
 def status_of(workload: Obj) -> Obj:
-    """What `kubectl get statefulsets` and `kubectl rollout status` look at."""
+    """Returns what `kubectl get statefulsets` and `kubectl rollout status` look at."""
     status, name = workload["status"] or {}, workload["metadata"]["name"]
     updated = int(status.get("updatedReplicas", 0))
     newest = f"{name}-{workload['metadata'].get('generation', 0)}"
@@ -135,7 +136,7 @@ def status_of(workload: Obj) -> Obj:
 
 
 def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
-    """Where the StatefulSet that ``workload`` was written as asks for something, and why nothing comes of it."""
+    """Yields where the StatefulSet that ``workload`` was written as asks for something, and why nothing comes of it."""
     yield from OWNER.unheard(workload)
     claims = OWNER.kept_of(workload).get(TEMPLATES)
     for index, claim in enumerate(claims if isinstance(claims, list) else ()):
@@ -144,7 +145,7 @@ def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
 
 
 def schema() -> Schema:
-    """The fields of a StatefulSet, made of the Workload's: for those who ask what there is."""
+    """Returns the schema of a StatefulSet, made of the Workload's, for clients that ask which fields there are."""
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     partition = described("How far it goes.", {"partition": fields["partition"]})
     rolling = {"type": {"type": "string", "enum": ["RollingUpdate"]}, "rollingUpdate": partition}
@@ -163,7 +164,7 @@ def schema() -> Schema:
 
 
 def written_at(path: Path) -> Path:
-    """Where a StatefulSet has what a Workload has at ``path``."""
+    """Returns where a StatefulSet has what a Workload has at ``path``."""
     match path:
         case ("spec", "template", "volumes", int(), "claim", *rest):
             return ("spec", TEMPLATES, *rest)

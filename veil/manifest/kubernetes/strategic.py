@@ -1,4 +1,4 @@
-"""Kubernetes' strategic merge patches, which kubectl sends for Kubernetes' own kinds.
+"""Applies Kubernetes' strategic merge patches, which kubectl sends for Kubernetes' own kinds.
 
 Lists of some fields are merged item by item, by a key of their items; all other lists are replaced. Which these are is a part
 of Kubernetes' types, and clients know it as well: ``MERGE_KEYS`` has them for the kinds that are served.
@@ -25,16 +25,16 @@ MERGE_KEYS: dict[str, tuple[str, ...]] = {
     "conditions": ("type",),
     "ownerReferences": ("uid",),
 }
-"""Fields whose lists are merged, and by which field of their items: the first that an item has."""
+"""The lists of these fields are merged, by the first of the named keys that an item has."""
 
 _SETS = ("finalizers",)
-"""Fields whose lists of texts are merged."""
+"""These fields have lists of texts that are merged."""
 
 _DIRECTIVE, _ORDER, _DELETED, _RETAINED = "$patch", "$setElementOrder/", "$deleteFromPrimitiveList/", "$retainKeys"
 
 
 def strategic(target: Obj, patch: Any) -> Obj:
-    """``target`` after a strategic merge patch. Raises InvalidInput."""
+    """Returns ``target`` after a strategic merge patch. Raises InvalidInput."""
     if not isinstance(patch, dict):
         raise InvalidInput("a strategic merge patch is an object")
     merged: Obj = _map(target, patch)
@@ -93,7 +93,7 @@ def _list(field: str, target: Any, change: list[Any]) -> list[Any]:
 
 
 def _key(field: str, item: Obj) -> tuple[str, Any]:
-    """Which field of its items a list is merged by, and this one's."""
+    """Returns which field of its items a list is merged by, and this one's."""
     for name in MERGE_KEYS[field]:
         if name in item:
             return name, item[name]
@@ -105,7 +105,7 @@ def _is(item: Obj, key: tuple[str, Any]) -> bool:
 
 
 def _in_order(field: str, items: list[Any], order: list[Any]) -> list[Any]:
-    """Items that the patch names in its order; each other one stays behind the one that it followed."""
+    """Sorts the items that the patch names into its order; each other one stays behind the one that it followed."""
     keys = [_key(field, item) if isinstance(item, dict) and field in MERGE_KEYS else ("", item) for item in order]
 
     def place(item: Any) -> int | None:

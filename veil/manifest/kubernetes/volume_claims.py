@@ -1,4 +1,4 @@
-"""PersistentVolumeClaims: Kubernetes' own, with the spec as it is written. What comes true of one is a directory of a node."""
+"""A PersistentVolumeClaim keeps its spec as Kubernetes writes it. It becomes a directory of a node."""
 
 from collections.abc import Iterator
 
@@ -9,10 +9,11 @@ from veil.types import Obj
 KIND = "PersistentVolumeClaim"
 
 LOCAL = "local"
-"""The class of all claims."""
+"""All claims have this storage class."""
 
 IMAGE_FILES = "image-files"
-"""The same, but a new directory begins with what the first image has where it is mounted: as Docker's named volumes."""
+"""This class is LOCAL, but a new directory begins with what the first image has where it is mounted, as in Docker's named
+volumes."""
 
 _COMES_TRUE = {
     "accessModes": ("ReadWriteOnce", "ReadWriteOncePod"),
@@ -20,13 +21,13 @@ _COMES_TRUE = {
     "storageClassName": ("", LOCAL, IMAGE_FILES),
     "volumeName": ("",),
 }
-"""What a claim can say besides its size, and what of that comes true."""
+"""A claim can have these fields besides its size, and these of their values come true."""
 
 FIELDS = tuple(_COMES_TRUE)
 
 
 def unmet(spec: Obj) -> Iterator[str]:
-    """The fields in which a claim asks for something and does not get it."""
+    """Yields the fields in which a claim asks for something and does not get it."""
     for name, known in _COMES_TRUE.items():
         said = spec.get(name) or []
         if any(one not in known for one in (said if isinstance(said, list) else [said])):
@@ -34,23 +35,23 @@ def unmet(spec: Obj) -> Iterator[str]:
 
 
 def begins_with_image(spec: Obj) -> bool:
-    """Whether the first image fills it."""
+    """True if the first image fills the claim's directory."""
     return spec.get("storageClassName") == IMAGE_FILES
 
 
 def asked_of(size: object) -> Obj:
-    """The spec of a claim."""
+    """Returns the spec of a claim."""
     return {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
 
 
 def size_of(spec: Obj) -> str | float:
-    """What a valid claim may hold, as it is written."""
+    """Returns what a valid claim may hold, as it is written."""
     size: str | float = spec["resources"]["requests"]["storage"]
     return size
 
 
 def named_claims(template: Obj) -> list[str]:
-    """The claims that a template names."""
+    """Returns the claims that a template names."""
     volumes = template.get("volumes") or ()
     return list(dict.fromkeys(one["persistentVolumeClaim"]["claimName"] for one in volumes if "persistentVolumeClaim" in one))
 
@@ -67,7 +68,7 @@ def shown(claim: Obj) -> Obj:
 
 
 def ignored(claim: Obj) -> Iterator[tuple[Path, str]]:
-    """Where it asks for something, and why nothing comes of it."""
+    """Yields where a claim asks for something, and why nothing comes of it."""
     for name in unmet(claim["spec"]):
         why = "pods that name it run on one node" if name == "accessModes" else "it is a directory of its node"
         yield ("spec", name), f"is ignored: {why}"

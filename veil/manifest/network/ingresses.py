@@ -1,4 +1,4 @@
-"""Ingresses as Kubernetes writes them, and which annotations of its controllers come true here. Pure.
+"""Translates Ingresses as Kubernetes writes them, and says which annotations of its controllers come true here. Pure.
 
 People set with annotations what the kind has no fields for. Two of them are fields of ours. Some only lift a controller's own
 limits, which are none here. All others change who gets in, or where to. One that was overlooked would open a door, so they are
@@ -16,7 +16,7 @@ NETWORKING_VERSION = "networking.k8s.io/v1"
 
 ISSUERS = ("cert-manager.io/cluster-issuer", "cert-manager.io/issuer")
 ASKED = "kubernetes.io/tls-acme"
-"""True for a certificate of whichever issuer there is."""
+"""Set to true, this annotation asks for a certificate of whichever issuer there is."""
 
 _REDIRECT = "ssl-redirect"
 _LIFTED = {
@@ -25,7 +25,7 @@ _LIFTED = {
     *("websocket-services", "use-forwarded-headers", "force-ssl-redirect", _REDIRECT),
 }
 _USUAL = {"backend-protocol": "HTTP"}
-"""These say what is so anyway."""
+"""With these values, annotations say what is so anyway."""
 
 _CONTROLLERS = (
     *("ingress.kubernetes.io", "nginx.ingress.kubernetes.io", "haproxy-ingress.github.io", "haproxy.org", "nginx.org"),
@@ -34,7 +34,7 @@ _CONTROLLERS = (
 
 
 def ours(obj: Obj) -> Obj:
-    """Its status is the node's word."""
+    """Returns an Ingress in our form, without its status, which the node sets."""
     spec, metadata = obj.get("spec"), obj.get("metadata")
     annotations = metadata.get("annotations") if isinstance(metadata, dict) else None
     rest = {name: value for name, value in obj.items() if name != "status"}
@@ -44,7 +44,7 @@ def ours(obj: Obj) -> Obj:
 
 
 def shown(obj: Obj) -> Obj:
-    """Annotations are notes of one node: others show by their own what these stand for."""
+    """Returns an Ingress in Kubernetes' form. Annotations stay on one node, so other nodes make their own from the fields."""
     spec, annotations = obj.get("spec") or {}, obj["metadata"].get("annotations") or {}
     meant = {name: spec[name] for name in ("issuer", "redirect") if spec.get(name, True) is not True}
     if _meant(annotations) != meant:
@@ -62,7 +62,7 @@ def shown(obj: Obj) -> Obj:
 
 
 def _meant(annotations: Obj) -> Obj:
-    """The fields of ours that annotations stand for, where these are not as by default."""
+    """Returns the fields of ours that annotations stand for, where these are not as by default."""
     issuer = next((annotations[name] for name in ISSUERS if annotations.get(name)), "")
     issuer = issuer or ("acme" if annotations.get(ASKED) == "true" else "")
     plain = any(_split(name)[1] == _REDIRECT and value == "false" for name, value in annotations.items())
@@ -70,7 +70,7 @@ def _meant(annotations: Obj) -> Obj:
 
 
 def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
-    """What its schema cannot say."""
+    """Yields the rules that an Ingress breaks and that its schema cannot say."""
     spec = obj["spec"]
     for name, value in (obj["metadata"].get("annotations") or {}).items():
         controller, said = _split(name)
@@ -94,7 +94,7 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
 
 
 def hosts(spec: Obj) -> list[str]:
-    """Those that its rules name, each once."""
+    """Returns the hosts that the rules name, each once."""
     return list(dict.fromkeys(rule["host"] for rule in spec.get("rules") or () if rule.get("host")))
 
 
@@ -107,6 +107,6 @@ def _backends(spec: Obj) -> Iterator[tuple[Path, Obj]]:
 
 
 def _split(annotation: str) -> tuple[str, str]:
-    """Whose it is, and what it says."""
+    """Returns the controller that an annotation is for, and the rest of its name."""
     controller, _, said = annotation.partition("/")
     return controller, said

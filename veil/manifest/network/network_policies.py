@@ -1,8 +1,8 @@
-"""NetworkPolicies of Kubernetes: what they come to for the workloads of their namespace. Pure.
+"""Works out what Kubernetes' NetworkPolicies mean for the workloads of their namespace. Pure.
 
 Namespaces are apart anyway, so that a policy only narrows within its own. It selects workloads by the labels that their pods
-show, as a Service does. What it allows adds to what others allow; whoever is selected by one reaches, or is reached by, nobody
-else.
+show, as a Service does. What it allows adds to what other policies allow; a selected workload has no further connections in that
+direction.
 """
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
@@ -28,7 +28,7 @@ from veil.wire.network_policies import (
 )
 
 NAME_LABEL = "kubernetes.io/metadata.name"
-"""The label by which selectors name a namespace."""
+"""Selectors name a namespace by this label."""
 
 NAMES_PORT = 53
 
@@ -36,38 +36,38 @@ OF_REPLICAS = (
     *("veil.dev/generation", "veil.dev/replica", "statefulset.kubernetes.io/pod-name", "apps.kubernetes.io/pod-index"),
     *("pod-template-hash", "controller-revision-hash"),
 )
-"""Labels that tell pods of one workload apart."""
+"""These labels tell pods of one workload apart."""
 
 Labels = Mapping[str, str]
 
 
 class _Workload(NamedTuple):
-    """What selectors and names of ports are looked up in."""
+    """Holds what selectors and names of ports are looked up in."""
 
     labels: Labels
     ports: Mapping[str, tuple[str, int]]
-    """Protocol and number by name."""
+    """Maps each port's name to its protocol and number."""
 
 
 class _Space(NamedTuple):
-    """A namespace."""
+    """Holds a namespace's name and workloads."""
 
     name: str
     workloads: Mapping[str, _Workload]
 
 
 class _Peers(NamedTuple):
-    """The other end, as one rule means it."""
+    """Describes the other end of a connection, as one rule means it."""
 
     anybody: bool
     workloads: Workloads
     networks: tuple[OutsideNetwork, ...]
     resolves: bool
-    """Whether the cluster's resolver is among them."""
+    """True if the cluster's resolver is among them."""
 
 
 def matches(selector: Obj, labels: Labels) -> bool:
-    """Whether ``labels`` are what a LabelSelector asks for; an empty one asks for nothing."""
+    """True if ``labels`` are what a LabelSelector asks for; an empty one asks for nothing."""
     wanted = selector.get("matchLabels") or {}
     return wanted.items() <= labels.items() and all(_holds(one, labels) for one in selector.get("matchExpressions") or ())
 
@@ -87,7 +87,7 @@ def _holds(expression: Obj, labels: Labels) -> bool:
 def read_policies(
     policies: Iterable[Obj], workloads: Iterable[Obj], peers: Callable[[str], tuple[PeerId, ...]]
 ) -> NamespacePolicies | None:
-    """Those of one namespace; None where it has none. ``peers`` gives the nodes that run a workload."""
+    """Reads the policies of one namespace; returns None where it has none. ``peers`` gives the nodes that run a workload."""
     listed = sorted(policies, key=lambda one: str(one["metadata"]["name"]))
     if not listed:
         return None
@@ -120,7 +120,7 @@ def _seen(workload: Obj) -> _Workload:
 
 
 def _read(policy: Obj, space: _Space) -> ReadPolicy:
-    """One that this node may not read allows nothing to anybody."""
+    """Reads one policy. A policy that this node may not read allows nothing."""
     spec: Obj = policy.get("spec") or {}
     if not spec:
         return NOTHING
@@ -135,7 +135,7 @@ def _read(policy: Obj, space: _Space) -> ReadPolicy:
 
 
 def types_of(spec: Obj) -> Iterable[str]:
-    """The directions that a policy narrows."""
+    """Returns the directions that a policy narrows."""
     return spec.get("policyTypes") or (["Ingress", "Egress"] if spec.get("egress") else ["Ingress"])
 
 
@@ -168,7 +168,7 @@ def _peers(listed: Iterable[Obj], space: _Space) -> _Peers:
 
 
 def _network(block: Obj) -> Iterator[OutsideNetwork]:
-    """Instances reach, and are reached, by IPv4 alone."""
+    """Yields the block if it is IPv4: Instances reach, and are reached, by IPv4 alone."""
     network = ip_network(str(block["cidr"]), strict=False)
     if isinstance(network, IPv4Network):
         without = (ip_network(str(one), strict=False) for one in block.get("except") or ())
@@ -176,14 +176,14 @@ def _network(block: Obj) -> Iterator[OutsideNetwork]:
 
 
 def means_own(selector: Obj, namespace: str = "") -> bool:
-    """Whether a namespaceSelector means the policy's own namespace, which other ones than ``namespace`` are not. Only that one's
-    name is known of it; while it is not even that, any name may be."""
+    """True if a namespaceSelector means the policy's own ``namespace``. Only the name of that namespace is known; while
+    ``namespace`` is empty, any name may be its own."""
     keys = {*(selector.get("matchLabels") or {}), *(one["key"] for one in selector.get("matchExpressions") or ())}
     return keys <= {NAME_LABEL} and (not namespace or matches(selector, {NAME_LABEL: namespace}))
 
 
 def _entering(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:
-    """Names of ports are those of whoever is selected."""
+    """Yields the rules for incoming connections. Names of ports are those of the selected workloads."""
     peers = _peers(rule.get("from") or (), space)
     for to, ports in _by_ports(rule, selected, space):
         yield PolicyRule(
@@ -192,7 +192,7 @@ def _entering(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyR
 
 
 def _leaving(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRule]:
-    """Names of ports are those of the other end, and only workloads have some."""
+    """Yields the rules for outgoing connections. Names of ports are those of the other end, and only workloads have some."""
     peers = _peers(rule.get("to") or (), space)
     if not _has_names(rule):
         ports = _ranges(rule, {})
@@ -215,7 +215,7 @@ def _leaving(rule: Obj, selected: Workloads, space: _Space) -> Iterator[PolicyRu
 
 
 def _by_ports(rule: Obj, workloads: Workloads, space: _Space) -> Iterator[tuple[Workloads, tuple[PortRange, ...]]]:
-    """``workloads`` by what the names of ports are with them; those that have none of them are left out."""
+    """Groups ``workloads`` by the ports that the rule's names mean for them; a workload that has none of them is left out."""
     if not _has_names(rule):
         yield workloads, _ranges(rule, {})
         return
@@ -247,7 +247,7 @@ def _ranges(rule: Obj, named: Mapping[str, tuple[str, int]]) -> tuple[PortRange,
 
 
 def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
-    """Each rule that a NetworkPolicy breaks."""
+    """Yields each rule that a NetworkPolicy breaks."""
     spec: Obj = obj["spec"]
     namespace = str(obj["metadata"].get("namespace", ""))
     yield from _broken_selector(spec.get("podSelector") or {}, ("spec", "podSelector"))
@@ -271,7 +271,7 @@ _FOREIGN = {
 
 
 def _is_for_names(rule: Obj) -> bool:
-    """Whether it is the usual one that lets pods ask the cluster's resolver, wherever that runs."""
+    """True for the usual rule that lets pods ask the cluster's resolver, wherever that runs."""
     ports = rule.get("ports") or ()
     return bool(ports) and all(port.get("port") == NAMES_PORT and "endPort" not in port for port in ports)
 

@@ -1,4 +1,4 @@
-"""Ports of home nodes at which a Service is reached from outside, besides its own: those that people give, or free ones.
+"""Assigns the ports of home nodes at which a Service is reached from outside, besides its own: given ones, or free ones.
 
 Each one has a single Service, as in Kubernetes. https://kubernetes.io/docs/concepts/services-networking/service/#type-nodeport
 """
@@ -11,14 +11,15 @@ from veil.errors import InvalidInput
 from veil.types import Obj
 
 FIRST, LAST = 30000, 32767
-"""Kubernetes' own range: below those that machines take for their own connections."""
+"""This is Kubernetes' own range: it lies below the ports that machines take for their own connections."""
 
 OPENS = ("NodePort", "LoadBalancer")
-"""Types of which a port can be given. Only the first one needs it."""
+"""A Service of these types can be given a node port. Only the first one needs it."""
 
 
 def with_node_ports(service: Obj, live: Obj | None, others: Iterable[Obj]) -> Obj:
-    """``service`` with a port for each that needs one. ``live`` is what it replaces, and ``others`` are all that are known.
+    """Returns ``service`` with a port for each that needs one. ``live`` is what it replaces, and ``others`` are all that are
+    known.
 
     Raises InvalidInput for one that another Service has. What has another form than it should is left to the schema.
     """
@@ -56,7 +57,8 @@ def with_node_ports(service: Obj, live: Obj | None, others: Iterable[Obj]) -> Ob
 
 
 def _free(wish: str, taken: set[int]) -> int:
-    """From a place of its own on: two that are made at the same time at different nodes rarely get the same."""
+    """Searches from a place that depends on ``wish``: two Services that are made at once on different nodes rarely get the
+    same."""
     start, count = int.from_bytes(hashlib.sha256(wish.encode()).digest()[:8]), LAST - FIRST + 1
     for step in range(count):
         if (port := FIRST + (start + step) % count) not in taken:

@@ -1,4 +1,4 @@
-"""The address that a Service has in Kubernetes' form. It is shown and never stored.
+"""A Service has an address in Kubernetes' form. It is shown and never stored.
 
 Helm and others take a Service for ready once it has one. It is one by which Instances know services on their own node
 (:mod:`veil.services.addresses`), so that no manifest needs to name it.
@@ -7,7 +7,7 @@ Helm and others take a Service for ready once it has one. It is one by which Ins
 from ipaddress import IPv4Address, IPv4Network
 
 POOL = IPv4Network("198.18.0.0/15")
-"""The range that is kept for benchmarks of networks, which nobody has at home, at work or in a VPN (RFC 2544)."""
+"""This range is kept for benchmarks of networks, so no network at home, at work or in a VPN has it (RFC 2544)."""
 
 
 def is_shown_alone(address: object) -> bool:

@@ -1,4 +1,4 @@
-"""Why a Service leads nowhere, as far as what was written tells. Pure."""
+"""Finds out why a Service leads nowhere, as far as what was written tells. Pure."""
 
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
@@ -14,15 +14,15 @@ NAMED_MAX = 3
 
 
 class ServiceFault(NamedTuple):
-    """``reason`` is one of the above."""
+    """Says why a Service leads nowhere; ``reason`` is NONE_SELECTED or PORT_NOT_LISTED."""
 
     reason: str
     message: str
 
 
 def fault_of(service: Obj, selected: Sequence[Obj], *, open_inside: bool = False) -> ServiceFault | None:
-    """The first one, of a Service and the workloads that it selects. ``open_inside``: whether programs of its namespace reach
-    ports that no container lists; clients from outside never do.
+    """Returns the first fault of a Service and the workloads that it selects. ``open_inside``: whether programs of its namespace
+    reach ports that no container lists; clients from outside never do.
     """
     spec: Obj = service.get("spec") or {}
     if not selected:
@@ -35,12 +35,12 @@ def fault_of(service: Obj, selected: Sequence[Obj], *, open_inside: bool = False
 
 
 def _is_named(port: Obj) -> bool:
-    """Whether it leads to a port by its name, which only a list of ports gives."""
+    """True if the port names its target by a name, which only a list of ports gives."""
     return isinstance(port.get("targetPort"), str)
 
 
 def _unlisted(ports: Sequence[Obj], selected: Sequence[Obj]) -> Iterator[str]:
-    """Of each port the workloads at which it leads nowhere."""
+    """Yields for each port the workloads at which it leads nowhere."""
     for port in ports:
         target: int | str = port["targetPort"] if "targetPort" in port else port["port"]
         protocol = port.get("protocol", "TCP")
@@ -52,7 +52,7 @@ def _unlisted(ports: Sequence[Obj], selected: Sequence[Obj]) -> Iterator[str]:
 
 
 def _is_listed(target: int | str, protocol: str, workload: Obj) -> bool:
-    """Containers that list none are reached at any, by its number."""
+    """True if the workload lists the port. Containers that list none are reached at any port, by its number."""
     if isinstance(target, int) and not ports_of(workload, "TCP") + ports_of(workload, "UDP"):
         return True
     return any(target in (one["containerPort"], one.get("name")) for one in ports_of(workload, protocol))

@@ -1,4 +1,4 @@
-"""Which names Instances of a namespace find, and which workloads' ports are behind them. Pure.
+"""Works out which names the Instances of a namespace find, and which workloads' ports are behind them. Pure.
 
 A workload whose containers list ports has its own name, and so has one that has a network and lists none: that is reached at
 any port, as databases of compose files are. A Service gives another name, to all workloads whose pods have the labels that it
@@ -17,11 +17,11 @@ from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.network_policies import Protocol
 
 UNLISTED, OPEN = "unlistedPorts", "Open"
-"""Of a Namespace's spec: there from the begin in those that this release makes."""
+"""A Namespace's spec has this field and value from the start if this release made it."""
 
 
 class WorkloadPorts(NamedTuple):
-    """A workload, and its own port behind each of the name's."""
+    """Names a workload, and its own port behind each port of the name."""
 
     workload: str
     targets: tuple[int, ...]
@@ -29,7 +29,7 @@ class WorkloadPorts(NamedTuple):
 
 
 class PortCalled(NamedTuple):
-    """What a port is called."""
+    """Gives a port its name."""
 
     name: str
     protocol: Protocol
@@ -37,22 +37,22 @@ class PortCalled(NamedTuple):
 
 
 class Listed(NamedTuple):
-    """One name."""
+    """Describes one name that Instances find."""
 
     name: str
     ports: tuple[int, ...]
-    """For TCP. Where there are none for UDP either, it is any, which is then the workload's own as well."""
+    """The name has these ports for TCP. With none for UDP either, any port leads to the same port of the workload."""
     workloads: tuple[WorkloadPorts, ...]
     unready: bool = False
-    """Whether it leads to replicas that run and are not ready yet."""
+    """True if the name also leads to replicas that run and are not ready yet."""
     udp_ports: tuple[int, ...] = ()
     called: tuple[PortCalled, ...] = ()
     selected: tuple[str, ...] = ()
-    """The workloads that a Service selects, also those without its ports."""
+    """A Service selects these workloads, also those without its ports."""
 
 
 def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
-    """All names of one namespace, in their order."""
+    """Returns all names of one namespace, in their order."""
     known = {str(one["metadata"]["name"]): one for one in workloads if not template_of(one).get("hostNetwork")}
     found = {name: _own(name, one) for name, one in known.items() if _is_reached(one)}
     labels: dict[str, Mapping[str, str]] = {}
@@ -65,7 +65,7 @@ def listed(workloads: Iterable[Obj], services: Iterable[Obj]) -> list[Listed]:
 
 
 def node_ports_of(service: Obj) -> tuple[tuple[int, int], ...]:
-    """The ports of home nodes that lead to it, besides its own: each with the one that is meant."""
+    """Returns the ports of home nodes that lead to a Service, besides its own: each with the port that it stands for."""
     ports = (service.get("spec") or {}).get("ports") or ()
     tcp = [port for port in ports if port.get("protocol", "TCP") == "TCP"]
     return tuple((int(port["nodePort"]), int(port["port"])) for port in tcp if "nodePort" in port)
@@ -79,7 +79,7 @@ def _is_reached(workload: Obj) -> bool:
 
 
 def _own(name: str, workload: Obj) -> Listed:
-    """What a workload is called itself."""
+    """Returns the name that a workload has by itself."""
     ports, udp_ports = (_own_ports(workload, protocol) for protocol in _PROTOCOLS)
     return Listed(name, ports, (WorkloadPorts(name, ports, udp_ports),), udp_ports=udp_ports, called=_called(workload))
 
@@ -124,7 +124,7 @@ def _selected(service: Obj, workloads: Mapping[str, Obj], labels: Mapping[str, M
 
 
 def _target(port: Obj, workload: Obj, protocol: str) -> int:
-    """The workload's own port; 0 where it has none of that name."""
+    """Returns the workload's own port; 0 where it has none of that name."""
     target = port.get("targetPort", port["port"])
     if isinstance(target, int):
         return target
@@ -132,12 +132,12 @@ def _target(port: Obj, workload: Obj, protocol: str) -> int:
 
 
 def opens_unlisted(namespace: Obj | None) -> bool:
-    """Whether programs of the namespace reach each other at ports that no container lists."""
+    """True if programs of the namespace reach each other at ports that no container lists."""
     return namespace is not None and (namespace.get("spec") or {}).get(UNLISTED) == OPEN
 
 
 def labels_of(workload: Obj) -> Mapping[str, str]:
-    """As its pods show them, without those that tell them apart."""
+    """Returns the labels that a workload's pods show, without those that tell the pods apart."""
     name = str(workload["metadata"]["name"])
     shown = deployment_of(workload)["spec"]["template"]["metadata"].get("labels") or {}
     fixed = {LABEL_WORKLOAD: name} | (dict.fromkeys((JOB_NAME, "job-name"), name) if ends(template_of(workload)) else {})
@@ -149,7 +149,7 @@ def _own_ports(workload: Obj, protocol: str) -> tuple[int, ...]:
 
 
 def ports_of(workload: Obj, protocol: str) -> list[Obj]:
-    """Those of all containers."""
+    """Returns the ports that a workload's containers list for ``protocol``."""
     return [
         port
         for one in lasting(template_of(workload))
@@ -159,11 +159,11 @@ def ports_of(workload: Obj, protocol: str) -> list[Obj]:
 
 
 def _is_open(workload: Obj) -> bool:
-    """Whether it has a network and says nothing of ports."""
+    """True if the workload has a network and lists no ports."""
     template = template_of(workload)
     return template.get("network") == "bridge" and not any(one.get("ports") for one in lasting(template))
 
 
 def template_of(workload: Obj) -> Obj:
-    """Empty where this node may not read it."""
+    """Returns a workload's template; it is empty where this node may not read it."""
     return (workload.get("spec") or {}).get("template") or {}

@@ -1,4 +1,4 @@
-"""When something is due: schedules as a crontab has them, by the clock of a time zone."""
+"""Computes when something is due, by schedules as a crontab has them and the clock of a time zone."""
 
 import re
 from datetime import UTC, datetime, tzinfo
@@ -19,19 +19,19 @@ _NAMED = {
 
 
 _DAYS = {2: "1-31", 4: "0-6"}
-"""Fields for days of the month and of the week, and all of each."""
+"""Maps the fields for days of the month and of the week to the range of all their days."""
 
 
 def _with_steps(fields: list[str]) -> str:
-    """As Kubernetes reads steps of days: with days in both fields something is due on either, and ``*/2`` names days, unlike
-    ``*``. Source: robfig/cron, getRange."""
+    """Rewrites steps of days as Kubernetes reads them: with days in both fields something is due on either, and ``*/2`` names
+    days, unlike ``*``. Source: robfig/cron, getRange."""
     for place, every in _DAYS.items():
         fields[place] = ",".join(re.sub(r"\A\*(?=/(?!0*1\Z))", every, part) for part in fields[place].split(","))
     return " ".join(fields)
 
 
 class CronSchedule:
-    """Raises InvalidInput for what is none, or never due."""
+    """Parses a schedule. Raises InvalidInput for one that is malformed or never due."""
 
     def __init__(self, text: str, zone: str = "") -> None:
         self._text = _NAMED.get(text.strip().lower(), text).replace("?", "*")
@@ -45,11 +45,11 @@ class CronSchedule:
             raise InvalidInput("is never due")
 
     def after(self, at_s: float) -> int | None:
-        """The first time after ``at_s``, Unix seconds; None for never."""
+        """Returns the first time after ``at_s``, Unix seconds; None for never."""
         return self._next(at_s, reverse=False)
 
     def latest(self, since_s: float, until_s: float) -> int | None:
-        """The last time after ``since_s`` and not after ``until_s``."""
+        """Returns the last time after ``since_s`` and not after ``until_s``."""
         found = self._next(int(until_s) + 1, reverse=True)
         return found if found is not None and found > since_s else None
 
@@ -65,7 +65,7 @@ class CronSchedule:
 
 
 def time_zone(name: str) -> tzinfo:
-    """Raises InvalidInput for one that this machine does not know."""
+    """Returns the time zone ``name``. Raises InvalidInput for one that this machine does not know."""
     if name in ("", "UTC", "Etc/UTC"):
         return UTC
     from zoneinfo import ZoneInfo

@@ -1,4 +1,4 @@
-"""Durations as Kubernetes writes them: numbers, each with its unit, such as 1m or 1h30m."""
+"""Parses durations as Kubernetes writes them: numbers, each with its unit, such as 1m or 1h30m."""
 
 import json
 import re
@@ -11,7 +11,7 @@ DURATION_MAX_CHARS = 32
 
 
 def parse_duration(text: str | float) -> float:
-    """Seconds. Raises InvalidInput."""
+    """Returns the duration in seconds. Raises InvalidInput."""
     pieces = _PIECE.findall(str(text)) if len(str(text)) <= DURATION_MAX_CHARS else []
     if not pieces or "".join(number + unit for number, unit in pieces) != text:
         shown = json.dumps(text, ensure_ascii=False)[:DURATION_MAX_CHARS]

@@ -1,4 +1,4 @@
-"""Changing an object by a patch: JSON merge patch (RFC 7386) and JSON patch (RFC 6902). Pure: nothing given is changed."""
+"""Changes an object by a JSON merge patch (RFC 7386) or a JSON patch (RFC 6902). Pure: nothing given is changed."""
 
 import copy
 from typing import Any
@@ -13,7 +13,7 @@ JSON_PATCH_MAX_OPERATIONS = 1000
 
 
 def merge(target: Any, patch: Any) -> Any:
-    """RFC 7386: objects merge, null deletes, everything else replaces."""
+    """Applies a merge patch (RFC 7386): objects merge, null deletes, everything else replaces."""
     if not isinstance(patch, dict):
         return copy.deepcopy(patch)
     result = dict(target) if isinstance(target, dict) else {}
@@ -26,7 +26,7 @@ def merge(target: Any, patch: Any) -> Any:
 
 
 def difference(before: Any, after: Any) -> Any:
-    """The merge patch that makes ``before`` into ``after`` (which must not contain null)."""
+    """Returns the merge patch that makes ``before`` into ``after`` (which must not contain null)."""
     if not isinstance(before, dict) or not isinstance(after, dict):
         return after
     patch = {key: None for key in before if key not in after}
@@ -39,7 +39,7 @@ def difference(before: Any, after: Any) -> Any:
 
 
 def json_patch(target: Obj, operations: Any) -> Obj:
-    """RFC 6902. Raises InvalidInput when it is malformed or does not fit the object."""
+    """Applies a JSON patch (RFC 6902). Raises InvalidInput when it is malformed or does not fit the object."""
     if not isinstance(operations, list) or len(operations) > JSON_PATCH_MAX_OPERATIONS:
         raise InvalidInput(
             "a JSON patch is a list of operations", hint=f"at most JSON_PATCH_MAX_OPERATIONS={JSON_PATCH_MAX_OPERATIONS}"

@@ -1,7 +1,7 @@
-"""Kubernetes quantities as exact integers: milli-cores, bytes, counts.
+"""Parses Kubernetes quantities into exact integers: milli-cores, bytes, counts.
 
-The grammar is Kubernetes' (``resource.Quantity``): a decimal number and a suffix. What would have to be rounded is refused, as
-is what nobody means, such as a fraction of a byte.
+The grammar is Kubernetes' (``resource.Quantity``): a decimal number and a suffix. What would have to be rounded is refused, as is
+what makes no sense, such as a fraction of a byte.
 """
 
 import json
@@ -12,7 +12,7 @@ from veil.errors import InvalidInput
 
 QUANTITY_MAX_CHARS = 32
 QUANTITY_MAX = 2**63 - 1
-"""The largest figure, in the unit of its kind: what the wire's integers hold."""
+"""A figure is at most this, in the unit of its kind: the wire's integers hold no more."""
 
 _DECIMAL = {"n": -9, "u": -6, "m": -3, "": 0, "k": 3, "M": 6, "G": 9, "T": 12, "P": 15, "E": 18}
 _BINARY = {f"{letter}i": 1024**power for power, letter in enumerate("KMGTPE", start=1)}
@@ -21,19 +21,19 @@ _SUFFIXES = [*_BINARY, *(suffix for suffix in _DECIMAL if suffix)]
 
 
 def parse_cpu(value: str | float) -> int:
-    """Milli-cores. Raises InvalidInput."""
+    """Returns the quantity in milli-cores. Raises InvalidInput."""
     return _whole(_parse(value) * 1000, value, "has more than three decimals: the smallest unit is 1m")
 
 
 def parse_bytes(value: str | float) -> int:
-    """Bytes. Raises InvalidInput."""
+    """Returns the quantity in bytes. Raises InvalidInput."""
     text = str(value)
     hint = f", did you mean {text[:-1]}Mi?" if text.endswith("m") else ""
     return _whole(_parse(value), value, f"is not a whole number of bytes{hint}")
 
 
 def parse_count(value: str | float) -> int:
-    """Whole things. Raises InvalidInput."""
+    """Returns the quantity as a whole number. Raises InvalidInput."""
     return _whole(_parse(value), value, "is not a whole number")
 
 
@@ -78,12 +78,12 @@ def _suggest(suffix: str) -> str:
 
 
 def format_cpu(milli: int) -> str:
-    """The shortest exact text: ``2`` or ``250m``."""
+    """Returns the shortest exact text: ``2`` or ``250m``."""
     return f"{milli}m" if milli % 1000 else str(milli // 1000)
 
 
 def format_bytes(count: int) -> str:
-    """The shortest exact text with a binary suffix: ``64Mi``, ``1536Mi``, ``1000``."""
+    """Returns the shortest exact text with a binary suffix: ``64Mi``, ``1536Mi``, ``1000``."""
     for suffix, size in reversed(_BINARY.items()):
         if count and count % size == 0:
             return f"{count // size}{suffix}"

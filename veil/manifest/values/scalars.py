@@ -1,4 +1,4 @@
-"""What plain scalars of YAML stand for.
+"""Decides what plain scalars of YAML stand for.
 
 They are read as YAML 1.2's core schema has them, so that ``no`` and ``on`` are strings and 1.10 is the number that its author
 sees. Kubernetes' tools go by YAML 1.1, in which ``no`` is false and 0755 is 493. Where a field is a number, or true or false,
@@ -24,20 +24,20 @@ WORDS = {
     for one in words.split()
     for word in (one, one.capitalize(), one.upper())
 }
-"""What is true or false in YAML 1.1 alone."""
+"""These words are true or false in YAML 1.1 alone."""
 
 _OLD_INT = re.compile(r"([-+]?)(?:0b([01]+)|0x([0-9a-fA-F]+)|0o?([0-7]+)|([0-9]+))\Z", re.ASCII)
 _OLD_FLOAT = re.compile(r"[-+]?(?:\.[0-9]+|[0-9]+(?:\.[0-9]*)?)(?:[eE][-+]?[0-9]{1,3})?\Z", re.ASCII)
 
 
 class Unquoted(str):
-    """A text that YAML 1.1 has as a number, or as true or false."""
+    """Marks a text that YAML 1.1 has as a number, or as true or false."""
 
     __slots__ = ()
 
     @property
     def meant(self) -> int | float | bool:
-        """Its value there."""
+        """Returns the value that the text has in YAML 1.1."""
         if self in WORDS:
             return WORDS[self]
         number = _old_number(self)
@@ -46,7 +46,7 @@ class Unquoted(str):
 
 
 def plain(text: str) -> Any:
-    """The value of a scalar without quotes and tag: one of JSON's types, or :class:`Unquoted`."""
+    """Returns the value of a scalar without quotes and tag: one of JSON's types, or :class:`Unquoted`."""
     if text in _NULL:
         return None
     if text in _BOOL:
@@ -62,7 +62,7 @@ def plain(text: str) -> Any:
 
 
 def _old_number(text: str) -> int | float | None:
-    """By YAML 1.1; None for what is none."""
+    """Returns the number that YAML 1.1 reads in ``text``; None if it is no number."""
     if len(text) > NUMBER_MAX_CHARS or not text[:1].isascii() or text[:1] not in "+-.0123456789":
         return None
     text = text.replace("_", "")

@@ -1,4 +1,4 @@
-"""Label and field selectors, as Kubernetes writes them, as functions of an object.
+"""Turns label and field selectors, as Kubernetes writes them, into functions of an object.
 
 Grammar: https://kubernetes.io/docs/concepts/overview/working-with-objects/labels/#label-selectors. Field selectors know
 every dotted path of strings, numbers and truth values.
@@ -23,21 +23,21 @@ _FIELD = re.compile(r"^(?P<key>[A-Za-z0-9.\[\]_/-]+)(?P<op>!=|==|=)(?P<value>.*)
 
 
 def by_labels(text: str) -> Callable[[Mapping[str, str]], bool]:
-    """Raises InvalidInput, quoting the term that is not understood."""
+    """Returns a test of labels for a label selector. Raises InvalidInput, quoting the term that is not understood."""
     _bounded(text)
     tests = [_label_term(term.strip()) for term in _terms(text)]
     return lambda labels: all(test(labels) for test in tests)
 
 
 def by_fields(text: str) -> Match:
-    """Raises InvalidInput. A field that is missing equals the empty string."""
+    """Returns a test of objects for a field selector. Raises InvalidInput. A field that is missing equals the empty string."""
     _bounded(text)
     tests = [_field_term(term) for term in text.split(",") if term]
     return lambda obj: all(test(obj) for test in tests)
 
 
 def selector(*, namespace: str = "", name: str = "", labels: str = "", fields: str = "") -> Match:
-    """Everything that a list or watch can select by; empty parts match all."""
+    """Returns one test for everything that a list or watch can select by; empty parts match all."""
     tests: list[Match] = []
     if namespace:
         tests.append(lambda obj: obj["metadata"].get("namespace") == namespace)
@@ -52,12 +52,12 @@ def selector(*, namespace: str = "", name: str = "", labels: str = "", fields: s
 
 
 def fields_of(selector: str) -> list[str]:
-    """The fields that a field selector names. Raises InvalidInput."""
+    """Returns the fields that a field selector names. Raises InvalidInput."""
     return [_field_parts(term)["key"] for term in selector.split(",") if term]
 
 
 def lasting(fields: str) -> str:
-    """Of a field selector the terms on what never changes of an object."""
+    """Returns the terms of a field selector that are about what never changes in an object."""
     return ",".join(term for term in fields.split(",") if re.match(r"metadata\.(name|namespace)[!=]", term))
 
 
@@ -67,7 +67,7 @@ def _bounded(text: str) -> None:
 
 
 def _terms(text: str) -> list[str]:
-    """Split at commas outside parentheses."""
+    """Splits at commas outside parentheses."""
     terms, depth, start = [], 0, 0
     for index, char in enumerate(text):
         depth += (char == "(") - (char == ")")
@@ -105,7 +105,7 @@ def _field_term(term: str) -> Match:
 
 
 def dig(obj: Any, path: list[str]) -> Any:
-    """What is at ``path`` in nested mappings, or None."""
+    """Returns what is at ``path`` in nested mappings, or None."""
     for part in path:
         if not isinstance(obj, Mapping):
             return None

@@ -1,4 +1,5 @@
-"""Ranges of versions, as people write them for packages: ``^1.2``, ``~1.2.3``, ``1.x``, ``>=1.2 <3``, ``1.2 - 1.9``, ``a || b``.
+"""Parses ranges of versions as people write them for packages: ``^1.2``, ``~1.2.3``, ``1.x``, ``>=1.2 <3``, ``1.2 - 1.9``, ``a ||
+b``.
 
 A pre-release is in a range only if that part of the range names one.
 """
@@ -33,7 +34,7 @@ class _Bound(NamedTuple):
 
 
 class VersionRange:
-    """Raises InvalidInput for what is not a range."""
+    """Parses a range of versions. Raises InvalidInput for what is not a range."""
 
     def __init__(self, text: str) -> None:
         self._text = text
@@ -49,7 +50,7 @@ class VersionRange:
 
 
 def version_of(tag: str) -> Version | None:
-    """The version that a tag names (``1.2.3`` or ``v1.2.3``)."""
+    """Returns the version that a tag names (``1.2.3`` or ``v1.2.3``)."""
     try:
         return Version.parse(tag.removeprefix("v"))
     except ValueError:
@@ -57,7 +58,7 @@ def version_of(tag: str) -> Version | None:
 
 
 def _bounds(choice: str, text: str) -> tuple[list[_Bound], bool]:
-    """The bounds that all have to hold, and whether one that the user wrote is a pre-release."""
+    """Returns the bounds that all have to hold, and whether one that the user wrote is a pre-release."""
     if between := _BETWEEN.fullmatch(choice):
         choice = f">={between.group(1)} <={between.group(6)}"
     terms = [_TERM.fullmatch(term) for term in _SPACE_AFTER_SIGN.sub("", choice.replace(",", " ")).split()]
@@ -83,7 +84,7 @@ def _leading_numbers(parts: list[str | None]) -> Iterator[str]:
 
 
 def _expanded(sign: str, numbers: list[int], pre: str | None) -> Iterator[_Bound]:
-    """A term as plain bounds. ``numbers`` are the one to three that were written; none for ``*``."""
+    """Returns a term as plain bounds. ``numbers`` are the one to three that were written; none for ``*``."""
     if not numbers:
         if sign in ("<", ">"):
             yield _Bound("<", Version(0, 0, 0, "0"))  # nothing is
@@ -114,7 +115,7 @@ def _version(numbers: list[int], pre: str | None) -> Version:
 
 
 def _after(numbers: list[int]) -> _Bound:
-    """Before the first version, pre-releases too, in which the last of these numbers is higher."""
+    """Returns the bound before the first version, pre-releases too, in which the last of these numbers is higher."""
     raised = [*numbers[:-1], numbers[-1] + 1]
     return _Bound("<", _version(raised, "0"))
 
