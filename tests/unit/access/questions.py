@@ -7,7 +7,7 @@ from msgspec import inspect
 
 from tests.unit.access.whole_node import SPACE, Peer, Whole, bound
 from tests.unit.node.world import HELLO
-from tests.unit.wire.test_vectors import example
+from tests.unit.wire.examples import example
 from veil.errors import VeilError
 from veil.placement.rules.ranking import shard_of
 from veil.wire.channel import Attested, HeadsQuestion, LedgerQuestion

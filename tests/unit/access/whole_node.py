@@ -17,7 +17,7 @@ from msgspec.structs import replace
 from tests.doubles.mesh.network import FakeMesh
 from tests.doubles.runtime import FakeSession
 from tests.unit.node.world import HELLO, World
-from tests.unit.wire.test_vectors import example
+from tests.unit.wire.examples import example
 from veil.access.table import Content, Party
 from veil.agent.machine.use import Used
 from veil.chain.records import Right

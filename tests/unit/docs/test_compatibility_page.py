@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.unit.surface.wire import wire
-from tests.unit.wire.test_vectors import TYPES
+from tests.unit.wire.examples import TYPES
 from veil.fhe import encoding
 from veil.store.journal.schema import MIGRATIONS
 from veil.store.schema import STORE_VERSION

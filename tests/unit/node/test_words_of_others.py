@@ -18,7 +18,7 @@ import msgspec
 from msgspec import inspect
 
 from tests.unit.agent.plan.full_template import FULL, asked
-from tests.unit.wire.test_vectors import TYPES, VECTORS, example
+from tests.unit.wire.examples import TYPES, VECTORS, example
 from veil.agent.network.firewall import Attached, rules
 from veil.agent.plan.resolvers import names_conf
 from veil.errors import InvalidInput, WireInvalid

@@ -16,7 +16,7 @@ from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FAKE_REGISTRY, FakeChain
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
-from tests.unit.wire.test_vectors import example
+from tests.unit.wire.examples import example
 from veil.ceremony.dealing import Dealt
 from veil.chain.events.logs import STATUSES
 from veil.chain.governance.deploy import Deployment

@@ -18,7 +18,7 @@ from tests.unit.node.placed import FakePlaced, binding
 from tests.unit.node.world import HELLO, OPERATOR, World
 from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
-from tests.unit.wire.test_vectors import example
+from tests.unit.wire.examples import example
 from veil.cli.output import without_notes
 from veil.client.blocking import BlockingClient, unix_config
 from veil.client.kinds import CORE_NAMESPACES, CORE_NODES, NODES, RESOURCES, Resource

@@ -1,7 +1,7 @@
 """What a node finds again after an update: the journal's steps, running containers, records of what was started, the registry's
 storage, and the description of a key epoch's levels.
 
-Messages that are stored are in tests/unit/wire/vectors.json; a whole cluster is opened again by `make test-upgrade`.
+Messages that are stored are in tests/unit/wire/vectors/; a whole cluster is opened again by `make test-upgrade`.
 """
 
 import hashlib

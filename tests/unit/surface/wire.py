@@ -1,6 +1,6 @@
 """What nodes of several versions say to each other: names of protocols, and the bytes of the mesh's own messages.
 
-The messages of ``veil.wire`` are held by tests/unit/wire/vectors.json.
+The messages of ``veil.wire`` are held by tests/unit/wire/vectors/.
 """
 
 import re
@@ -10,7 +10,7 @@ from pathlib import Path
 from msgspec import inspect
 
 from tests.unit.surface.entries import Entries, Name
-from tests.unit.wire.test_vectors import example
+from tests.unit.wire.examples import example
 from veil.mesh import messages
 from veil.wire.codec import Message, encode
 

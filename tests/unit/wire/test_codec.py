@@ -19,7 +19,7 @@ from veil.wire.placement.rounds import Accept, Commit
 from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.steering import Steering
 
-FILES = [json.loads(path.read_text()) for path in Path(__file__).parent.glob("vectors*.json")]
+FILES = [json.loads(path.read_text()) for path in Path(__file__).parent.glob("vectors/*.json")]
 VECTORS = {tag: vector for file in FILES for tag, vector in file["messages"].items()}
 COMMIT = Commit(round=b"r" * 16, telemetry=b"t" * 32)
 INFO = NodeInfo(peer=b"p" * 32, sequence=5, name="node-a", addresses=("/ip4/1.2.3.4/tcp/1",), labels={"a": "b", "bb": "c"})

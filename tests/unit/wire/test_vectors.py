@@ -1,15 +1,13 @@
 """The bytes of every message, fixed: what one version writes, every other one must read.
 
-``vectors.json`` and its like have one example of each message type, by tag: its fields (bytes in hexadecimal) and its encoding.
+The files of ``vectors/`` have one example of each message type, by tag: its fields (bytes in hexadecimal) and its encoding.
 A new type needs one: run this file as a program, which adds what is missing and changes nothing that is there. What it adds
 goes into a file for the type's module, so that two people who add types do not change one file. A vector that fails means that
 the type's bytes have changed: give it a new tag.
 """
 
 import hashlib
-import importlib
 import json
-import pkgutil
 from ipaddress import IPv4Network
 from itertools import count
 from pathlib import Path
@@ -19,7 +17,7 @@ import pytest
 from eth_hash.auto import keccak
 from msgspec import NODEFAULT, inspect
 
-import veil.wire
+from tests.unit.wire.examples import FILES, FOLDER, TYPES, VECTORS, example
 from veil.errors import WireInvalid
 from veil.identity import Identity, cluster_id
 from veil.types import Address, ClusterId, Digest, ObjectId, Secret
@@ -30,34 +28,9 @@ from veil.wire.objects import demand_id, object_id
 from veil.wire.placement.rounds import Commit, Leaf, transcript_root
 from veil.wire.signed import Signed, sign
 
-FOLDER = Path(__file__).parent
-FILES = {path: json.loads(path.read_text()) for path in sorted(FOLDER.glob("vectors*.json"))}
-VECTORS: dict[str, Any] = {
-    part: {name: value for file in FILES.values() for name, value in file.get(part, {}).items()}
-    for part in ("messages", "derived")
-}
 IDENTITY = Identity(Secret(bytes(range(32))))
 CLUSTER = ClusterId(bytes(range(32, 64)))
 OPERATOR = Address("0x" + "Ab" * 20)
-
-
-def message_types() -> dict[str, type[Message]]:
-    """Every message of veil.wire by its tag."""
-    for module in pkgutil.walk_packages(veil.wire.__path__, "veil.wire."):
-        importlib.import_module(module.name)
-    found: dict[str, type[Message]] = {}
-    waiting = [Message]
-    while waiting:
-        kind = waiting.pop()
-        waiting += kind.__subclasses__()
-        if kind.__struct_config__.tag is not None and kind.__module__.startswith("veil.wire."):
-            tag = str(kind.__struct_config__.tag)
-            assert tag not in found, f"{kind.__name__} and {found.get(tag)} have one tag"
-            found[tag] = kind
-    return found
-
-
-TYPES = message_types()
 
 
 def from_json(kind: inspect.Type, value: Any) -> Any:
@@ -97,40 +70,6 @@ def to_json(value: Any) -> Any:
     if isinstance(value, IPv4Network):
         return str(value)
     return {key: to_json(one) for key, one in value.items()} if isinstance(value, dict) else value
-
-
-def example(kind: inspect.Type, numbers: Any) -> Any:
-    """A value that fits ``kind`` and has no two parts alike, as far as the type allows."""
-    number = next(numbers)
-    match kind:
-        case inspect.Metadata(type=inner):
-            return example(inner, numbers)
-        case inspect.StructType(cls=cls, fields=fields):
-            return cls(**{field.name: example(field.type, numbers) for field in fields if field.name != "unknown"})
-        case inspect.BytesType(min_length=least, max_length=most):
-            return (hashlib.sha512(bytes([number % 256])).digest() * 2)[: least or min(most or 40, 40)]
-        case inspect.StrType():
-            return f"text-{number}"
-        case inspect.LiteralType(values=values):
-            return values[number % len(values)]
-        case inspect.BoolType():
-            return True
-        case inspect.IntType(ge=least, le=most, lt=under):
-            largest = min(bound for bound in (most, under - 1 if under is not None else None, 2**40) if bound is not None)
-            return max(least or 0, min(largest, number * 7 + (1000 if largest > 10_000 else 0)))
-        case inspect.VarTupleType(item_type=item):
-            return tuple(example(item, numbers) for _ in range(2))
-        case inspect.TupleType(item_types=items):
-            return tuple(example(item, numbers) for item in items)
-        case inspect.DictType(value_type=inner):
-            return {f"key-{next(numbers)}": example(inner, numbers) for _ in range(2)}
-        case inspect.UnionType(types=types):
-            return example(next(t for t in types if not isinstance(t, inspect.NoneType)), numbers)
-        case inspect.CustomType(cls=cls) if cls is IPv4Network:
-            return IPv4Network((number << 8, 24))
-        case inspect.AnyType():
-            return {"nested": [number, "text", None, True, 1.5]}
-    raise AssertionError(f"no example for {kind}")
 
 
 def test_every_message_has_a_vector() -> None:
@@ -255,12 +194,12 @@ def main() -> None:
         if tag not in VECTORS["messages"]:
             message = example(inspect.type_info(kind), count(1))
             assert decode(encode(message), kind) == message
-            path = FOLDER / f"vectors-{kind.__module__.rpartition('.')[2]}.json"
+            path = FOLDER / f"{kind.__module__.rpartition('.')[2]}.json"
             file = FILES.setdefault(path, {}).setdefault("messages", {})
             file[tag] = {"fields": to_json(message), "bytes": encode(message).hex()}
     for name, value in derived().items():
         if name not in VECTORS["derived"]:
-            FILES[FOLDER / "vectors.json"]["derived"][name] = value
+            FILES[FOLDER / "base.json"]["derived"][name] = value
     for path, content in FILES.items():
         path.write_text(json.dumps(content, indent=1, sort_keys=True, ensure_ascii=False) + "\n")
 

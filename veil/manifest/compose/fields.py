@@ -47,7 +47,7 @@ def _env_file(draft: ServiceDraft, value: Any) -> None:
 
 
 def _restart(draft: ServiceDraft, value: Any) -> None:
-    """What ends is started again, as by ``always``."""
+    """Remarks on other policies than ``always``: a container that ends is always started again."""
     if text(value).partition(":")[0] in ("no", "false", "on-failure") and draft.name not in map(dns_name, draft.project.awaited):
         draft.remarks.append("restart: it is started again whenever it ends; make a Job of it if it is to run once")
 

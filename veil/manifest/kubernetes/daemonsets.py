@@ -33,7 +33,7 @@ def holds(workload: Obj) -> bool:
 
 
 def workload_of(daemonset: Obj) -> Obj:
-    """The Workload that a DaemonSet stands for. Its replicas are counted, by :mod:`veil.node.records.replica_counts`."""
+    """Returns the Workload that a DaemonSet stands for. Its replicas are counted, by :mod:`veil.node.records.replica_counts`."""
 
     def change(spec: Obj) -> None:
         strategy = spec.pop("updateStrategy", {})
