@@ -1,8 +1,8 @@
 """Server-side apply gives each field of an object to the manager that applied it.
 
 Maps are granular, and so are lists whose items have a key, such as containers and their variables; every other list is one field.
-Whoever changes an applied field by other means owns it from then on, and the next apply of another value is a conflict. `veil
-apply` undoes such changes, as `kubectl apply` does without --server-side.
+A manager that changes an applied field by other means owns it from then on, and the next apply of another value is a conflict.
+`veil apply` undoes such changes, as `kubectl apply` does without --server-side.
 https://kubernetes.io/docs/reference/using-api/server-side-apply/
 """
 

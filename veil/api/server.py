@@ -51,7 +51,7 @@ class ApiServer:
         self._runners: list[web.AppRunner] = []
         self._ports: list[WebPort] = []
         self._sockets: dict[Path, web.AppRunner | None] = {}
-        """None while somebody begins to listen there."""
+        """None while a listener is being opened there."""
         self._measuring: asyncio.Task[None] | None = None
 
     async def listen_tls(self, host: str, port: int, context: ssl.SSLContext, token: Secret) -> int:

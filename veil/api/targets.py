@@ -18,7 +18,7 @@ AUDITS = ("audit", "transcript")
 """Subresources of what can be audited: the report, and what this node keeps."""
 
 SPOKEN = ("exec", "attach", "portforward", "restart")
-"""Subresources of what runs: whoever may do one of these may do them all."""
+"""Subresources of what runs: a caller that may do one of these may do them all."""
 
 EVICTION = "eviction"
 """Of pods. `kubectl drain` asks for it where it is listed. Elsewhere it deletes pods, which begin anew on the same node."""

@@ -1,7 +1,7 @@
 """The registry says which images this node may run, and the mesh keeps the list of them.
 
 The registry has a Merkle root over the manifests that are allowed, and the digest of their list. The list is fetched by that
-digest from whoever has it, kept here for others, and counts only if the root over it is the registry's. Until it is here,
+digest from any member that has it, kept here for others, and counts only if the root over it is the registry's. Until it is here,
 nothing that is restricted starts. Beside it the registry may say for single names which manifest they stand for.
 """
 

@@ -1,8 +1,8 @@
 """A node's own people can rid it of what it runs: all of it moves to other nodes, or one replica ends.
 
-A cordoned node is emptied one replica after the other, for as long as somebody asks for it, and any node outside its hours.
+A cordoned node is emptied one replica after the other, for as long as a user asks for it, and any node outside its hours.
 Placement does the moving: a replica runs on here until another node is ready to take it over. This decides whose turn it is. A
-drain is not a state of the node: whoever stops asking leaves it cordoned, with what has moved gone and the rest as it was.
+drain is not a state of the node: a user who stops asking leaves it cordoned, with what has moved gone and the rest as it was.
 """
 
 from collections.abc import Callable

@@ -117,7 +117,7 @@ class _Carried:
             await session.close()
 
     def _end(self) -> None:
-        """Whoever waits to give something goes on."""
+        """A task that waits to give something goes on."""
         self._is_over = True
         while not self._given.empty():
             self._given.get_nowait()

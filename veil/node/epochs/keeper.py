@@ -82,7 +82,7 @@ class EpochKeeper:
         """Returns the active epoch while this member of its committee has nothing to check decisions with, until the next one;
         else 0.
 
-        An evaluator that is away for a while is no reason: somebody may have ended it.
+        An evaluator that is away for a while is no reason: another process may have ended it.
         """
         parts = self.parts
         return parts.key_epoch.epoch if parts is not None and self.fhe.reason in FOR_GOOD else 0

@@ -2,7 +2,7 @@
 
 A member journals each round before it releases its part of a decision, and that journal is all that keeps it from releasing
 two parts for one round. A member that lost its journal still has its key, so it could open its sealed share again as if
-nothing had been released. Only somebody else's memory tells a lost journal from a new member: the chain's. So a journal has a
+nothing had been released. Only a memory outside the node tells a lost journal from a new member: the chain's. So a journal has a
 random id, and before a share is used, the node's own entry in the registry must name that id for the epoch. The first journal
 to be named keeps the share; any later one abstains until the epoch is retired, and hands the name on unchanged.
 

@@ -20,7 +20,7 @@ AT_ONCE = 2
 """Each reads a commit, in a process that may take much memory."""
 
 PREVIEW_MAX_S = 120.0
-"""Whatever the source's own timeout is: others wait for the place, and whoever asked has gone by then."""
+"""Whatever the source's own timeout is: others wait for the place, and the client has gone by then."""
 
 
 class Previews:

@@ -72,7 +72,7 @@ class Auditing:
     async def audit(self, name: str, *, ask_contract: bool = False) -> Obj:
         """Returns the report on the Placement ``name``. Raises NotFound, InvalidInput.
 
-        ``ask_contract``: have it verify the leaf, which tells the RPC endpoint what somebody here cares about.
+        ``ask_contract``: have it verify the leaf, which tells the RPC endpoint what a user here cares about.
         """
         row, batch, index, gaps = await self._leaf_of(name)
         evidence = await self._evidence(row, batch, index, gaps, ask_contract=ask_contract)
@@ -152,7 +152,7 @@ class Auditing:
             return None
 
     async def _told(self, row: LogRow, leaf: Digest, gaps: dict[str, str]) -> dict[str, Any]:
-        """Leaf and coordinator's transcript: from here, else from the appender's nodes, else from whoever is alive."""
+        """Leaf and coordinator's transcript: from here, else from the appender's nodes, else from any living member."""
         answers = [(self._local.peer, self._own_answer(leaf, gaps))]
         appenders = {node.peer for node in self._local.view.nodes() if node.confirmed_operator == row.sender}
         alive = [member.peer for member in self._mesh.members() if member.state is PeerState.ALIVE]

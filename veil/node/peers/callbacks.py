@@ -63,7 +63,7 @@ class Calling:
         member.mesh.serve(WANTED, self._on_wanted)
         member.mesh.serve(MEETING, self._on_meeting)
 
-    # whoever seeks
+    # the node that seeks
 
     async def call(self, peer: PeerId) -> ServiceAddress | None:
         """Returns where to meet ``peer``, which waits there by now; None for nowhere."""
@@ -110,7 +110,7 @@ class Calling:
             log.debug("%s does not answer %s: %s", peer_id_text(peer)[-8:], protocol, error.message)
             return ()
 
-    # whoever waits
+    # the node that waits
 
     async def _on_wanted(self, sender: PeerId, payload: bytes) -> bytes:
         """At the first place that this node reaches."""

@@ -28,7 +28,7 @@ ASK_DEADLINE_S = 5.0
 CONNECT_S = 3.0
 
 PATIENCE_S = 1.0
-"""What is known goes on to programs after it, whoever has not answered yet."""
+"""What is known goes on to programs after it, even if some nodes have not answered yet."""
 
 
 async def answers(host: str, port: int) -> bool:

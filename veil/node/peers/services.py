@@ -1,8 +1,8 @@
 """The node asks home nodes where its Instances find the others of their namespaces, and tells the process that carries their
 connections.
 
-Home nodes know already which replicas are ready, and on which nodes: winners renew there. Whoever runs an Instance of a namespace
-may ask, and is given a ticket with the answer. What was heard last holds while nobody answers.
+Home nodes know already which replicas are ready, and on which nodes: winners renew there. A node that runs an Instance of a
+namespace may ask, and is given a ticket with the answer. What was heard last holds while nobody answers.
 """
 
 import asyncio
@@ -54,7 +54,7 @@ log = logging.getLogger(__name__)
 
 SERVICES = "services/2"
 NOTHING = padded(ServicesAnswer(services=None, policies=None, ticket=None))
-"""To whoever runs nothing of the namespace, or knows it all."""
+"""The answer to a node that runs nothing of the namespace, or knows it all."""
 
 PERIOD_S = 5.0
 """As often as winners tell home nodes."""

@@ -1,7 +1,7 @@
 """Veil gets and renews certificates for the names of Ingresses with an issuer.
 
 Each becomes the Secret that its Ingress names. So all home nodes have it, sealed as every Secret is, and serve it as they serve
-one that somebody wrote. Of the home nodes that the namespace's owner operates, the first that is alive asks. Whichever of them
+one that a user wrote. Of the home nodes that the namespace's owner operates, the first that is alive asks. Whichever of them
 the issuer meets can prove the names: the account is a Secret as well.
 """
 

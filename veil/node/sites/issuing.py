@@ -1,8 +1,8 @@
 """``python -m veil.node.sites.issuing`` gets one certificate from a server that speaks ACME, by an Order on standard input.
 
 It is a process of its own: what it loads is needed some minutes in a year, and it can be ended while it waits for the server. The
-server proves the names by asking for them at port 80 (http-01). Whoever serves the sites answers that by the thumbprint of the
-account's key, so nothing has to be brought there first. Source: RFC 8555, 8.1 and 8.3.
+server proves the names by asking for them at port 80 (http-01). Any node that serves the sites answers that by the thumbprint of
+the account's key, so nothing has to be brought there first. Source: RFC 8555, 8.1 and 8.3.
 """
 
 import asyncio
@@ -108,7 +108,7 @@ def main() -> None:
     order = msgspec.json.decode(sys.stdin.buffer.read(), type=Order)
     try:
         issued = _certificate(order) if order.names else _new_account()
-    except Exception as error:  # noqa: BLE001 - of a server and two libraries: said to whoever asked
+    except Exception as error:  # noqa: BLE001 - of a server and two libraries: said to the parent
         issued = Issued(refused=_why(error)[:1000])
     sys.stdout.buffer.write(msgspec.json.encode(issued))
 

@@ -118,7 +118,7 @@ def claims(spec: Obj) -> list[str]:
 
 
 def _is_sound(ingress: Obj) -> bool:
-    """Whoever may write in the namespace can do so with other programs than Veil, and haproxy reads what is in it."""
+    """Writers of the namespace can use other programs than Veil, and haproxy reads what is in it."""
     return conforms(ingress["spec"], schema("Ingress")["properties"]["spec"]) and not any(broken(ingress))
 
 
