@@ -12,6 +12,7 @@ from veil.agent.agent import Agent
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.containerd.driver import Confinement
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 from veil.store.journal import Journal
@@ -105,8 +106,10 @@ class Machine:
             snapshotter=self.private.snapshotter,
             runc_root=self.private.runc_root if namespace == "bench" else None,
             cgroup_parent=self.private.cgroup_parent,
-            user_namespaces=True,
-            classes=offered_classes([(GVISOR, str(found))] if (found := runsc()) else (), "", self.directory / "launchers"),
+            confinement=Confinement(
+                user_namespaces=True,
+                classes=offered_classes([(GVISOR, str(found))] if (found := runsc()) else (), "", self.directory / "launchers"),
+            ),
         )
 
     def _heard(self, key: ReplicaKey, status: InstanceStatus) -> None:

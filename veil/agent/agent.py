@@ -12,9 +12,9 @@ from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 from typing import Protocol
 
-from veil.agent.assignments import Assigned
+from veil.agent.assignments import Assignments
 from veil.agent.containers import Containers
-from veil.agent.executor import Executor, RestartTable
+from veil.agent.executor import AgentParts, Executor, RestartTable
 from veil.agent.grace import Grace
 from veil.agent.logs.container_logs import Logs
 from veil.agent.logs.redaction import FigureFilter
@@ -30,7 +30,7 @@ from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.agent.plans import Plans
 from veil.agent.probing.after_start import AfterStart
 from veil.agent.probing.probe_calls import ProbeCalls
-from veil.agent.probing.prober import Probing
+from veil.agent.probing.prober import ContainerProber
 from veil.agent.reconciler import InstanceReconciler
 from veil.agent.restarts import RestartRequests
 from veil.agent.sessions import InstanceSessions
@@ -93,18 +93,20 @@ class Agent:
         self._networks = networks
         self._logs = Logs(log_dir, clock)
         self._volumes = volumes or Volumes(log_dir.with_name("volumes"))
-        self._assigned = Assigned(on_status)
+        self._assignments = Assignments(on_status)
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue("agent", self._look, random=random or SystemRandom())
         self._images = ImagePulls(runtime, clock, self._queue.add, image_policy or EveryImage())
         self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed)
         self._containers = Containers(runtime, node)
-        asks = ProbeCalls(runtime, self._address_of)
-        self._probing = Probing(asks, AfterStart(runtime, asks, journal.restarts), clock, self._queue.add)
+        caller = ProbeCalls(runtime, self._address_of)
+        self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
         plans = Plans(node, self._logs.paths, self._volumes, networks, classes)
         self._troubles = Troubles(clock)
-        consent, anew = consent or Consent(), RestartRequests()
-        self.standing = InstanceWarnings(self._assigned, plans, consent=consent, volumes=self._volumes, networks=networks)
-        self.sessions = InstanceSessions(runtime, self._assigned, logs=self._logs, anew=anew, wake=self._queue.add)
+        consent, restart_requests = consent or Consent(), RestartRequests()
+        self.standing = InstanceWarnings(self._assignments, plans, consent=consent, volumes=self._volumes, networks=networks)
+        self.sessions = InstanceSessions(
+            runtime, self._assignments, logs=self._logs, restart_requests=restart_requests, wake=self._queue.add
+        )
         self._evictions = Evictions(
             runtime,
             clock,
@@ -114,35 +116,26 @@ class Agent:
             free=self._image_gc.collect,
             wake=self._queue.add,
         )
-        self._acting = Executor(
-            runtime,
-            clock,
+        parts = AgentParts(
+            clock=clock,
             containers=self._containers,
             images=self._images,
             logs=self._logs,
             volumes=self._volumes,
             networks=networks,
-            gpus=gpus or Gpus(runtime),
-            consent=consent,
             restarts=journal.restarts,
             troubles=self._troubles,
         )
-        self._tending = InstanceReconciler(
-            clock,
-            self._assigned,
+        self._executor = Executor(runtime, parts, gpus=gpus or Gpus(runtime), consent=consent)
+        self._reconciler = InstanceReconciler(
+            parts,
+            self._assignments,
             on_gone=on_gone,
-            acting=self._acting,
-            anew=anew,
-            containers=self._containers,
+            executor=self._executor,
+            restart_requests=restart_requests,
             evictions=self._evictions,
-            images=self._images,
-            logs=self._logs,
-            networks=networks,
             plans=plans,
-            probing=self._probing,
-            restarts=journal.restarts,
-            troubles=self._troubles,
-            volumes=self._volumes,
+            prober=self._prober,
         )
         self._tasks: list[asyncio.Task[None]] = []
         self.figures = FigureFilter()
@@ -166,7 +159,7 @@ class Agent:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
         await self._queue.close()
-        await self._probing.close()
+        await self._prober.close()
         await self._images.close()
 
     def set_desired(
@@ -179,12 +172,12 @@ class Agent:
         """
         self._containers.allow(grace or Grace())
         self.figures.learn(one.resources for one in desired.values())
-        is_first = not self._assigned.is_known
-        changed = self._assigned.assign(desired, ended)
+        is_first = not self._assignments.is_known
+        changed = self._assignments.assign(desired, ended)
         if is_first:
             changed |= self._containers.keys()
             self._queue.add(None)  # to find what was left of those that are not wanted
-        for key in sorted(changed | self._assigned.ended):
+        for key in sorted(changed | self._assignments.ended):
             self._queue.add(key)
 
     @property
@@ -203,11 +196,11 @@ class Agent:
 
     def statuses(self) -> dict[ReplicaKey, InstanceStatus]:
         """What was last said of each Instance that is here."""
-        return dict(self._assigned.statuses)
+        return dict(self._assignments.statuses)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Reason and words of each Instance that does not simply run: for those who may read its logs."""
-        return self._assigned.words()
+        return self._assignments.words()
 
     def _address_of(self, id: str) -> str:
         """Of a container that is there: the one at which others reach it, if any do."""
@@ -219,7 +212,7 @@ class Agent:
     def _wanted_images(self) -> list[str]:
         """Of an Instance that was evicted, not until it begins anew: they may be what there was no room for."""
         found = []
-        for desired in [desired for key, desired in self._assigned.all().items() if not self._evictions.rests(key)]:
+        for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.rests(key)]:
             for kind in ("containers", "initContainers"):
                 listed = desired.spec.get(kind)
                 found += [str(one.get("image")) for one in listed if isinstance(one, Mapping)] if isinstance(listed, list) else []
@@ -230,18 +223,18 @@ class Agent:
         try:
             if key is None:
                 return await self._resync()
-            if not self._assigned.is_known:
+            if not self._assignments.is_known:
                 return None
-            desired = self._assigned.get(key)
+            desired = self._assignments.get(key)
             if desired is not None:
-                return await self._tending.run(desired)
-            await self._tending.remove(key)
+                return await self._reconciler.run(desired)
+            await self._reconciler.remove(key)
             return None
         except (RuntimeUnavailable, DeadlineExceeded) as error:
             if key is None:
                 raise
-            if key in self._assigned:
-                self._assigned.publish(key, runtime_unavailable(self._assigned.statuses.get(key), self._clock.now_s()))
+            if key in self._assignments:
+                self._assignments.publish(key, runtime_unavailable(self._assignments.statuses.get(key), self._clock.now_s()))
             if isinstance(error, DeadlineExceeded):
                 raise
             self._queue.add_after(None, EVENTS_RETRY_S)  # one key asks until the runtime answers, then all are looked at
@@ -252,10 +245,10 @@ class Agent:
         for key in await self._images.loaded():
             self._troubles.forget(key)
         on_disk = await asyncio.to_thread(self._on_disk)
-        known = self._containers.keys() | self._assigned.all().keys() | self._assigned.statuses.keys()
+        known = self._containers.keys() | self._assignments.all().keys() | self._assignments.statuses.keys()
         for key in known:
             self._queue.add(key)
-        if self._assigned.is_known:
+        if self._assignments.is_known:
             await self._sweep(on_disk - {key.text for key in known})
         return RESYNC_S
 
@@ -266,8 +259,8 @@ class Agent:
     async def _sweep(self, left: set[str]) -> None:
         """Remove the files of Instances that are not here any more: an agent was killed between their containers and these."""
         for instance in left:
-            if instance not in {key.text for key in self._containers.keys() | self._assigned.all().keys()}:  # by now
-                await self._tending.remove_files(instance)
+            if instance not in {key.text for key in self._containers.keys() | self._assignments.all().keys()}:  # by now
+                await self._reconciler.remove_files(instance)
 
     async def _hear(self) -> None:
         """Events only say where to look; after a gap everything is looked at. Who starts things here knows of it already."""

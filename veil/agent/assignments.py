@@ -10,7 +10,7 @@ from veil.types import ReplicaKey
 from veil.wire.placement.rounds import InstanceStatus
 
 
-class Assigned:
+class Assignments:
     """``on_status`` hears every change of an Instance's status."""
 
     def __init__(self, on_status: Callable[[ReplicaKey, InstanceStatus], None]) -> None:

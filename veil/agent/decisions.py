@@ -5,7 +5,7 @@ repeated: after a crash between two of them the next agent sees what is there an
 """
 
 from collections.abc import Collection, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from enum import StrEnum
 
 from veil.agent.backoff import History, Trouble, due_s
@@ -55,20 +55,21 @@ class Decision:
     wake_s: float | None = None
 
 
-def decide(
-    plan: InstancePlan,
-    actual: Collection[Container],
-    *,
-    histories: Mapping[str, History],
-    troubles: Mapping[str, Trouble],
-    healths: Mapping[str, ContainerHealth],
-    now_s: float,
-    began_s: float = 0.0,
-) -> Decision:
-    """The next actions. The mappings go by container name.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Observation:
+    """What the agent knows of an Instance at one moment, besides its containers. The mappings go by container name."""
 
-    ``began_s``: since when its time counts, where it has a deadline.
-    """
+    now_s: float
+    histories: Mapping[str, History] = field(default_factory=dict)
+    troubles: Mapping[str, Trouble] = field(default_factory=dict)
+    healths: Mapping[str, ContainerHealth] = field(default_factory=dict)
+    began_s: float = 0.0
+    """Since when its time counts, where it has a deadline."""
+
+
+def decide(plan: InstancePlan, actual: Collection[Container], seen: Observation) -> Decision:
+    """Returns the next actions, and when to look again."""
+    histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
     there = {container.id: container for container in actual}
     sidecars_last = (*(one for one in plan.everything if not one.sidecar), *reversed(plan.sidecars))
     if is_late(plan, there, histories, healths, began_s=began_s, now_s=now_s):
@@ -85,7 +86,7 @@ def decide(
         if is_held and not is_running(there.get(planned.spec.id)):
             continue
         is_held = is_held or (is_running(there.get(planned.spec.id)) and not healths.get(planned.name, ContainerHealth()).begun)
-        trouble = troubles.get(planned.name)
+        trouble = seen.troubles.get(planned.name)
         if trouble is not None and trouble.holds(now_s):
             wakes.append(trouble.until_s)
             continue
@@ -104,7 +105,7 @@ def before_start(plan: InstancePlan, actual: Collection[Container], now_s: float
     """The same for an Instance that must not run yet: all but the start. What has run was another binding's, and goes."""
     ready = [container for container in actual if container.state is ContainerState.CREATED]
     old = [_remove(container) for container in actual if container not in ready]
-    first = decide(plan, ready, histories={}, troubles={}, healths={}, now_s=now_s)
+    first = decide(plan, ready, Observation(now_s=now_s))
     return Decision(actions=(*old, *(action for action in first.actions if action.verb is not Verb.START)))
 
 
@@ -230,19 +231,19 @@ def _container(
     if container is None and not history.started:
         return [_do(Verb.CREATE, planned), _do(Verb.START, planned)]
     ignored = verdict_on(plan, planned, container) is Says.IGNORE
-    return _restart(planned, container, history, now_s, anew=ignored or plan.policy is RestartPolicy.NEVER, ignored=ignored)
+    return _restart(planned, container, history, now_s, fresh=ignored or plan.policy is RestartPolicy.NEVER, ignored=ignored)
 
 
 def _restart(
-    planned: Planned, container: Container | None, history: History, now_s: float, *, anew: bool, ignored: bool
+    planned: Planned, container: Container | None, history: History, now_s: float, *, fresh: bool, ignored: bool
 ) -> list[Action] | float:
-    """``anew``: not with what the last try left in the container's own files. ``ignored``: that one does not count."""
+    """``fresh``: not with what the last try left in the container's own files. ``ignored``: that one does not count."""
     ended_s = container.finished_s if container is not None else 0.0
     due = due_s(history, ended_s=ended_s, now_s=now_s)
     if due > now_s:
         return due
     restart = Action(verb=Verb.RESTART, id=planned.spec.id, container=planned.name, ended_s=ended_s)
-    if container is not None and container.state is ContainerState.EXITED and not anew:
+    if container is not None and container.state is ContainerState.EXITED and not fresh:
         return [restart]
     lost = [replace(_remove(container), container=planned.name, gives_back=ignored)] if container is not None else []
     return [*lost, _do(Verb.CREATE, planned), restart]

@@ -6,7 +6,7 @@ goes on.
 
 import asyncio
 import logging
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import Protocol
 
@@ -16,7 +16,7 @@ from veil.agent.decisions import Action, Decision, Verb, before_start
 from veil.agent.logs.container_logs import Logs
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.gpus import Gpus
-from veil.agent.machine.image_pulls import ImagePulls, ImageRequest, ImageState, wanted
+from veil.agent.machine.image_pulls import ImagePulls, ImageRequest, ImageState, image_request
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan import addresses
 from veil.agent.plan.addresses import LOOPBACK, Addresses
@@ -65,35 +65,35 @@ class RestartTable(Protocol):
     def forget(self, instance: str) -> None: ...
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgentParts:
+    """The parts of an agent that its executor and its reconciler both work with."""
+
+    clock: Clock
+    containers: Containers
+    images: ImagePulls
+    logs: Logs
+    volumes: Volumes
+    networks: Networks | RuntimeNetworks | None
+    restarts: RestartTable
+    troubles: Troubles
+
+
 class Executor:
     """Carries decisions out for one agent."""
 
-    def __init__(
-        self,
-        runtime: Runtime,
-        clock: Clock,
-        *,
-        containers: Containers,
-        images: ImagePulls,
-        logs: Logs,
-        volumes: Volumes,
-        networks: Networks | RuntimeNetworks | None,
-        gpus: Gpus,
-        consent: Consent,
-        restarts: RestartTable,
-        troubles: Troubles,
-    ) -> None:
+    def __init__(self, runtime: Runtime, parts: AgentParts, *, gpus: Gpus, consent: Consent) -> None:
         self._runtime = runtime
-        self._clock = clock
-        self._containers = containers
-        self._images = images
-        self._logs = logs
-        self._volumes = volumes
-        self._networks = networks
+        self._clock = parts.clock
+        self._containers = parts.containers
+        self._images = parts.images
+        self._logs = parts.logs
+        self._volumes = parts.volumes
+        self._networks = parts.networks
+        self._restarts = parts.restarts
+        self._troubles = parts.troubles
         self._gpus = gpus
         self._consent = consent
-        self._restarts = restarts
-        self._troubles = troubles
         self._starts = asyncio.Semaphore(STARTS_AT_ONCE)
 
     async def carry_out(self, key: ReplicaKey, plan: InstancePlan, decision: Decision) -> bool:
@@ -131,7 +131,7 @@ class Executor:
         reference = parse_reference(planned.spec.image)
         login = plan.logins.find(reference.registry, reference.repository)
         made_before = self.history(key, planned.name).started
-        return wanted(planned.spec.image, login, planned.pull, key, made_before=made_before, own=plan.own)
+        return image_request(planned.spec.image, login, planned.pull, key, made_before=made_before, own=plan.own)
 
     async def _act(self, key: ReplicaKey, plan: InstancePlan, action: Action) -> bool:
         if action.verb is Verb.REMOVE:
@@ -146,13 +146,13 @@ class Executor:
         (planned,) = [planned for planned in plan.everything if planned.name == action.container]
         if not await self._is_prepared(key, plan, planned.name):
             return False
-        if addresses.asks(planned.spec):
+        if addresses.has_marks(planned.spec):
             try:
-                planned = replace(planned, spec=addresses.told(planned.spec, await self._addresses(plan)))
+                planned = replace(planned, spec=addresses.filled_in(planned.spec, await self._addresses(plan)))
             except ContainerFailed as error:
                 self._troubles.refused(key, planned.name, NETWORK_UNAVAILABLE, error)
                 return False
-            if action.verb is not Verb.CREATE and await self._was_told_others(planned.spec):
+            if action.verb is not Verb.CREATE and await self._has_other_addresses(planned.spec):
                 await self._containers.remove(key, action.id, grace_s=0)
                 return True  # and it is made anew at the next look
         image = self._image(key, plan, planned)
@@ -197,7 +197,7 @@ class Executor:
         machines = await asyncio.to_thread(lambda: own_address(ROUTES.read_text()))
         return Addresses(machines, machines)
 
-    async def _was_told_others(self, spec: ContainerSpec) -> bool:
+    async def _has_other_addresses(self, spec: ContainerSpec) -> bool:
         """Whether the container was made with other addresses than it is to have now."""
         made = await self._runtime.state(spec.id)
         return made.labels.get(addresses.LABEL) != spec.labels[addresses.LABEL]
@@ -279,7 +279,7 @@ class Executor:
             self._restarts.put(key.text, WHOLE, row)
         return row.last_s
 
-    def begin_anew(self, key: ReplicaKey, plan: InstancePlan) -> None:
+    def forget_runs(self, key: ReplicaKey, plan: InstancePlan) -> None:
         """Forget what has run of it. Where tries are counted this was one, unless its podFailurePolicy says otherwise."""
         tried = 0 if forgives_nodes(plan.failure_rules) else 1
         counts = {planned.name: self.history(key, planned.name).count + tried for planned in plan.everything}

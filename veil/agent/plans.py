@@ -3,7 +3,7 @@
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.plan.spec import InstancePlan, LogPaths, plan_instance
+from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
 from veil.agent.volumes.directories import Volumes
 from veil.types import ReplicaKey
 
@@ -42,8 +42,7 @@ class Plans:
 
     def _make(self, desired: DesiredInstance) -> InstancePlan:
         instance = desired.key.text
-        return plan_instance(
-            desired,
+        surroundings = Surroundings(
             node=self._node,
             log_paths=self._log_paths,
             volumes_home=self._volumes.home(instance),
@@ -53,3 +52,4 @@ class Plans:
             classes=self._classes,
             nfs=self._volumes.nfs.find,
         )
+        return plan_instance(desired, surroundings)

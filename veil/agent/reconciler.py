@@ -5,24 +5,17 @@ Each method may be called again at any time, also by another agent after a crash
 
 import asyncio
 import logging
-from collections.abc import Callable, Mapping
-from typing import TypedDict
+from collections.abc import Callable
 
-from veil.agent.assignments import Assigned
-from veil.agent.backoff import History, Trouble
-from veil.agent.containers import Containers
-from veil.agent.decisions import Decision, decide, has_ended, may_try_again
-from veil.agent.executor import Executor, RestartTable
-from veil.agent.logs.container_logs import Logs
+from veil.agent.assignments import Assignments
+from veil.agent.decisions import Decision, Observation, decide, has_ended, may_try_again
+from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
-from veil.agent.machine.image_pulls import ImagePulls
-from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.references import MISSING
 from veil.agent.plan.spec import InstancePlan
 from veil.agent.plans import Plans
-from veil.agent.probing.prober import Probing
+from veil.agent.probing.prober import ContainerProber
 from veil.agent.restarts import RestartRequests
 from veil.agent.status import (
     evicted,
@@ -33,11 +26,9 @@ from veil.agent.status import (
     waiting_for_claim,
     waiting_for_coordinator,
 )
-from veil.agent.troubles import Troubles
-from veil.agent.volumes.directories import Volumes
 from veil.errors import InvalidInput
 from veil.runtime.ports import Container, ContainerState
-from veil.types import Clock, ReplicaKey
+from veil.types import ReplicaKey
 
 log = logging.getLogger(__name__)
 
@@ -45,74 +36,59 @@ PASSES_MAX = 4
 """How often one look decides again after it has acted; what is left then is done in a next look."""
 
 
-class _Seen(TypedDict):
-    histories: Mapping[str, History]
-    troubles: Mapping[str, Trouble]
-    healths: Mapping[str, ContainerHealth]
-    began_s: float
-    now_s: float
-
-
 class InstanceReconciler:
-    """``on_gone`` hears that nothing of an Instance is left."""
+    """Brings one Instance at a time closer to what is desired. It calls ``on_gone`` when nothing of an Instance is left."""
 
     def __init__(
         self,
-        clock: Clock,
-        assigned: Assigned,
+        parts: AgentParts,
+        assignments: Assignments,
         *,
         on_gone: Callable[[ReplicaKey], None],
-        acting: Executor,
-        anew: RestartRequests,
-        containers: Containers,
+        executor: Executor,
+        restart_requests: RestartRequests,
         evictions: Evictions,
-        images: ImagePulls,
-        logs: Logs,
-        networks: Networks | RuntimeNetworks | None,
         plans: Plans,
-        probing: Probing,
-        restarts: RestartTable,
-        troubles: Troubles,
-        volumes: Volumes,
+        prober: ContainerProber,
     ) -> None:
-        self._clock = clock
-        self._assigned = assigned
+        self._clock = parts.clock
+        self._containers = parts.containers
+        self._images = parts.images
+        self._logs = parts.logs
+        self._networks = parts.networks
+        self._restarts = parts.restarts
+        self._troubles = parts.troubles
+        self._volumes = parts.volumes
+        self._assignments = assignments
         self._on_gone = on_gone
-        self._acting = acting
-        self._anew = anew
-        self._containers = containers
+        self._executor = executor
+        self._restart_requests = restart_requests
         self._evictions = evictions
-        self._images = images
-        self._logs = logs
-        self._networks = networks
         self._plans = plans
-        self._probing = probing
-        self._restarts = restarts
-        self._troubles = troubles
-        self._volumes = volumes
+        self._prober = prober
 
     async def run(self, desired: DesiredInstance) -> float | None:
         if desired.spec.get(MISSING):
-            self._assigned.publish(desired.key, object_missing(self._clock.now_s()))
+            self._assignments.publish(desired.key, object_missing(self._clock.now_s()))
             return None
         try:
             plan = self._plans.of(desired)
         except InvalidInput as error:
             log.warning("%s: %s", desired.key.text, error.message)
-            self._assigned.publish(desired.key, invalid_template(self._clock.now_s()))
-            self._anew.done(desired.key)
+            self._assignments.publish(desired.key, invalid_template(self._clock.now_s()))
+            self._restart_requests.done(desired.key)
             return None
         self._containers.expect(plan)
         if (eviction := self._evictions.pending(desired.key)) is not None:
             await self._evict(desired.key, plan, eviction)
         if message := self._evictions.marked(desired.key):
-            self._assigned.publish(desired.key, evicted(message, self._clock.now_s()))
-            self._anew.done(desired.key)
+            self._assignments.publish(desired.key, evicted(message, self._clock.now_s()))
+            self._restart_requests.done(desired.key)
             return None
-        if (ending := self._anew.wanted(desired.key)) is not None:
-            await self._begin_anew(desired.key, plan, ending.allows(plan.grace_s))
+        if (request := self._restart_requests.wanted(desired.key)) is not None:
+            await self._restart(desired.key, plan, request.allows(plan.grace_s))
         if desired.reserved:
-            await self._acting.make_ready(desired.key, plan)
+            await self._executor.make_ready(desired.key, plan)
             return None
         if not (desired.starts and desired.has_claims) and await self._waits(desired, plan):
             return None
@@ -120,7 +96,7 @@ class InstanceReconciler:
             decision = await self._decide(desired.key, plan)
             if not decision.actions:
                 return self._until(decision)
-            if not await self._acting.carry_out(desired.key, plan, decision):
+            if not await self._executor.carry_out(desired.key, plan, decision):
                 return self._until(await self._decide(desired.key, plan))
         return 0.0
 
@@ -130,11 +106,11 @@ class InstanceReconciler:
         running = [container for container in actual if container.state is ContainerState.RUNNING]
         if (running and desired.runs) or (desired.starts and self._has_ended(desired.key, plan, actual)):
             return False
-        self._probing.forget(desired.key)
+        self._prober.forget(desired.key)
         await self._containers.stop_all(running, grace_s=plan.grace_s)
         now_s = self._clock.now_s()
-        before = self._assigned.statuses.get(desired.key)
-        self._assigned.publish(
+        before = self._assignments.statuses.get(desired.key)
+        self._assignments.publish(
             desired.key, waiting_for_claim(now_s) if desired.starts else waiting_for_coordinator(before, now_s)
         )
         return True
@@ -142,17 +118,19 @@ class InstanceReconciler:
     def _has_ended(self, key: ReplicaKey, plan: InstancePlan, actual: list[Container]) -> bool:
         """Whether nothing of it would be started in any case."""
         there = {container.id: container for container in actual}
-        return has_ended(plan, there, {planned.name: self._acting.history(key, planned.name) for planned in plan.everything}, {})
+        return has_ended(
+            plan, there, {planned.name: self._executor.history(key, planned.name) for planned in plan.everything}, {}
+        )
 
     async def _evict(self, key: ReplicaKey, plan: InstancePlan, eviction: Eviction) -> None:
         """End it and free its disk. It begins anew, init containers first, or is over for good where it has no further try.
 
         Its restarts are forgotten first and it is marked last: a crash in between ends it once more, or shows it as lost.
         """
-        self._probing.forget(key)
-        goes_on = all(may_try_again(plan, planned, self._acting.history(key, planned.name)) for planned in plan.everything)
+        self._prober.forget(key)
+        goes_on = all(may_try_again(plan, planned, self._executor.history(key, planned.name)) for planned in plan.everything)
         if goes_on:
-            self._acting.begin_anew(key, plan)
+            self._executor.forget_runs(key, plan)
         there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         await self._containers.remove_all(key, there, grace_s=GRACE_S)
         self._logs.remove(key.text)
@@ -163,17 +141,17 @@ class InstanceReconciler:
         for planned in plan.everything:
             self._troubles.set(key, planned.name, pause)
 
-    async def _begin_anew(self, key: ReplicaKey, plan: InstancePlan, grace_s: float) -> None:
+    async def _restart(self, key: ReplicaKey, plan: InstancePlan, grace_s: float) -> None:
         """Its restarts are forgotten first: a crash in between must not leave them to what comes."""
-        self._probing.forget(key)
+        self._prober.forget(key)
         self._restarts.forget(key.text)
         self._troubles.forget(key)
-        self._assigned.publish(key, terminating(self._assigned.statuses.get(key), self._clock.now_s()))
+        self._assignments.publish(key, terminating(self._assignments.statuses.get(key), self._clock.now_s()))
         there = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         await self._containers.remove_all(key, there, grace_s=grace_s)
         self._logs.remove(key.text)
         await asyncio.to_thread(self._volumes.remove, key.text)
-        self._anew.done(key)
+        self._restart_requests.done(key)
 
     def _until(self, decision: Decision) -> float | None:
         return None if decision.wake_s is None else max(0.0, decision.wake_s - self._clock.now_s())
@@ -181,18 +159,18 @@ class InstanceReconciler:
     async def _decide(self, key: ReplicaKey, plan: InstancePlan) -> Decision:
         """What is to be done now; the status is what can be seen on the way."""
         actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
-        seen: _Seen = {
-            "histories": {planned.name: self._acting.history(key, planned.name) for planned in plan.everything},
-            "troubles": self._troubles.of(key),
-            "healths": self._probing.watch(key, plan.lasting, actual),
-            "began_s": self._acting.began_s(key) if plan.deadline_s else 0.0,
-            "now_s": self._clock.now_s(),
-        }
+        seen = Observation(
+            histories={planned.name: self._executor.history(key, planned.name) for planned in plan.everything},
+            troubles=self._troubles.of(key),
+            healths=self._prober.watch(key, plan.lasting, actual),
+            began_s=self._executor.began_s(key) if plan.deadline_s else 0.0,
+            now_s=self._clock.now_s(),
+        )
         refused = self._networks.refused(key.text) if self._networks is not None else ""
-        status = instance_status(plan, actual, pulling=self._images.pulling, refused=refused, **seen)
-        said = next((one.said for one in seen["troubles"].values() if one.message == status.message), "")
-        self._assigned.publish(key, status, said=said)
-        return decide(plan, actual, **seen)
+        status = instance_status(plan, actual, seen, pulling=self._images.pulling, refused=refused)
+        said = next((one.said for one in seen.troubles.values() if one.message == status.message), "")
+        self._assignments.publish(key, status, said=said)
+        return decide(plan, actual, seen)
 
     async def remove(self, key: ReplicaKey) -> None:
         """Stop what there is of an Instance, then forget it (its restarts, too: should it come back, it begins anew)."""
@@ -200,24 +178,24 @@ class InstanceReconciler:
         self._images.forget(key)
         self._troubles.forget(key)
         actual = await self._containers.of(key)
-        if not actual and key not in self._assigned.statuses:
-            self._anew.done(key)
-            if key in self._assigned.ended and self._containers.listed:
+        if not actual and key not in self._assignments.statuses:
+            self._restart_requests.done(key)
+            if key in self._assignments.ended and self._containers.listed:
                 self._on_gone(key)
             return
-        self._probing.forget(key)
+        self._prober.forget(key)
         self._evictions.forget(key)
         self._restarts.forget(key.text)  # first: a crash on the way must not leave restarts to the next of that name
         if actual:
             if any(container.state is not ContainerState.CREATED for container in actual):
-                self._assigned.publish(key, terminating(self._assigned.statuses.get(key), self._clock.now_s()))
+                self._assignments.publish(key, terminating(self._assignments.statuses.get(key), self._clock.now_s()))
             await self._containers.remove_all(key, actual)
         if not self._containers.listed:
             return
         await self.remove_files(key.text)
-        self._anew.done(key)
-        self._assigned.forget(key)
-        if key not in self._assigned:
+        self._restart_requests.done(key)
+        self._assignments.forget(key)
+        if key not in self._assignments:
             self._on_gone(key)
 
     async def remove_files(self, instance: str) -> None:

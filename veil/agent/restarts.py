@@ -47,15 +47,15 @@ class RestartRequests:
     """Who asks for one that is ending already waits with the others."""
 
     def __init__(self) -> None:
-        self._endings: dict[ReplicaKey, RestartSession] = {}
+        self._sessions: dict[ReplicaKey, RestartSession] = {}
 
     def want(self, key: ReplicaKey, grace_s: float | None) -> RestartSession:
-        return self._endings.setdefault(key, RestartSession(grace_s))
+        return self._sessions.setdefault(key, RestartSession(grace_s))
 
     def wanted(self, key: ReplicaKey) -> RestartSession | None:
-        return self._endings.get(key)
+        return self._sessions.get(key)
 
     def done(self, key: ReplicaKey) -> None:
         """Nothing of the old one runs any more."""
-        if (ending := self._endings.pop(key, None)) is not None:
-            ending.end()
+        if (session := self._sessions.pop(key, None)) is not None:
+            session.end()

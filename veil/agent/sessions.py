@@ -4,7 +4,7 @@ import contextlib
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import replace
 
-from veil.agent.assignments import Assigned
+from veil.agent.assignments import Assignments
 from veil.agent.logs.container_logs import Logs
 from veil.agent.network.connections import connect
 from veil.agent.plan.keys import DesiredInstance, container_id
@@ -19,19 +19,25 @@ class InstanceSessions:
     """Those of one agent. ``wake`` is called with an Instance that is to begin anew."""
 
     def __init__(
-        self, runtime: Runtime, assigned: Assigned, *, logs: Logs, anew: RestartRequests, wake: Callable[[ReplicaKey], None]
+        self,
+        runtime: Runtime,
+        assignments: Assignments,
+        *,
+        logs: Logs,
+        restart_requests: RestartRequests,
+        wake: Callable[[ReplicaKey], None],
     ) -> None:
         self._runtime = runtime
-        self._assigned = assigned
+        self._assignments = assignments
         self._logs = logs
-        self._anew = anew
+        self._restart_requests = restart_requests
         self._wake = wake
 
     async def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
         """What a container of the Instance said: see :meth:`Logs.read`. Its name may be left out when there is one (init
         containers aside). Raises NotFound, InvalidInput."""
-        name = self._logs.choose(key.text, options.container or _only_container(self._assigned.get(key)))
-        pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._assigned.goes_on(key))
+        name = self._logs.choose(key.text, options.container or _only_container(self._assignments.get(key)))
+        pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._assignments.goes_on(key))
         async with contextlib.aclosing(pieces):
             async for piece in pieces:
                 yield piece
@@ -41,7 +47,7 @@ class InstanceSessions:
 
         Raises NotFound, InvalidInput, ContainerFailed.
         """
-        desired = self._assigned.find(key)
+        desired = self._assignments.find(key)
         names, chosen = _names(desired), container or _only_container(desired)
         if chosen not in names:
             raise InvalidInput(f"which container? There are {', '.join(sorted(names))}", hint="name one with --container")
@@ -52,13 +58,13 @@ class InstanceSessions:
 
         What is given back ends when the old one has. Raises NotFound.
         """
-        self._assigned.find(key)
+        self._assignments.find(key)
         self._wake(key)
-        return self._anew.want(key, grace_s)
+        return self._restart_requests.want(key, grace_s)
 
     async def open_port(self, key: ReplicaKey, port: int) -> ExecSession:
         """A connection to a TCP port of the Instance. Raises NotFound, Forbidden, ContainerFailed."""
-        desired = self._assigned.find(key)
+        desired = self._assignments.find(key)
         if desired.spec.get("hostNetwork"):
             raise Forbidden(
                 "the Instance has the machine's own network, with all that listens there", hint="connect to the machine"

@@ -4,14 +4,14 @@ Running means that every container runs; whether it is ready is said beside it. 
 try is Creating (Pending until something of it has run), so that a phase alone never looks better than it is.
 """
 
-from collections.abc import Collection, Mapping
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Literal
 
 import msgspec
 
 from veil.agent.backoff import History, Trouble, due_s
-from veil.agent.decisions import final, has_ended, is_late, next_containers, policy_of, verdict_on
+from veil.agent.decisions import Observation, final, has_ended, is_late, next_containers, policy_of, verdict_on
 from veil.agent.plan.probes import ContainerHealth
 from veil.agent.plan.spec import InstancePlan, Planned
 from veil.manifest.job_policies import Says
@@ -90,21 +90,13 @@ Phase = Literal["Pending", "Creating", "Running", "Succeeded", "Failed", "Termin
 
 
 def instance_status(
-    plan: InstancePlan,
-    actual: Collection[Container],
-    *,
-    histories: Mapping[str, History],
-    troubles: Mapping[str, Trouble],
-    healths: Mapping[str, ContainerHealth],
-    pulling: Collection[str],
-    now_s: float,
-    began_s: float = 0.0,
-    refused: str = "",
+    plan: InstancePlan, actual: Collection[Container], seen: Observation, *, pulling: Collection[str], refused: str = ""
 ) -> InstanceStatus:
-    """The status now. ``pulling``: the images that are on their way; ``began_s``: since when its time counts.
+    """Returns the Instance's status now.
 
-    ``refused``: what is to be said of its connections while there is nothing else.
+    ``pulling``: the images that are on their way. ``refused``: what to say of its connections while there is nothing else.
     """
+    histories, healths, began_s, now_s = seen.histories, seen.healths, seen.began_s, seen.now_s
     there = {container.id: container for container in actual}
     sights = [
         _Sight(
@@ -113,7 +105,7 @@ def instance_status(
             container=there.get(planned.spec.id),
             history=histories.get(planned.name, History()),
             health=healths.get(planned.name, ContainerHealth()),
-            trouble=troubles.get(planned.name),
+            trouble=seen.troubles.get(planned.name),
         )
         for planned in plan.everything
     ]

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable
 
-from veil.agent.assignments import Assigned
+from veil.agent.assignments import Assignments
 from veil.agent.machine.consent import Consent
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.spec import InstancePlan
@@ -18,14 +18,14 @@ class InstanceWarnings:
 
     def __init__(
         self,
-        assigned: Assigned,
+        assignments: Assignments,
         plans: Plans,
         *,
         consent: Consent,
         volumes: Volumes,
         networks: Networks | RuntimeNetworks | None,
     ) -> None:
-        self._assigned = assigned
+        self._assignments = assignments
         self._plans = plans
         self._consent = consent
         self._volumes = volumes
@@ -51,7 +51,7 @@ class InstanceWarnings:
             references = {parse_reference(planned.spec.image) for planned in plan.everything} if not plan.own else set()
             for one in references:
                 if has_registry(one) and usable(plan.logins.find(one.registry, one.repository)) is None:
-                    found.setdefault(one, []).append(self._assigned.name(key))
+                    found.setdefault(one, []).append(self._assignments.name(key))
         return found
 
     def not_apart(self) -> list[str]:
@@ -64,7 +64,7 @@ class InstanceWarnings:
 
     def plans(self) -> dict[ReplicaKey, InstancePlan]:
         """Of all that have not ended for good."""
-        return {key: plan for key, plan in self._plans.made().items() if self._assigned.goes_on(key)}
+        return {key: plan for key, plan in self._plans.made().items() if self._assignments.goes_on(key)}
 
     def claims(self) -> set[str]:
         """The directories with data that Instances here have, whatever has become of what names them."""
@@ -72,4 +72,4 @@ class InstanceWarnings:
         return {volume.source.parent.name for volume in volumes if volume.kind is VolumeKind.CLAIM}
 
     def _would_wait(self, may_start: Callable[[InstancePlan], bool]) -> list[str]:
-        return sorted(self._assigned.name(key) for key, plan in self.plans().items() if not may_start(plan))
+        return sorted(self._assignments.name(key) for key, plan in self.plans().items() if not may_start(plan))

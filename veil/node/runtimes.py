@@ -12,8 +12,8 @@ from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
 from veil.runtime.classes import offered_classes
-from veil.runtime.containerd.driver import ContainerdRuntime
-from veil.runtime.containerd.isolation.shared_limits import SharedLimits, limit_together
+from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
+from veil.runtime.containerd.isolation.limits import SharedLimits, limit_together
 from veil.runtime.docker import DockerRuntime
 from veil.runtime.images.registries import Registries
 from veil.runtime.ports import Runtime
@@ -67,11 +67,13 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
         snapshotter=settings.containerd_snapshotter,
         runc_root=Path(settings.runc_root) if settings.runc_root else None,
         cgroup_parent=settings.cgroup_parent,
-        together=_together(settings),
+        confinement=Confinement(
+            shared_limits=_together(settings),
+            user_namespaces=for_containers,
+            classes=classes.offered,
+            own_machines=for_containers,
+        ),
         registries=registries_of(settings),
-        user_namespaces=for_containers,
-        classes=classes.offered,
-        own_machines=for_containers,
         image_max_bytes=settings.image_max_gib << 30,
     )
 

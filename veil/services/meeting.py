@@ -85,13 +85,13 @@ class Meetings:
         """Connections that are passed on."""
         return self._open.total() // 2
 
-    async def serve(self, connection: socket.socket, on_known: Callable[[PeerId], None]) -> None:
-        """One that begins with a greeting. ``on_known`` is told whose it is."""
+    async def serve(self, connection: socket.socket, on_identified: Callable[[PeerId], None]) -> None:
+        """One that begins with a greeting. ``on_identified`` is told whose it is."""
         try:
             async with asyncio.timeout(CONNECT_S):
                 how, token = await _read_greeting(connection)
             pair = seeker, waiter = read_token(self._identity, self._cluster(), token, time.time())
-            on_known(waiter if how == WAITS else seeker)
+            on_identified(waiter if how == WAITS else seeker)
             if how == WAITS:
                 self._keep(pair, connection)
             else:

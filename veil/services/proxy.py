@@ -21,7 +21,7 @@ ASKED_MAX, ENDS_S = 5, 1.0
 
 LOOK_S = 0.05
 
-TOLD = "services.sites"
+STATUS = "services.sites"
 """There as well: a :class:`ProxyStatus`, as JSON."""
 
 
@@ -42,15 +42,15 @@ def mark(sites: Sequence[Site], certificates: Sequence[Certificate]) -> str:
     return hashlib.sha256(msgspec.json.encode((sites, certificates))).hexdigest()[:16]
 
 
-def read_told(beside: Path) -> ProxyStatus:
+def read_status(beside: Path) -> ProxyStatus:
     """Nothing is said before there was a site."""
     with contextlib.suppress(OSError, msgspec.DecodeError):
-        return msgspec.json.decode((beside / TOLD).read_bytes(), type=ProxyStatus)
+        return msgspec.json.decode((beside / STATUS).read_bytes(), type=ProxyStatus)
     return ProxyStatus()
 
 
-def tell(beside: Path, told: ProxyStatus) -> None:
-    (beside / TOLD).write_bytes(msgspec.json.encode(told))
+def write_status(beside: Path, status: ProxyStatus) -> None:
+    (beside / STATUS).write_bytes(msgspec.json.encode(status))
 
 
 def running(beside: Path) -> ProcessId | None:

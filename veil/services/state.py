@@ -13,7 +13,7 @@ LOG = "services.log"
 PORT = "services.port"
 """There as well: the port at which other nodes connect, where any may be taken."""
 
-ENTRANCES = "services.entrances"
+HOST_PORTS = "services.entrances"
 """There as well: the ports at which clients from outside are let in now, as JSON."""
 
 

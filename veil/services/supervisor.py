@@ -24,7 +24,7 @@ from veil.services import proxy
 from veil.services.addresses import assign
 from veil.services.policies import Policies, policies_of
 from veil.services.state import (
-    ENTRANCES,
+    HOST_PORTS,
     LOG,
     PORT,
     RECORDS,
@@ -126,7 +126,7 @@ class Running:
     def entrances(self) -> set[int]:
         """The ports at which clients from outside are let in."""
         with contextlib.suppress(OSError, ValueError):
-            return set(json.loads((self._directory / ENTRANCES).read_text()))
+            return set(json.loads((self._directory / HOST_PORTS).read_text()))
         return set()
 
     @property
@@ -137,7 +137,7 @@ class Running:
     @property
     def told(self) -> proxy.ProxyStatus:
         """How the sites fare."""
-        return proxy.read_told(self._directory)
+        return proxy.read_status(self._directory)
 
     def open(self, sites: Iterable[Site], certificates: Iterable[Certificate], ports: tuple[int, int]) -> None:
         """Exactly these host names are served to clients from outside. Blocks. Raises OSError."""

@@ -15,6 +15,7 @@ from veil.agent.network.networks import Networks, networks_in
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.volumes.directories import Volumes
 from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.containerd.driver import Confinement
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.images.registries import Registries
@@ -48,7 +49,7 @@ def connect(private: PrivateContainerd) -> ContainerdRuntime:
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        user_namespaces=True,
+        confinement=Confinement(user_namespaces=True),
         registries=Registries(listed=("127.0.0.1",)),  # where that of the tests is
     )
 

@@ -11,6 +11,7 @@ from tests.integration.runtime.private_dockerd import PrivateDockerd
 from tests.integration.runtime.unpacked import runsc
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
+from veil.runtime.containerd.driver import Confinement
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.docker import DockerRuntime
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -24,8 +25,7 @@ def connect_containerd(private: PrivateContainerd) -> Callable[[], ContainerdRun
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        user_namespaces=True,
-        own_machines=True,
+        confinement=Confinement(user_namespaces=True, own_machines=True),
     )
 
 
@@ -50,8 +50,9 @@ def connect_gvisor(private: PrivateContainerd, tmp_path: Path) -> Callable[[], C
         snapshotter=private.snapshotter,
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        user_namespaces=True,
-        classes=offered_classes([("runc", ""), ("gvisor", str(program))], "", tmp_path / "launchers"),
+        confinement=Confinement(
+            user_namespaces=True, classes=offered_classes([("runc", ""), ("gvisor", str(program))], "", tmp_path / "launchers")
+        ),
     )
 
 

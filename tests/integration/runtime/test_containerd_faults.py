@@ -13,6 +13,7 @@ import pytest
 from veil.errors import RuntimeUnavailable
 from veil.runtime import daemon
 from veil.runtime.containerd import ContainerdRuntime, driver
+from veil.runtime.containerd.driver import Confinement
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine import leftovers
@@ -43,7 +44,7 @@ class Node:
             snapshotter="overlayfs",
             runc_root=one.runc_root,
             cgroup_parent=one.cgroup_parent,
-            user_namespaces=True,
+            confinement=Confinement(user_namespaces=True),
         )
 
     async def up(self) -> None:

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.images import volume_files as image_files
+from veil.runtime.containerd.images import volume_files
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec, Mount
 
@@ -56,7 +56,7 @@ async def test_a_copy_that_was_broken_off_is_made_again(runtime: ContainerdRunti
     (half / "half").touch()
     whole = await made(runtime, tmp_path, volume)
     assert "half" not in whole
-    moved = image_files._copied(Mount(source=volume, destination="/bin"))
+    moved = volume_files._copied(Mount(source=volume, destination="/bin"))
     moved.mkdir()
     (volume / "busybox").rename(moved / "busybox")
     assert await made(runtime, tmp_path, volume) == whole

@@ -22,8 +22,9 @@ from veil.config import NodeSettings, write_settings
 from veil.errors import ContainerFailed
 from veil.node.runtimes import daemon_socket, leave_room
 from veil.runtime.containerd import ContainerdRuntime, driver
-from veil.runtime.containerd.isolation import open_files, user_namespace_trial
-from veil.runtime.containerd.isolation.shared_limits import SharedLimits, limit_together
+from veil.runtime.containerd.driver import Confinement
+from veil.runtime.containerd.isolation import user_namespace_trial
+from veil.runtime.containerd.isolation.limits import SharedLimits, limit_together
 from veil.runtime.containerd.spec import CAPABILITIES, PIDS_DEFAULT
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -340,7 +341,7 @@ async def test_an_image_is_stopped_by_its_own_signal(
 async def test_where_the_daemon_may_open_very_many_files_containers_may_not(
     connect_containerd: Callable[[], ContainerdRuntime], archive: Path, spec: ContainerSpec, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(open_files, "FILES_MAX", 512)
+    monkeypatch.setattr("veil.runtime.containerd.isolation.limits.FILES_MAX", 512)
     one = connect_containerd()
     await one.start_driver()
     try:
@@ -367,7 +368,7 @@ async def test_all_containers_together_leave_something_to_the_machine(
     """Those that ask for nothing have no limit of their own."""
     unlimited = {"memory_bytes": 1 << 50, "pids": 1 << 20}
     one = connect_containerd()
-    one._together = SharedLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700)
+    one._shared_limits = SharedLimits(memory_bytes=48 << 20, pids=40, cpu_milli=700)
     await one.start_driver()
     assert limits(private, "")["cpu"] == "70000"
     try:
@@ -548,7 +549,7 @@ async def test_a_root_that_is_no_overlay(private: PrivateContainerd, archive: Pa
         snapshotter="native",
         runc_root=private.runc_root,
         cgroup_parent=private.cgroup_parent,
-        user_namespaces=True,
+        confinement=Confinement(user_namespaces=True),
     )
     await one.start_driver()
     try:

@@ -10,7 +10,7 @@ import pytest
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths, serving
 from veil.errors import DigestMismatch, ImageUnavailable
 from veil.runtime.containerd import ContainerdRuntime
-from veil.runtime.containerd.images import store as images_module
+from veil.runtime.containerd.images import store
 from veil.runtime.images import registry as registry_module
 from veil.runtime.images.credentials import Logins
 from veil.runtime.images.oci import sha256
@@ -394,7 +394,7 @@ async def test_a_registry_that_gives_nothing(
     await runtime.pull(name)
     registry.push("latest", "new")
     if silent:
-        monkeypatch.setattr(images_module, "ASK_TIMEOUT_S", 0.2)
+        monkeypatch.setattr(store, "ASK_TIMEOUT_S", 0.2)
         registry.slow_s = 2
     else:
         registry.failures = [500] * 6

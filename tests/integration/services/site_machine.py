@@ -61,20 +61,20 @@ class Machine:
             services=(Service(namespace="shop", name="web", ports=(80,), workloads=(behind,)),),
             site_ports=(self.http, self.https),
         )
-        self.outgoing = Outgoing(ME, self._known, Connections(lambda peer: None, Meetings(ME, lambda: ClusterId(bytes(32)))))
+        self.outgoing = Outgoing(ME, self._lookups, Connections(lambda peer: None, Meetings(ME, lambda: ClusterId(bytes(32)))))
         self.sites = self.anew()
 
     def anew(self) -> Sites:
         """As a newer process begins."""
-        return Sites(self.outgoing, self._known, self.directory)
+        return Sites(self.outgoing, self._lookups, self.directory)
 
-    def _known(self) -> Lookups:
+    def _lookups(self) -> Lookups:
         return Lookups(self.state)
 
     async def serve(self, *sites: Site, certificates: tuple[Certificate, ...] = ()) -> proxy.ProxyStatus:
         self.state = structs.replace(self.state, sites=sites, certificates=certificates)
         await self.sites.sync()
-        return proxy.read_told(self.directory)
+        return proxy.read_status(self.directory)
 
     def site(self, host: str, **more: object) -> Site:
         ways = (SiteRoute("/", False, "shop/web", 80), SiteRoute("/gone", False, "shop/web", 0))

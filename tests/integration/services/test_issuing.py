@@ -75,8 +75,8 @@ async def test_an_issuer_is_answered_by_whoever_knows_the_account(machine: Machi
     order = Order(account=account.account, names=names, directory=issuer.directory, authorities=issuer.authorities)
     issued = await issue(order)
     assert names_in(issued.chain) == {*names}
-    told = await machine.serve(*sites, certificates=(Certificate(names, issued.chain + issued.key),))
-    assert (told.ports, told.reason) == ((machine.http, machine.https), "")
+    proxy_status = await machine.serve(*sites, certificates=(Certificate(names, issued.chain + issued.key),))
+    assert (proxy_status.ports, proxy_status.reason) == ((machine.http, machine.https), "")
     assert (await issue(order)).chain != issued.chain, "it is renewed with the same account"
 
     await machine.serve(machine.site("a.test", thumbprint="another"))

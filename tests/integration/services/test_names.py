@@ -24,8 +24,8 @@ from veil.runtime.daemon import cgroup_of
 from veil.runtime.machine.detached import read_record
 from veil.runtime.machine.leftovers import remove_cgroups
 from veil.services.addresses import NAMES_PORT
-from veil.services.carrier.process import Current
-from veil.services.carrier.resolver import Resolving
+from veil.services.carrier.process import CurrentLookups
+from veil.services.carrier.resolver import NameResolver
 from veil.services.state import RECORDS, ServedInstance, StateFile
 from veil.services.supervisor import STATE, Running
 
@@ -98,8 +98,8 @@ async def asked(end: Wire, name: str, **how: bool) -> list[str]:
 
 async def test_names_of_the_namespace_the_world_and_the_company(node: Node, lan: Company) -> None:
     resolver = Resolver(lan.lan)
-    known = Current(StateFile(node.directory / STATE))
-    async with Resolving(lambda: known().names, lambda: [ROUTER]).listening(GATEWAY, NAMES_PORT):
+    lookups = CurrentLookups(StateFile(node.directory / STATE))
+    async with NameResolver(lambda: lookups().names, lambda: [ROUTER]).listening(GATEWAY, NAMES_PORT):
         for tcp in (False, True):
             assert await asked(node.web, "web.team-a.veil.internal", tcp=tcp) == ["10.88.0.2"]
             assert await asked(node.other, "web.team-a.veil.internal", tcp=tcp) == ["NXDOMAIN"]

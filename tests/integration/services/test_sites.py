@@ -45,8 +45,8 @@ async def ask(machine: Machine, host: str, path: str = "/", **more: object) -> t
 
 
 async def test_a_site_leads_to_its_service_and_nobody_elses_name_does(machine: Machine, monkeypatch: pytest.MonkeyPatch) -> None:
-    told = await machine.serve(machine.site("shop.test"), machine.site("*.shop.test", thumbprint=""))
-    assert (told.ports, told.reason) == ((machine.http, machine.https), "")
+    proxy_status = await machine.serve(machine.site("shop.test"), machine.site("*.shop.test", thumbprint=""))
+    assert (proxy_status.ports, proxy_status.reason) == ((machine.http, machine.https), "")
     body = os.urandom(UPLOAD_BYTES)
     status, said = await ask(machine, f"Shop.test:{machine.http}", "/a/b?c=d", data=io.BytesIO(body))
     assert (status, said["path"], said["body"]) == (200, "/a/b?c=d", hashlib.sha256(body).hexdigest())
@@ -192,9 +192,9 @@ async def test_one_client_leaves_connections_to_the_others(machine: Machine, mon
 
 async def test_a_port_that_another_program_has_is_left_to_it(machine: Machine) -> None:
     with socket.create_server(("127.0.0.1", machine.https)):
-        told = await machine.serve(machine.site("shop.test"))
-        assert (told.ports, told.reason) == ((machine.http,), "SitePortTaken")
-        assert str(machine.https) in told.message
+        proxy_status = await machine.serve(machine.site("shop.test"))
+        assert (proxy_status.ports, proxy_status.reason) == ((machine.http,), "SitePortTaken")
+        assert str(machine.https) in proxy_status.message
         assert (await ask(machine, "shop.test"))[0] == 200
     assert (await machine.serve(machine.site("shop.test"))).ports == (machine.http, machine.https)
 
@@ -209,8 +209,8 @@ async def test_haproxy_does_with_what_the_service_unit_leaves_it(
     bound.write_text(f'#!/bin/sh\nexec setpriv --no-new-privs --bounding-set={left} {program} "$@"\n')
     bound.chmod(0o755)
     monkeypatch.setattr(shutil, "which", lambda *_, **__: str(bound))
-    told = await machine.serve(machine.site("shop.test"))
-    assert (told.reason, (await ask(machine, "shop.test"))[0]) == ("", 200)
+    proxy_status = await machine.serve(machine.site("shop.test"))
+    assert (proxy_status.reason, (await ask(machine, "shop.test"))[0]) == ("", 200)
 
 
 async def test_it_ends_also_while_it_takes_new_rules(machine: Machine) -> None:

@@ -16,7 +16,7 @@ from veil.services.carrier import connections
 from veil.services.carrier.callbacks import WaitingConnections
 from veil.services.carrier.connections import YES, Connections
 from veil.services.carrier.encryption import server_context
-from veil.services.carrier.listener import Listening
+from veil.services.carrier.listener import PeerListener
 from veil.services.meeting import COMES, RELAYED_BYTES_PER_S, TOKEN_S, WAITS, Meetings, greeting, make_token, read_token
 from veil.services.relay import Stream
 from veil.services.state import Meeting, ServiceAddress
@@ -38,10 +38,10 @@ class Replicas:
     def __init__(self) -> None:
         self.served = 0
 
-    async def serve(self, shared: Stream, on_known: Callable[[PeerId], None] = lambda peer: None) -> None:
+    async def serve(self, shared: Stream, on_identified: Callable[[PeerId], None] = lambda peer: None) -> None:
         with contextlib.suppress(OSError, EOFError):
             size = int.from_bytes(await shared.reader.readexactly(4))
-            on_known(PeerId(await shared.reader.readexactly(size)))
+            on_identified(PeerId(await shared.reader.readexactly(size)))
             self.served += 1
             shared.writer.write(YES)
             while data := await shared.reader.read(1 << 16):
@@ -57,13 +57,13 @@ class Node:
         self.identity = Identity.generate()
         self.replicas = Replicas()
         self.meetings = Meetings(self.identity, lambda: CLUSTER)
-        self.doors: dict[PeerId, ServiceAddress] = {}
-        self.connections = Connections(self.doors.get, self.meetings)
+        self.addresses: dict[PeerId, ServiceAddress] = {}
+        self.connections = Connections(self.addresses.get, self.meetings)
         listener = socket.socket()
         listener.bind(("127.0.0.1", 0))
         context = server_context(self.identity)
         self.waiting = WaitingConnections(context, self.replicas.serve)
-        self.door = Listening(listener, context, self.replicas, self.meetings)  # type: ignore[arg-type]
+        self.listener = PeerListener(listener, context, self.replicas, self.meetings)  # type: ignore[arg-type]
 
     @property
     def peer(self) -> PeerId:
@@ -72,8 +72,8 @@ class Node:
     def meets(self, other: "Node", at: "Node") -> None:
         """``other`` waits there for this one."""
         token = make_token(at.identity, CLUSTER, (self.peer, other.peer), time.time())
-        host, port = at.door.place
-        self.doors[other.peer] = ServiceAddress(peer=other.peer, hosts=() if at is self else (host,), port=port, token=token)
+        host, port = at.listener.place
+        self.addresses[other.peer] = ServiceAddress(peer=other.peer, hosts=() if at is self else (host,), port=port, token=token)
         other.waiting.sync((Meeting(peer=self.peer, hosts=(host,), port=port, token=token),))
 
     async def says(self, other: "Node", words: bytes) -> bytes:
@@ -84,7 +84,7 @@ class Node:
         return said
 
     def close(self) -> None:
-        self.door.close()
+        self.listener.close()
         self.meetings.close()
 
 
@@ -122,8 +122,8 @@ async def test_a_third_cannot_take_the_place_of_who_is_sought() -> None:
     async with nodes(3) as (seeker, waiter, third):
         seeker.meets(waiter, at=third)
         waiter.waiting.close()
-        token = seeker.doors[waiter.peer].token
-        host, port = third.door.place
+        token = seeker.addresses[waiter.peer].token
+        host, port = third.listener.place
         third.waiting.sync((Meeting(peer=seeker.peer, hosts=(host,), port=port, token=token),))
         with pytest.raises(ConnectionError, match="another node"):
             await seeker.says(waiter, b"x")
@@ -176,7 +176,7 @@ def test_a_token_is_its_makers_word_for_a_while() -> None:
 @pytest.mark.parametrize("said", [b"", b"GET / HTTP/1.1\r\n\r\n", WAITS + b"\xff\xff", greeting(COMES, b"x" * 200)])
 async def test_whoever_says_something_else_is_let_go(said: bytes) -> None:
     async with nodes(1) as (node,):
-        reader, writer = await asyncio.open_connection(*node.door.place)
+        reader, writer = await asyncio.open_connection(*node.listener.place)
         writer.write(said)
         writer.write_eof()
         async with asyncio.timeout(5):

@@ -10,9 +10,19 @@ from contextlib import asynccontextmanager
 import pytest
 
 from veil.identity import Identity
-from veil.services import relay as relaying
 from veil.services.carrier.encryption import client_context, server_context
-from veil.services.relay import CHUNK_BYTES, FRAME_MAX_BYTES, LIMIT_BYTES, RelayOutcome, Stream, carry, join, relay
+from veil.services.relay import (
+    _ROOM,
+    CHUNK_BYTES,
+    FRAME_MAX_BYTES,
+    LIMIT_BYTES,
+    RECORD_BYTES,
+    RelayOutcome,
+    Stream,
+    carry,
+    join,
+    relay,
+)
 
 SIZE = 3 << 20
 
@@ -111,18 +121,18 @@ async def test_a_slow_reader_holds_the_sender_up() -> None:
 
 
 async def test_many_slow_readers_make_all_read_less_at_a_time(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(relaying, "FULL_MAX", 0)
+    monkeypatch.setattr("veil.services.relay.FULL_MAX", 0)
     async with connected() as (client, program), connected() as (far, server):
         work = asyncio.create_task(join(program, far))
         sending = asyncio.create_task(send(client, bytes(SIZE)))
         async with asyncio.timeout(5):
-            while not relaying._ROOM.full:
+            while not _ROOM.full:
                 await asyncio.sleep(0.01)
-        assert len(relaying._ROOM.given()) == relaying.RECORD_BYTES
+        assert len(_ROOM.given()) == RECORD_BYTES
         await asyncio.gather(sending, send(server, b""), server.reader.read(-1))
         assert await work is RelayOutcome.ENDED
-    assert relaying._ROOM.full == 0
-    assert len(relaying._ROOM.given()) > CHUNK_BYTES
+    assert _ROOM.full == 0
+    assert len(_ROOM.given()) > CHUNK_BYTES
 
 
 async def test_a_connection_that_ended_well_can_be_given_up_again() -> None:

@@ -13,7 +13,7 @@ from typing import Any
 
 from tests.unit.surface.entries import Entries, Name, facts
 from veil.agent.plan.keys import DesiredInstance
-from veil.agent.plan.spec import LogPaths, plan_instance
+from veil.agent.plan.spec import LogPaths, Surroundings, plan_instance
 from veil.channel import journal as channel
 from veil.dev.layout import ClusterRecord, NodeRecord, ProcessRecord
 from veil.fhe.encoding import Encoding, ResourceScale, parse_encoding
@@ -50,13 +50,11 @@ def _containers() -> Entries:
     key = ReplicaKey(object_id("default", "hello"), Generation(2), 1)
     limits = Resources(containers={"main": ContainerResources(cpu_milli=250, memory_bytes=64 << 20)})
     desired = DesiredInstance(key=key, namespace="default", workload="hello", spec=TEMPLATE, resources=limits)
-    paths: dict[str, Any] = {
-        "log_paths": LogPaths(Path("/logs")),
-        "volumes_home": Path("/volumes"),
-        "network_home": Path("/networks"),
-    }
+    surroundings = Surroundings(
+        node="node-1", log_paths=LogPaths(Path("/logs")), volumes_home=Path("/volumes"), network_home=Path("/networks")
+    )
     found: Entries = {}
-    for one in plan_instance(desired, node="node-1", **paths).containers:
+    for one in plan_instance(desired, surroundings).containers:
         known = {"id": one.spec.id, "stdout": str(one.spec.stdout), **one.spec.labels}
         known |= {f"mount {mount.destination}": str(mount.source) for mount in one.spec.mounts}
         found |= {Name("stored", f"container {one.name}", name): {"value": value} for name, value in known.items()}

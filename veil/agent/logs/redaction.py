@@ -27,17 +27,17 @@ class FigureFilter(logging.Filter):
 
     def __init__(self) -> None:
         super().__init__()
-        self._known: dict[str, None] = {}
+        self._figures: dict[str, None] = {}
 
     def learn(self, resources: Iterable[Resources]) -> None:
         """What these ask for is hidden from now on."""
         for one in resources:
             for container in one.containers.values():
-                self._known |= dict.fromkeys(_of_cpu(container.cpu_milli))
+                self._figures |= dict.fromkeys(_of_cpu(container.cpu_milli))
                 for size_bytes in (container.memory_bytes, container.disk_bytes):
-                    self._known |= dict.fromkeys(_of_bytes(size_bytes))
-        while len(self._known) > REMEMBERED:
-            del self._known[next(iter(self._known))]
+                    self._figures |= dict.fromkeys(_of_bytes(size_bytes))
+        while len(self._figures) > REMEMBERED:
+            del self._figures[next(iter(self._figures))]
 
     def filter(self, record: logging.LogRecord) -> bool:
         if isinstance(record.args, tuple):
@@ -53,7 +53,7 @@ class FigureFilter(logging.Filter):
 
     def _shown(self, found: re.Match[str]) -> str:
         number, unit = found[1], found[2] or ""
-        hidden = number in self._known and (unit or len(number) >= PLAIN_DIGITS)
+        hidden = number in self._figures and (unit or len(number) >= PLAIN_DIGITS)
         return HIDDEN + unit if hidden else found[0]
 
 

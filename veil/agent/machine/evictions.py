@@ -12,12 +12,20 @@ from pathlib import Path
 from typing import NamedTuple
 
 from veil.agent.backoff import BACKOFF_MAX_S, BACKOFF_RESET_S, Trouble, again
-from veil.agent.machine.disk_use import Held, excess, image_shares, is_limited, measure, most_over, within_requests_bytes
-from veil.agent.machine.eviction_order import heaviest
+from veil.agent.machine.disk_use import (
+    EVICTED_MIN_BYTES,
+    Held,
+    excess,
+    image_shares,
+    is_limited,
+    measure,
+    most_over,
+    within_requests_bytes,
+)
 from veil.agent.machine.pressure import Pressure, is_short, pressures, read_machine
 from veil.agent.plan.spec import InstancePlan, LogPaths
 from veil.agent.status import EVICTED
-from veil.errors import NotFound, RuntimeUnavailable, VeilError
+from veil.errors import ContainerFailed, NotFound, RuntimeUnavailable, VeilError
 from veil.runtime.ports import Runtime
 from veil.types import Clock, ReplicaKey
 
@@ -28,6 +36,9 @@ PERIOD_S = 10.0
 
 GRACE_S = 1
 """Between SIGTERM and SIGKILL: what is written meanwhile is what there is no room for. The kubelet's figure."""
+
+EVICTED_MIN_PIDS = 64
+"""An Instance with fewer process ids than this is not why they run out."""
 
 
 class Eviction(NamedTuple):
@@ -83,7 +94,7 @@ class Evictions:
         scarce = pressures(read_machine(await self._runtime.disk())) - {Pressure.DISK}
         for short in sorted(scarce):
             plans = {key: plan for key, plan in self._plans().items() if not self.rests(key)}
-            if not self._pending and (found := await heaviest(self._runtime, plans, short)) is not None:
+            if not self._pending and (found := await _heaviest(self._runtime, plans, short)) is not None:
                 worst, why = found
                 self._evict(worst, Eviction(why, for_the_node=True))
 
@@ -178,3 +189,30 @@ class Evictions:
         log.warning("%s is evicted: %s", key.text, eviction.message)
         self._pending[key] = eviction
         self._wake(key)
+
+
+async def _heaviest(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan], short: Pressure) -> tuple[ReplicaKey, str] | None:
+    """Returns the Instance that takes most memory or process ids beyond its request, and why; None if none takes enough.
+
+    Without an eviction the kernel chooses at the last moment, when nothing on the machine answers any more, and would choose
+    again at once. Raises VeilError.
+    """
+    if short is Pressure.MEMORY:
+        least, why = EVICTED_MIN_BYTES, "the node's memory is nearly used up and it held most over its request"
+    else:
+        least, why = EVICTED_MIN_PIDS, "the node's process ids are nearly used up and it had most of them"
+    taken = {key: await _taken(runtime, plan, short) for key, plan in plans.items()}
+    worst = max(taken, key=lambda key: (taken[key], key), default=None)
+    return (worst, why) if worst is not None and taken[worst] >= least else None
+
+
+async def _taken(runtime: Runtime, plan: InstancePlan, short: Pressure) -> int:
+    """Bytes of memory beyond those that it asked for, or process ids, of which nobody asks for any."""
+    taken = 0
+    for planned in plan.everything:
+        try:
+            stats = await runtime.stats(planned.spec.id)
+        except (ContainerFailed, NotFound):  # it does not run
+            continue
+        taken += stats.pids if short is Pressure.PIDS else max(0, stats.memory_bytes - planned.spec.memory_bytes)
+    return taken

@@ -73,7 +73,7 @@ class ImageRequest(NamedTuple):
     """Whether the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
 
 
-def wanted(
+def image_request(
     image: str, login: RegistryLogin | None, policy: PullPolicy | None, key: ReplicaKey, *, made_before: bool, own: bool
 ) -> ImageRequest:
     """``made_before``: its container has run here, and is to go on with what is here. Raises ImageUnavailable for no name."""
@@ -84,10 +84,10 @@ def wanted(
     return ImageRequest(image, login, policy or PullPolicy.IF_NOT_PRESENT, None, own)
 
 
-def _will_do(wanted: ImageRequest, loaded: Collection[str]) -> bool:
+def _will_do(request: ImageRequest, loaded: Collection[str]) -> bool:
     """Whether it is among the images that were loaded, and its author wants no newer one."""
-    reference = parse_reference(wanted.image)
-    return str(reference) in loaded and not asks_again(reference, wanted.policy, pulled=False)
+    reference = parse_reference(request.image)
+    return str(reference) in loaded and not asks_again(reference, request.policy, pulled=False)
 
 
 class ImageState(StrEnum):
@@ -120,7 +120,7 @@ class ImagePulls:
         """Those that waited for a pull that failed. Only they keep its pause: the image may be there for the next one."""
         self._slots = asyncio.Semaphore(PULLS_AT_ONCE)
 
-    def ensure(self, wanted: ImageRequest, key: ReplicaKey) -> ImageState:
+    def ensure(self, request: ImageRequest, key: ReplicaKey) -> ImageState:
         """Have it pulled if need be.
 
         FAILED: :meth:`trouble` says why and until when it is not tried again. What the cluster does not allow is FAILED too,
@@ -128,22 +128,22 @@ class ImagePulls:
         """
         if (away := self._away.pop(key, None)) is not None:
             raise away
-        since_s, manifest = self._present.get(wanted, (None, ""))
+        since_s, manifest = self._present.get(request, (None, ""))
         if since_s is not None and self._clock.monotonic_s() - since_s < PRESENT_FOR_S:
-            return self._judged(wanted, manifest)
-        trouble = self._troubles.get(wanted)
-        if wanted not in self._pulls:
-            if trouble is not None and trouble.holds(self._clock.now_s()) and self._keeps(trouble, wanted, key):
+            return self._judged(request, manifest)
+        trouble = self._troubles.get(request)
+        if request not in self._pulls:
+            if trouble is not None and trouble.holds(self._clock.now_s()) and self._keeps(trouble, request, key):
                 return ImageState.FAILED
-            self._pulls[wanted] = asyncio.get_running_loop().create_task(self._pull(wanted), name=f"pull {wanted.image}")
-        self._waiting.setdefault(wanted, set()).add(key)
+            self._pulls[request] = asyncio.get_running_loop().create_task(self._pull(request), name=f"pull {request.image}")
+        self._waiting.setdefault(request, set()).add(key)
         return ImageState.PULLING
 
-    def _keeps(self, trouble: Trouble, wanted: ImageRequest, key: ReplicaKey) -> bool:
+    def _keeps(self, trouble: Trouble, request: ImageRequest, key: ReplicaKey) -> bool:
         """Whether its pause is that of ``key``, too."""
-        return trouble.reason != IMAGE_PULL or key in self._disappointed.get(wanted, ())
+        return trouble.reason != IMAGE_PULL or key in self._disappointed.get(request, ())
 
-    async def may_start(self, wanted: ImageRequest, key: ReplicaKey, id: str) -> bool:
+    async def may_start(self, request: ImageRequest, key: ReplicaKey, id: str) -> bool:
         """Whether the container ``id``, which is there, may be started; false also while that is not known yet.
 
         What counts is the manifest that it was made from: its image's name may stand for another by now.
@@ -152,52 +152,52 @@ class ImagePulls:
             return True
         manifest = (await self._runtime.state(id)).manifest
         if not manifest:
-            return self.ensure(wanted, key) is ImageState.PRESENT
-        if wanted in self._pulls:  # for another Instance; what is wrong is told once it is over
-            self._waiting.setdefault(wanted, set()).add(key)
-        return self._judged(wanted, manifest) is ImageState.PRESENT
+            return self.ensure(request, key) is ImageState.PRESENT
+        if request in self._pulls:  # for another Instance; what is wrong is told once it is over
+            self._waiting.setdefault(request, set()).add(key)
+        return self._judged(request, manifest) is ImageState.PRESENT
 
-    def _judged(self, wanted: ImageRequest, manifest: str) -> ImageState:
-        refusal = self._policy.refusal(wanted.image, manifest)
+    def _judged(self, request: ImageRequest, manifest: str) -> ImageState:
+        refusal = self._policy.refusal(request.image, manifest)
         if refusal is None:
-            self._troubles.pop(wanted, None)
+            self._troubles.pop(request, None)
             return ImageState.PRESENT
-        if wanted not in self._troubles:
-            log.warning("image %s may not run: %s", wanted.image, refusal.reason)
+        if request not in self._troubles:
+            log.warning("image %s may not run: %s", request.image, refusal.reason)
         until_s = self._clock.now_s() + REFUSED_FOR_S
-        self._troubles[wanted] = Trouble(reason=refusal.reason, message=refusal.message, attempts=1, until_s=until_s)
+        self._troubles[request] = Trouble(reason=refusal.reason, message=refusal.message, attempts=1, until_s=until_s)
         return ImageState.FAILED
 
-    def trouble(self, wanted: ImageRequest) -> Trouble | None:
+    def trouble(self, request: ImageRequest) -> Trouble | None:
         """Why it is not here, from the first failure until a pull succeeds; None also while it is on its way."""
-        return None if wanted in self._pulls else self._troubles.get(wanted)
+        return None if request in self._pulls else self._troubles.get(request)
 
     @property
     def pulling(self) -> frozenset[str]:
-        return frozenset(wanted.image for wanted in self._pulls)
+        return frozenset(request.image for request in self._pulls)
 
     def forget(self, key: ReplicaKey) -> None:
         """It is not to be run any more."""
         self._away.pop(key, None)
-        self._disappointed = {wanted: left for wanted, waited in self._disappointed.items() if (left := waited - {key})}
+        self._disappointed = {request: left for request, waited in self._disappointed.items() if (left := waited - {key})}
         template = key.object_id, key.generation
-        self._troubles = {wanted: trouble for wanted, trouble in self._troubles.items() if wanted.template != template}
-        self._interrupted = {wanted for wanted in self._interrupted if wanted.template != template}
+        self._troubles = {request: trouble for request, trouble in self._troubles.items() if request.template != template}
+        self._interrupted = {request for request in self._interrupted if request.template != template}
 
     def missing(self, image: str) -> None:
         """It was thought present and is not."""
-        self._present = {wanted: what for wanted, what in self._present.items() if wanted.image != image}
+        self._present = {request: what for request, what in self._present.items() if request.image != image}
 
     async def loaded(self) -> set[ReplicaKey]:
         """Instances whose pause is over because somebody has loaded their image into this node since. Raises VeilError."""
-        failed = [wanted for wanted, trouble in self._troubles.items() if trouble.reason == IMAGE_PULL]
+        failed = [request for request, trouble in self._troubles.items() if trouble.reason == IMAGE_PULL]
         if not failed:
             return set()
         here = {image.name for image in await self._runtime.images() if not image.pulled}
-        found = [wanted for wanted in failed if _will_do(wanted, here)]
-        for wanted in found:
-            self._troubles.pop(wanted, None)
-        return {key for wanted in found for key in self._disappointed.pop(wanted, ())}
+        found = [request for request in failed if _will_do(request, here)]
+        for request in found:
+            self._troubles.pop(request, None)
+        return {key for request in found for key in self._disappointed.pop(request, ())}
 
     def some_removed(self) -> None:
         """Nothing is thought present any more: those that are cost a look each."""
@@ -209,43 +209,43 @@ class ImagePulls:
             pull.cancel()
         await asyncio.gather(*pulls, return_exceptions=True)
 
-    def _failed(self, wanted: ImageRequest, message: str) -> None:
+    def _failed(self, request: ImageRequest, message: str) -> None:
         """An attempt for a newcomer, made before the pause of the others was over, does not make it longer."""
-        before, now_s = self._troubles.get(wanted), self._clock.now_s()
+        before, now_s = self._troubles.get(request), self._clock.now_s()
         if before is not None and before.reason == IMAGE_PULL and before.holds(now_s):
-            self._troubles[wanted] = replace(before, message=message)
+            self._troubles[request] = replace(before, message=message)
         else:
-            self._troubles[wanted] = again(before, reason=IMAGE_PULL, message=message, now_s=now_s)
+            self._troubles[request] = again(before, reason=IMAGE_PULL, message=message, now_s=now_s)
 
-    async def _pull(self, wanted: ImageRequest) -> None:
-        image = wanted.image
+    async def _pull(self, request: ImageRequest) -> None:
+        image = request.image
         try:
             async with self._slots:
-                manifest = await self._runtime.pull(image, wanted.login, wanted.policy, trusted=wanted.own)
+                manifest = await self._runtime.pull(image, request.login, request.policy, trusted=request.own)
             now_s = self._clock.monotonic_s()
             self._present = {one: what for one, what in self._present.items() if now_s - what[0] < PRESENT_FOR_S}
-            self._present[wanted] = (now_s, manifest)
-            self._troubles.pop(wanted, None)
-            self._disappointed.pop(wanted, None)
-            self._interrupted.discard(wanted)
+            self._present[request] = (now_s, manifest)
+            self._troubles.pop(request, None)
+            self._disappointed.pop(request, None)
+            self._interrupted.discard(request)
         except RuntimeUnavailable as error:
             log.warning("image %s: %s", image, error.message)
-            if wanted in self._interrupted:
-                self._failed(wanted, f"image {image} cannot be fetched: the runtime does not end it")
+            if request in self._interrupted:
+                self._failed(request, f"image {image} cannot be fetched: the runtime does not end it")
             else:
-                self._away |= dict.fromkeys(self._waiting.get(wanted, ()), error)
-            self._interrupted.add(wanted)
+                self._away |= dict.fromkeys(self._waiting.get(request, ()), error)
+            self._interrupted.add(request)
         except VeilError as error:
             log.warning("image %s: %s: %s", image, error.reason, error.message)
             own_words = isinstance(error, (ImageUnavailable, DigestMismatch))
-            self._failed(wanted, error.message if own_words else f"image {image} cannot be fetched: {error.reason}")
+            self._failed(request, error.message if own_words else f"image {image} cannot be fetched: {error.reason}")
         except Exception as error:
             log.error("image %s cannot be read", image, exc_info=error)
-            self._failed(wanted, f"image {image} cannot be read: {type(error).__name__}")
+            self._failed(request, f"image {image} cannot be read: {type(error).__name__}")
         finally:
-            del self._pulls[wanted]
-            waited = self._waiting.pop(wanted, set())
-            if wanted in self._troubles:
-                self._disappointed.setdefault(wanted, set()).update(waited)
+            del self._pulls[request]
+            waited = self._waiting.pop(request, set())
+            if request in self._troubles:
+                self._disappointed.setdefault(request, set()).update(waited)
             for key in waited:
                 self._wake(key)

@@ -47,14 +47,14 @@ class Headroom:
     pids_max: int
 
 
-def pressures(reading: Headroom) -> frozenset[Pressure]:
+def pressures(headroom: Headroom) -> frozenset[Pressure]:
     """What is running out. Pure."""
     found = set()
-    if is_short(reading.disk):
+    if is_short(headroom.disk):
         found.add(Pressure.DISK)
-    if reading.memory_free_bytes < MEMORY_FREE_MIN_BYTES:
+    if headroom.memory_free_bytes < MEMORY_FREE_MIN_BYTES:
         found.add(Pressure.MEMORY)
-    if reading.pids * 100 > reading.pids_max * PIDS_USED_MAX_PERCENT:
+    if headroom.pids * 100 > headroom.pids_max * PIDS_USED_MAX_PERCENT:
         found.add(Pressure.PIDS)
     return frozenset(found)
 

@@ -203,8 +203,8 @@ class Networks:
         self._reading, self._ruling, self._naming = asyncio.Lock(), asyncio.Lock(), asyncio.Lock()
         self._changes = self._ruled = 0
         """How often the records have changed, and how many of these changes the rules have."""
-        self._told: list[Attached] | None = None
-        self._narrowing: asyncio.Task[None] | None = None
+        self._reported: list[Attached] | None = None
+        self._policy_update: asyncio.Task[None] | None = None
         self._refused: dict[str, list[str]] = {}
         """Whom Instances did not reach lately, by their addresses."""
 
@@ -285,7 +285,7 @@ class Networks:
 
     def narrow_soon(self) -> None:
         """While other rules are loaded, that waits, and who asks is not to."""
-        self._narrowing = asyncio.create_task(self.narrow())
+        self._policy_update = asyncio.create_task(self.narrow())
 
     async def tend(self) -> None:
         """Put back what others remove of the rules."""
@@ -350,9 +350,9 @@ class Networks:
             if self._ruled >= wanted and self._ways.isolation.works and not anyway:
                 return False
             changes, attached = self._changes, await asyncio.to_thread(self._attached, dict(self._records))
-            if attached != self._told:
+            if attached != self._reported:
                 await asyncio.to_thread(self._tell, attached)
-                self._told = attached
+                self._reported = attached
             policies = {name: self._policies(name) for name in {one.namespace for one in attached}}
             is_new = await self._ways.isolation.put(attached, policies)
             self._ruled = changes

@@ -30,12 +30,12 @@ LOOPBACK = Addresses("127.0.0.1", "127.0.0.1")
 """Of an Instance that has no other."""
 
 
-def asks(spec: ContainerSpec) -> bool:
+def has_marks(spec: ContainerSpec) -> bool:
     """Whether its programs want to know any."""
     return any(mark in text for text in (*spec.command, *spec.args, *spec.env.values()) for mark in (_OWN, _NODE))
 
 
-def told(spec: ContainerSpec, addresses: Addresses) -> ContainerSpec:
+def filled_in(spec: ContainerSpec, addresses: Addresses) -> ContainerSpec:
     """``spec`` with ``addresses`` in their places."""
 
     def filled(text: str) -> str:

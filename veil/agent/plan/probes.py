@@ -95,7 +95,7 @@ class ContainerHealth:
     started: bool = True
     ready: bool = True
     failed: StopCause | None = None
-    """Why this run is to be stopped. Once set it stays: the next run has a Health of its own."""
+    """Why this run is to be stopped. Once set it stays: the next run has a health of its own."""
     grace_s: int | None = None
 
 

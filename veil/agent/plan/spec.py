@@ -122,116 +122,6 @@ class InstancePlan:
         return (*self.sidecars, *self.containers)
 
 
-def plan_instance(
-    desired: DesiredInstance,
-    *,
-    node: str,
-    log_paths: "LogPaths",
-    volumes_home: Path,
-    network_home: Path | None,
-    claims_home: Path = Path("claims"),
-    network_by_runtime: bool = False,
-    classes: RuntimeClasses = RUNC_ALONE,
-    nfs: Callable[[str], Path | None] = lambda export: None,
-) -> InstancePlan:
-    """What the runtime should have; without ``network_home`` its containers have the network that the runtime gives them.
-
-    Raises InvalidInput for a template that cannot be run.
-    """
-    template = desired.spec
-    try:
-        policy = RestartPolicy(template.get("restartPolicy", RestartPolicy.ALWAYS))
-        grace_s = min(GRACE_MAX_S, max(0, int(template.get("terminationGracePeriodSeconds", GRACE_DEFAULT_S))))
-        restarts_max = None if template.get("backoffLimit") is None else int(template["backoffLimit"])
-        deadline_s = int(template.get("activeDeadlineSeconds") or 0)
-        failure_rules = rules_of(template)
-        if not is_label(desired.namespace) or not is_label(desired.workload):
-            raise ValueError("its name")
-        containers, inits = template["containers"], template.get("initContainers") or []
-        called = [str(container["name"]) for container in (*containers, *inits)]
-        if not containers or len(called) > CONTAINERS_MAX or len(set(called)) != len(called) or not all(map(is_dotted, called)):
-            raise ValueError("names of containers")
-        runs, asked = classes.find(class_of(template)), class_of(template)
-        figures = desired.resources.containers
-        limits = {str(one["name"]): figures.get(str(one["name"]), ContainerResources()) for one in lasting(template)}
-        alone = _together([limits[str(container["name"])] for container in containers])
-        whole = _together(list(limits.values()))
-        volumes = volumes_of(
-            template,
-            volumes_home,
-            claims=claims_home,
-            replica=desired.key.replica,
-            namespace=desired.namespace,
-            nfs=nfs if desired.own else lambda export: None,
-        )
-        mounted = {str(mount["name"]) for one in (*containers, *inits) for mount in one.get("volumeMounts") or ()}
-        own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
-        others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
-        hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")
-        names = tuple(dict.fromkeys((own_name, desired.workload, hostname)))
-        network = network_of(template, network_home, desired.namespace, names, own=desired.own, by_runtime=network_by_runtime)
-        host_network = bool(template.get("hostNetwork", False))
-        is_apart = network is None and network_home is not None and not network_by_runtime and not host_network
-        hosts = HostsFile(volumes_home, hostname, aliases_of(template)) if is_apart else None
-        found = network.mounts if network is not None else (hosts.mount,) if hosts is not None else ()
-        logins = Logins(tuple(_login_file(volumes[str(named["name"])]) for named in template.get("imagePullSecrets") or ()))
-        sidecars = [str(init["name"]) for init in inits if is_sidecar(init)]
-
-        def planned(container: Mapping[str, Any]) -> Planned:
-            name = str(container["name"])
-            place = sidecars.index(name) + 1 if name in sidecars else 0
-            asked = limits.get(name, alone)
-            return _planned(
-                desired, container, asked, volumes, found, network, hostname, node, grace_s, log_paths, runs, sidecar=place
-            )
-
-        stay, first = tuple(map(planned, containers)), tuple(map(planned, inits))
-    except (KeyError, TypeError, ValueError, AttributeError) as error:
-        raise InvalidInput(
-            f"the template of {desired.namespace}/{desired.workload} cannot be run: {type(error).__name__}",
-            hint="apply the manifest again: admission says which field is wrong",
-        ) from error
-    return InstancePlan(
-        policy=policy,
-        grace_s=grace_s,
-        containers=stay,
-        restarts_max=restarts_max,
-        failure_rules=failure_rules,
-        deadline_s=deadline_s,
-        inits=tuple(replace(one, init=True, spec=replace(one.spec, ports=())) for one in first),
-        volumes=tuple(volume for volume in volumes.values() if volume.name in mounted),
-        hosts=hosts,
-        network=network,
-        host_network=host_network,
-        host_pid=bool(template.get("hostPID", False)),
-        host_ipc=bool(template.get("hostIPC", False)),
-        own=desired.own,
-        memory_bytes=whole.memory_bytes,
-        disk_bytes=whole.disk_bytes,
-        logins=logins,
-        missing_class=asked if runs is None else "",
-    )
-
-
-def _login_file(volume: Volume) -> Secret:
-    if volume.kind is not VolumeKind.SECRET:
-        raise ValueError("logins that are no secret")
-    return Secret(volume.files[LOGIN_FILE])
-
-
-def _together(limits: list[ContainerResources]) -> ContainerResources:
-    """What all have: an init container, too, runs before them. One without a limit leaves it without."""
-
-    def total(figures: list[int]) -> int:
-        return sum(figures) if all(figures) else 0
-
-    return ContainerResources(
-        cpu_milli=total([limit.cpu_milli for limit in limits]),
-        memory_bytes=total([limit.memory_bytes for limit in limits]),
-        disk_bytes=total([limit.disk_bytes for limit in limits]),
-    )
-
-
 class LogPaths:
     """Where a container's output goes: ``<root>/<instance>/<container>/<stream>.log``."""
 
@@ -248,31 +138,185 @@ class LogPaths:
         return self.container(instance, container) / f"{stream}.log"
 
 
-def _planned(
-    desired: DesiredInstance,
-    container: Mapping[str, Any],
-    limits: ContainerResources,
-    volumes: Mapping[str, Volume],
-    found: Sequence[Mount],
-    network: Network | None,
-    hostname: str,
-    node: str,
-    grace_s: int,
-    log_paths: LogPaths,
-    runs: RuntimeClass | None,
-    *,
-    sidecar: int,
-) -> Planned:
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Surroundings:
+    """What the node gives one Instance: its directories, and what it may ask for here."""
+
+    node: str
+    log_paths: LogPaths
+    volumes_home: Path
+    network_home: Path | None
+    """Where the files of its network go; None if its containers have the network that the runtime gives them."""
+    claims_home: Path = Path("claims")
+    network_by_runtime: bool = False
+    classes: RuntimeClasses = RUNC_ALONE
+    nfs: Callable[[str], Path | None] = lambda export: None
+    """Returns where the node has mounted an NFS export, or None."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class _Shared:
+    """What all containers of one Instance have in common."""
+
+    desired: DesiredInstance
+    surroundings: Surroundings
+    grace_s: int
+    runtime_class: RuntimeClass | None
+    """None if the node does not offer the class that the template asks for."""
+    limits: Mapping[str, ContainerResources]
+    """The limits of containers and sidecars, by name."""
+    init_limits: ContainerResources
+    """An init container that is no sidecar may use what the containers have together, because it runs before them."""
+    volumes: Mapping[str, Volume]
+    hostname: str
+    network: Network | None
+    hosts: HostsFile | None
+    sidecars: Sequence[str]
+    """The sidecars' names, in the order of their start."""
+
+    @property
+    def network_mounts(self) -> Sequence[Mount]:
+        """The files in which containers look up names."""
+        if self.network is not None:
+            return self.network.mounts
+        return (self.hosts.mount,) if self.hosts is not None else ()
+
+    @property
+    def class_name(self) -> str:
+        """The runtime class as a driver knows it; empty for runc."""
+        return "" if self.runtime_class is None or self.runtime_class.is_runc else self.runtime_class.name
+
+
+def plan_instance(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
+    """Returns what the runtime should have of an Instance. Raises InvalidInput for a template that cannot be run."""
+    try:
+        return _plan(desired, surroundings)
+    except (KeyError, TypeError, ValueError, AttributeError) as error:
+        raise InvalidInput(
+            f"the template of {desired.namespace}/{desired.workload} cannot be run: {type(error).__name__}",
+            hint="apply the manifest again: admission says which field is wrong",
+        ) from error
+
+
+def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
+    template = desired.spec
+    containers, inits = template["containers"], template.get("initContainers") or []
+    _check_names(desired, containers, inits)
+    shared = _shared(desired, surroundings)
+    mounted = {str(mount["name"]) for one in (*containers, *inits) for mount in one.get("volumeMounts") or ()}
+    secrets = [shared.volumes[str(named["name"])] for named in template.get("imagePullSecrets") or ()]
+    total = _total(list(shared.limits.values()))
+    planned_inits = [_planned(init, shared) for init in inits]
+    return InstancePlan(
+        policy=RestartPolicy(template.get("restartPolicy", RestartPolicy.ALWAYS)),
+        grace_s=shared.grace_s,
+        containers=tuple(_planned(container, shared) for container in containers),
+        restarts_max=None if template.get("backoffLimit") is None else int(template["backoffLimit"]),
+        failure_rules=rules_of(template),
+        deadline_s=int(template.get("activeDeadlineSeconds") or 0),
+        inits=tuple(replace(one, init=True, spec=replace(one.spec, ports=())) for one in planned_inits),
+        volumes=tuple(volume for volume in shared.volumes.values() if volume.name in mounted),
+        hosts=shared.hosts,
+        network=shared.network,
+        host_network=bool(template.get("hostNetwork", False)),
+        host_pid=bool(template.get("hostPID", False)),
+        host_ipc=bool(template.get("hostIPC", False)),
+        own=desired.own,
+        memory_bytes=total.memory_bytes,
+        disk_bytes=total.disk_bytes,
+        logins=Logins(tuple(map(_login_file, secrets))),
+        missing_class=class_of(template) if shared.runtime_class is None else "",
+    )
+
+
+def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any]], inits: Sequence[Mapping[str, Any]]) -> None:
+    """Raises ValueError for names that are not fit for paths, ids and host names."""
+    if not is_label(desired.namespace) or not is_label(desired.workload):
+        raise ValueError("its name")
+    names = [str(container["name"]) for container in (*containers, *inits)]
+    if not containers or len(names) > CONTAINERS_MAX or len(set(names)) != len(names) or not all(map(is_dotted, names)):
+        raise ValueError("names of containers")
+
+
+def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
+    template, requested = desired.spec, desired.resources.containers
+    limits = {str(one["name"]): requested.get(str(one["name"]), ContainerResources()) for one in lasting(template)}
+    volumes = volumes_of(
+        template,
+        surroundings.volumes_home,
+        claims=surroundings.claims_home,
+        replica=desired.key.replica,
+        namespace=desired.namespace,
+        nfs=surroundings.nfs if desired.own else lambda export: None,
+    )
+    own_name = instance_name(desired.workload, desired.key.generation, desired.key.replica)
+    others = {NUMBER: f"{desired.workload}-{desired.key.replica}", OWN_NAME: desired.workload}
+    hostname = others.get(str(template.get("identity")), own_name)[:MAX_HOSTNAME_CHARS].rstrip("-")
+    names = tuple(dict.fromkeys((own_name, desired.workload, hostname)))
+    home, by_runtime = surroundings.network_home, surroundings.network_by_runtime
+    network = network_of(template, home, desired.namespace, names, own=desired.own, by_runtime=by_runtime)
+    has_loopback_only = network is None and home is not None and not by_runtime and not template.get("hostNetwork")
+    return _Shared(
+        desired=desired,
+        surroundings=surroundings,
+        grace_s=min(GRACE_MAX_S, max(0, int(template.get("terminationGracePeriodSeconds", GRACE_DEFAULT_S)))),
+        runtime_class=surroundings.classes.find(class_of(template)),
+        limits=limits,
+        init_limits=_total([limits[str(container["name"])] for container in template["containers"]]),
+        volumes=volumes,
+        hostname=hostname,
+        network=network,
+        hosts=HostsFile(surroundings.volumes_home, hostname, aliases_of(template)) if has_loopback_only else None,
+        sidecars=[str(init["name"]) for init in template.get("initContainers") or () if is_sidecar(init)],
+    )
+
+
+def _login_file(volume: Volume) -> Secret:
+    if volume.kind is not VolumeKind.SECRET:
+        raise ValueError("logins that are no secret")
+    return Secret(volume.files[LOGIN_FILE])
+
+
+def _total(limits: list[ContainerResources]) -> ContainerResources:
+    """Returns the sum of the limits; 0 (no limit) where one container has none."""
+
+    def total(figures: list[int]) -> int:
+        return sum(figures) if all(figures) else 0
+
+    return ContainerResources(
+        cpu_milli=total([limit.cpu_milli for limit in limits]),
+        memory_bytes=total([limit.memory_bytes for limit in limits]),
+        disk_bytes=total([limit.disk_bytes for limit in limits]),
+    )
+
+
+def _digest(container: Mapping[str, Any], limits: ContainerResources, shared: _Shared) -> str:
+    """Returns the digest of what a container is made from. The agent replaces a container whose label has another one.
+
+    Running containers carry the digest over an update of Veil, so the same template must give the same bytes for good. Hence
+    the order is fixed, and all after the first four parts count only where they are set: a new part goes last, in the same way.
+    """
+    template = shared.desired.spec
+    where_set = [
+        template.get("volumes"),
+        "bridge" if shared.network is not None else None,
+        template.get("securityContext"),
+        f"class {shared.class_name}" if shared.class_name else None,
+        "hostPID" if template.get("hostPID") else None,
+        "hostIPC" if template.get("hostIPC") else None,
+    ]
+    always = [dict(container), bool(template.get("hostNetwork", False)), limits.cpu_milli, limits.memory_bytes]
+    made_from = [*always, *filter(None, where_set)]
+    return hashlib.sha256(json.dumps(made_from, sort_keys=True).encode()).hexdigest()[:32]
+
+
+def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
+    desired, network, hostname = shared.desired, shared.network, shared.hostname
+    node, log_paths = shared.surroundings.node, shared.surroundings.log_paths
     name = str(container["name"])
-    host_network = bool(desired.spec.get("hostNetwork", False))
-    made_from = [dict(container), host_network, limits.cpu_milli, limits.memory_bytes]
-    made_from += [desired.spec["volumes"]] if desired.spec.get("volumes") else []
-    made_from += ["bridge"] if network is not None else []
-    made_from += [desired.spec["securityContext"]] if desired.spec.get("securityContext") else []
-    runtime_class = "" if runs is None or runs.is_runc else runs.name
-    made_from += [f"class {runtime_class}"] if runtime_class else []
-    made_from += [name for name in ("hostPID", "hostIPC") if desired.spec.get(name)]
-    digest = hashlib.sha256(json.dumps(made_from, sort_keys=True).encode()).hexdigest()[:32]
+    limits = shared.limits.get(name, shared.init_limits)
+    sidecar = shared.sidecars.index(name) + 1 if name in shared.sidecars else 0
+    digest = _digest(container, limits, shared)
     variables = {"HOSTNAME": hostname, **_number(desired), **_environment(desired, container, node, hostname)}
     spec = ContainerSpec(
         id=container_id(desired.key, name),
@@ -285,17 +329,17 @@ def _planned(
         cpu_milli=limits.cpu_milli,
         memory_bytes=limits.memory_bytes,
         pids=PIDS_MAX,
-        network="host" if host_network else "none" if network is None else network.asked,
+        network="host" if desired.spec.get("hostNetwork") else "none" if network is None else network.asked,
         ports=network.published if network is not None else (),
         host_pid=bool(desired.spec.get("hostPID", False)),
         host_ipc=bool(desired.spec.get("hostIPC", False)),
-        runtime_class=runtime_class,
+        runtime_class=shared.class_name,
         read_only_root=bool(container.get("readOnlyRootFilesystem", False)),
         **security_of(desired.spec, container)._asdict(),
-        mounts=(*found, *mounts_of(container, volumes)),
+        mounts=(*shared.network_mounts, *mounts_of(container, shared.volumes)),
         stdout=log_paths.stream(desired.key.text, name, "stdout"),
         stderr=log_paths.stream(desired.key.text, name, "stderr"),
-        labels=container_labels(desired.key, name, node=node, grace_s=grace_s, spec_digest=digest, sidecar=sidecar),
+        labels=container_labels(desired.key, name, node=node, grace_s=shared.grace_s, spec_digest=digest, sidecar=sidecar),
     )
     return Planned(
         name=name,

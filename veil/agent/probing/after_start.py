@@ -8,7 +8,7 @@ import logging
 
 from veil.agent.executor import RestartTable
 from veil.agent.plan.lifecycle import Hook, HookAction, SleepAction
-from veil.agent.probing.probe_calls import Asks
+from veil.agent.probing.probe_calls import ProbeCaller
 from veil.errors import NotFound, RuntimeUnavailable, VeilError
 from veil.runtime.ports import Container, ContainerState, Runtime
 from veil.store.journal import RestartRow
@@ -26,9 +26,9 @@ AGAIN_S = 1.0
 class AfterStart:
     """Does it, and knows who has done it."""
 
-    def __init__(self, runtime: Runtime, asks: Asks, runs: RestartTable) -> None:
+    def __init__(self, runtime: Runtime, caller: ProbeCaller, runs: RestartTable) -> None:
         self._runtime = runtime
-        self._asks = asks
+        self._caller = caller
         self._runs = runs
 
     def is_due(self, key: ReplicaKey, name: str, container: Container) -> bool:
@@ -48,7 +48,7 @@ class AfterStart:
         while True:
             try:
                 if not isinstance(action, SleepAction):
-                    return await self._asks.ask(id, action, MOST_S)
+                    return await self._caller.ask(id, action, MOST_S)
                 await asyncio.sleep(action.seconds)
             except RuntimeUnavailable:
                 await asyncio.sleep(AGAIN_S)

@@ -8,7 +8,7 @@ import logging
 from collections.abc import Iterable
 
 from veil.agent.plan.lifecycle import HookAction, SleepAction
-from veil.agent.probing.probe_calls import Asks
+from veil.agent.probing.probe_calls import ProbeCaller
 from veil.errors import VeilError
 
 log = logging.getLogger(__name__)
@@ -20,26 +20,26 @@ LEAST_S = 2.0
 class BeforeStop:
     """Those of the containers that are here, by id."""
 
-    def __init__(self, asks: Asks) -> None:
-        self._asks = asks
-        self._known: dict[str, HookAction] = {}
+    def __init__(self, caller: ProbeCaller) -> None:
+        self._caller = caller
+        self._actions: dict[str, HookAction] = {}
 
-    def know(self, wanted: Iterable[tuple[str, HookAction | None]]) -> None:
-        for id, action in wanted:
+    def know(self, actions: Iterable[tuple[str, HookAction | None]]) -> None:
+        for id, action in actions:
             if action is None:
-                self._known.pop(id, None)
+                self._actions.pop(id, None)
             else:
-                self._known[id] = action
+                self._actions[id] = action
 
     def forget(self, id: str) -> None:
-        self._known.pop(id, None)
+        self._actions.pop(id, None)
 
     def __contains__(self, id: str) -> bool:
-        return id in self._known
+        return id in self._actions
 
     async def run(self, id: str, grace_s: float) -> float:
         """Gives back what is left of ``grace_s``. Whatever comes of it, the container is stopped."""
-        action = self._known.get(id)
+        action = self._actions.get(id)
         if action is None or grace_s <= 0:
             return grace_s
         loop = asyncio.get_running_loop()
@@ -47,7 +47,7 @@ class BeforeStop:
         try:
             if isinstance(action, SleepAction):
                 await asyncio.sleep(min(action.seconds, grace_s))
-            elif not await self._asks.ask(id, action, grace_s):
+            elif not await self._caller.ask(id, action, grace_s):
                 log.warning("%s: its preStop has failed", id)
         except VeilError as error:
             log.info("%s: its preStop could not be done: %s", id, error.message)

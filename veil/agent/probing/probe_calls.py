@@ -26,7 +26,7 @@ USER_AGENT = "veil-probe/1"
 LOOPBACK = "127.0.0.1"
 
 
-class Asks(Protocol):
+class ProbeCaller(Protocol):
     """Asks a container once. Raises VeilError when it could not be asked: then there is no answer, neither good nor bad."""
 
     async def ask(self, id: str, action: Action, timeout_s: float) -> bool: ...

@@ -1,7 +1,7 @@
 """Asks the containers of this node, and remembers what followed for each run.
 
 One task for each run of a container that has probes, or something to do at its start: it ends with the run. A run is known by
-when it began, so a container that is started again begins with a new Health, and a new agent, which knows nothing, asks anew.
+when it began, so a container that is started again begins with a new health, and a new agent, which knows nothing, asks anew.
 """
 
 import asyncio
@@ -14,7 +14,7 @@ from veil.agent.plan.lifecycle import Hook
 from veil.agent.plan.probes import Check, ContainerHealth, Probe, ProbeTally
 from veil.agent.plan.spec import Planned
 from veil.agent.probing.after_start import AfterStart
-from veil.agent.probing.probe_calls import Asks
+from veil.agent.probing.probe_calls import ProbeCaller
 from veil.errors import VeilError
 from veil.loops import kept_up
 from veil.runtime.ports import Container, ContainerState
@@ -41,11 +41,11 @@ class _Run:
     task: asyncio.Task[None] | None = None
 
 
-class Probing:
-    """Runs the probes. ``wake`` is called with the Instance whenever the Health of one of its containers changed."""
+class ContainerProber:
+    """Runs the probes. ``wake`` is called with the Instance whenever the health of one of its containers changed."""
 
-    def __init__(self, asks: Asks, after_start: AfterStart, clock: Clock, wake: Callable[[ReplicaKey], None]) -> None:
-        self._asks = asks
+    def __init__(self, caller: ProbeCaller, after_start: AfterStart, clock: Clock, wake: Callable[[ReplicaKey], None]) -> None:
+        self._caller = caller
         self._after_start = after_start
         self._clock = clock
         self._wake = wake
@@ -53,7 +53,7 @@ class Probing:
         self._slots = asyncio.Semaphore(PROBES_AT_ONCE)
 
     def watch(self, key: ReplicaKey, planned: Iterable[Planned], actual: Iterable[Container]) -> dict[str, ContainerHealth]:
-        """Ask those that run, stop asking others. Gives back the Health of each container's present or last run, by name."""
+        """Ask those that run, stop asking others. Gives back the health of each container's present or last run, by name."""
         there = {container.id: container for container in actual}
         runs = self._runs.setdefault(key, {})
         found: dict[str, ContainerHealth] = {}
@@ -146,7 +146,7 @@ class Probing:
         """What cannot be asked has no answer: a runtime that is away or a disk that is full is no fault of the container."""
         try:
             async with self._slots:
-                return await self._asks.ask(run.container.id, probe.action, probe.timeout_s)
+                return await self._caller.ask(run.container.id, probe.action, probe.timeout_s)
         except (VeilError, OSError) as error:
             words = error.message if isinstance(error, VeilError) else error.strerror or ""
             log.warning("%s: the %s cannot be made: %s", run.container.id, check.words, words)

@@ -11,13 +11,12 @@ import base64
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from threading import Lock
 from typing import Any
 from uuid import UUID
 
 from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
-from veil.agent.volumes.nested import make_places, places_in
 from veil.agent.volumes.nfs import NfsMounts
 from veil.agent.volumes.sub_paths import forget_parts, mount_part, parts_of
 from veil.errors import Forbidden, NotFound
@@ -89,7 +88,7 @@ class Volume:
     image_files: bool = False
     """Of a claim: whether it begins with what the first image has where it is mounted."""
     places: Mapping[str, bool] = field(default_factory=dict)
-    """Where containers have other volumes inside of it, as far as it is read-only (:mod:`veil.agent.volumes.nested`)."""
+    """Where containers have other volumes inside of it, as far as it is read-only."""
     parts: Mapping[str, Path] = field(default_factory=dict)
     """By their paths in it: where those are mounted that containers have instead of the whole."""
 
@@ -143,7 +142,7 @@ def volumes_of(
             export=export,
             must_be=str(what.get("type", "")).removesuffix("OrCreate") if kind is VolumeKind.HOST_PATH else "",
             image_files=kind is VolumeKind.CLAIM and bool(what.get("imageFiles", False)),
-            places=places_in(template, name) if files else {},
+            places=_places_in(template, name) if files else {},
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
     return found
@@ -258,7 +257,7 @@ class Volumes:
             for name, content in volume.files.items():
                 (volume.source / name).parent.mkdir(parents=True, exist_ok=True)
                 _write(volume.source / name, content, volume.file_modes.get(name, volume.file_mode))
-            make_places(volume.source, volume.places)
+            _make_places(volume.source, volume.places)
             self._mount_parts(volume)
 
     def _mount_parts(self, volume: Volume) -> None:
@@ -320,3 +319,33 @@ def _write(path: Path, content: bytes, mode: int) -> None:
     new.write_bytes(content)
     new.chmod(mode)
     new.replace(path)
+
+
+def _places_in(template: Mapping[str, Any], name: str) -> dict[str, bool]:
+    """Returns the paths below the volume ``name`` at which containers mount others, and whether each is a file."""
+    found: dict[str, bool] = {}
+    files = {volume["name"]: _files_of(volume) for volume in template.get("volumes") or ()}
+    for container in (one for kind in ("initContainers", "containers") for one in template.get(kind) or ()):
+        mounts = [(PurePosixPath(one["mountPath"]), one) for one in container.get("volumeMounts") or ()]
+        outer = [path for path, one in mounts if one["name"] == name and not one.get("subPath")]
+        for path, one in mounts:
+            for around in outer:
+                if path != around and path.is_relative_to(around) and ".." not in path.parts:
+                    found[str(path.relative_to(around))] = one.get("subPath") in files.get(one["name"], ())
+    return found
+
+
+def _make_places(volume: Path, places: Mapping[str, bool]) -> None:
+    """Makes the mount points of inner volumes: a runtime cannot where the outer one is read-only. Blocks. Raises OSError."""
+    for path, is_file in places.items():
+        place = volume / path
+        place.parent.mkdir(parents=True, exist_ok=True)
+        if is_file:
+            place.touch()
+        else:
+            place.mkdir(exist_ok=True)
+
+
+def _files_of(volume: Mapping[str, Any]) -> set[str]:
+    given = volume.get("config") or volume.get("secret") or {}
+    return {*(given.get("files") or ()), *(given.get("binary") or ())}

@@ -16,8 +16,8 @@ import os
 import signal
 import socket
 import time
-from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
-from dataclasses import replace
+from collections.abc import AsyncIterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -34,10 +34,8 @@ from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
 from veil.runtime.containerd.images.store import ContainerdImages, UnpackedImage
 from veil.runtime.containerd.images.volume_files import fill, is_new
 from veil.runtime.containerd.isolation.apparmor import with_todays_profile
-from veil.runtime.containerd.isolation.cpu_quota import limit_cpu
-from veil.runtime.containerd.isolation.open_files import files_limit
+from veil.runtime.containerd.isolation.limits import SharedLimits, files_limit, limit_cpu, limit_together
 from veil.runtime.containerd.isolation.proc_files import OwnMachines
-from veil.runtime.containerd.isolation.shared_limits import SharedLimits, limit_together
 from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
 from veil.runtime.containerd.records import (
@@ -82,14 +80,28 @@ CLEANUP_DEADLINE_S = 15.0
 _RETRY_S = 0.05
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Confinement:
+    """How the driver keeps new containers from the machine, beyond what runc does for each."""
+
+    shared_limits: SharedLimits | None = None
+    """What all containers may use at once; None for no limit."""
+    user_namespaces: bool = False
+    """True if each gets a user namespace where this machine can give one."""
+    own_machines: bool = False
+    """True if each reads its own share as the machine's memory, load and processors."""
+    classes: Sequence[RuntimeClass] = ()
+    """What can run a container besides runc."""
+
+
+RUNC_DEFAULTS = Confinement()
+
+
 class ContainerdRuntime:
-    """The containers of one namespace of one containerd.
+    """Runs the containers of one namespace of one containerd.
 
     ``runc_root`` and ``cgroup_parent`` (an absolute cgroup path) must differ between instances on one machine: runc keeps its
-    state by container id alone. ``registries``: what its operator gives of them. ``together``: what
-    all containers may use at once; None for no limit. ``user_namespaces``: new containers have one where this machine can.
-    ``classes``: what can run a container besides runc. ``own_machines``: new containers read of the machine's memory, load and
-    processors what is theirs. ``image_max_bytes``: of one image, unpacked.
+    state by container id alone. ``registries``: what the operator has set for them. ``image_max_bytes``: of one image, unpacked.
     """
 
     name = "containerd"
@@ -102,26 +114,23 @@ class ContainerdRuntime:
         snapshotter: str = "overlayfs",
         runc_root: Path | None = None,
         cgroup_parent: str = "/veil",
-        together: SharedLimits | None = None,
+        confinement: Confinement = RUNC_DEFAULTS,
         registries: Registries | None = None,
-        user_namespaces: bool = False,
-        classes: Iterable[RuntimeClass] = (),
-        own_machines: bool = False,
         image_max_bytes: int = IMAGE_MAX_BYTES,
     ) -> None:
         self._image_max_bytes = image_max_bytes
-        self._own = OwnMachines(socket.parent / "veil-own" / namespace, cgroup_parent) if own_machines else None
+        self._own = OwnMachines(socket.parent / "veil-own" / namespace, cgroup_parent) if confinement.own_machines else None
         self._renewing: asyncio.Task[None] | None = None
-        self._classes = {"": PLAIN} | {one.name: one for one in classes}
+        self._classes = {"": PLAIN} | {one.name: one for one in confinement.classes}
         self._mounts = socket.parent / "veil-mounts" / namespace
-        self._user_namespaces = user_namespaces
+        self._user_namespaces = confinement.user_namespaces
         self._registries = registries or Registries()
         self._socket = socket
         self._namespace = namespace
         self._snapshotter = snapshotter
         self._runc_root = runc_root
         self._cgroup_parent = cgroup_parent
-        self._together = together
+        self._shared_limits = confinement.shared_limits
         self._locks, self._filling = Locks(), asyncio.Lock()
         self._ready: dict[str, tuple[Any, list[int]]] = {}
         """Those whose task was made here and only has to be let go: the record, and the log files that the task has open."""
@@ -137,8 +146,8 @@ class ContainerdRuntime:
         except TimeoutError:
             await self._connection.close()
             raise unreachable(self._socket) from None
-        if self._together is not None:
-            await asyncio.to_thread(limit_together, self._cgroup_parent, self._together)
+        if self._shared_limits is not None:
+            await asyncio.to_thread(limit_together, self._cgroup_parent, self._shared_limits)
         with contextlib.suppress(AlreadyExists):
             await self._call(
                 "namespaces", "Create", namespace=message("containerd.services.namespaces.v1.Namespace")(name=self._namespace)

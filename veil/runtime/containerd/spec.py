@@ -7,14 +7,14 @@ Source: OCI runtime specification 1.0.2.
 """
 
 import os
+import posixpath
 import stat
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from pathlib import Path
+from pathlib import Path, PurePosixPath
 from typing import Any
 
 from veil.errors import ContainerFailed
-from veil.runtime.containerd.images.volumes import image_volumes
 from veil.runtime.containerd.isolation.apparmor import apparmor_profile
 from veil.runtime.containerd.isolation.proc_files import processors
 from veil.runtime.containerd.isolation.seccomp import default_profile
@@ -53,6 +53,8 @@ _DEVICES = ((1, 3), (1, 5), (1, 7), (1, 8), (1, 9), (5, 0), (5, 1), (5, 2))
 """null, zero, full, random, urandom, tty, console, ptmx."""
 _PTY_MAJOR = 136
 
+_OWN_MOUNTS = ("/", "/dev", "/proc", "/run", "/sys")
+
 
 @dataclass(frozen=True, slots=True)
 class User:
@@ -81,7 +83,7 @@ def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgro
             *(_MACHINES_SHM if spec.host_ipc and one["destination"] == _SHM else one for one in _MOUNTS),
             *((_RUN,) if spec.read_only_root else ()),
             *(_NAME_FILES if host else ()),
-            *image_volumes(image, spec, user.uid, user.gid),
+            *_image_volumes(image, spec, user.uid, user.gid),
             *map(_bind, spec.mounts),
         ],
         "linux": {
@@ -207,3 +209,23 @@ _RUN = _mount("/run", "tmpfs", "tmpfs", "nosuid", "strictatime", "mode=755", "si
 """Only where the root cannot be written: what an image has in /run is its programs' own."""
 _NAME_FILES = tuple(_mount(path, "bind", path, "rbind", "ro") for path in ("/etc/resolv.conf", "/etc/hosts"))
 """With the host's network a container resolves names as the host does."""
+
+
+def _image_volumes(image: Mapping[str, Any], spec: ContainerSpec, uid: int, gid: int) -> list[dict[str, Any]]:
+    """Returns mounts for the image's ``Volumes`` where the root is read-only: in memory, with what the image has there.
+
+    A writable root needs none, because what is written there goes with the container. Nor does a path below another mount.
+
+    runc copies what is in a directory, not whose it is. So it is the process's own, and open to all as /tmp is: some programs
+    begin as root and go on as another user.
+    """
+    if not spec.read_only_root:
+        return []
+    taken = set(map(PurePosixPath, (*_OWN_MOUNTS, *(mount.destination for mount in spec.mounts))))
+    found: list[dict[str, Any]] = []
+    for path in sorted(PurePosixPath(posixpath.normpath(f"/{path.lstrip('/')}")) for path in image.get("Volumes") or ()):
+        if taken.isdisjoint((path, *path.parents[:-1])):
+            taken.add(path)
+            options = ["nosuid", "nodev", "tmpcopyup", "mode=1777", f"uid={uid}", f"gid={gid}"]
+            found.append({"destination": str(path), "type": "tmpfs", "source": "tmpfs", "options": options})
+    return found

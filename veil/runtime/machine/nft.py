@@ -115,20 +115,20 @@ class Removals:
         loop = asyncio.get_running_loop()
         while True:
             try:
-                told = await loop.sock_recv(self._socket, _BUFFER_BYTES)
+                messages = await loop.sock_recv(self._socket, _BUFFER_BYTES)
             except OSError:
                 return  # ENOBUFS: more than the buffer holds
-            if _TABLE_REMOVED in _kinds(told):
+            if _TABLE_REMOVED in _kinds(messages):
                 return
 
     def close(self) -> None:
         self._socket.close()
 
 
-def _kinds(told: bytes) -> Iterator[int]:
+def _kinds(messages: bytes) -> Iterator[int]:
     """Of each message of netlink (netlink(7))."""
     at = 0
-    while at + _HEADER.size <= len(told):
-        length, kind, *_ = _HEADER.unpack_from(told, at)
+    while at + _HEADER.size <= len(messages):
+        length, kind, *_ = _HEADER.unpack_from(messages, at)
         yield kind
         at += max(_HEADER.size, length + 3 & ~3)

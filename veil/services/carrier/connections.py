@@ -35,10 +35,10 @@ YES, NO, NOBODY = b"+", b"-", b"x"
 
 
 class Connections:
-    """Of one node. ``door`` gives where another takes connections now."""
+    """Of one node. ``address_of`` gives where another takes connections now."""
 
-    def __init__(self, door: Callable[[PeerId], ServiceAddress | None], meetings: Meetings) -> None:
-        self._door = door
+    def __init__(self, address_of: Callable[[PeerId], ServiceAddress | None], meetings: Meetings) -> None:
+        self._address_of = address_of
         self._meetings = meetings
         self._context = client_context()
         self._pools: dict[PeerId, list[tuple[Stream, float]]] = {}
@@ -91,13 +91,13 @@ class Connections:
 
     async def _connect(self, peer: PeerId) -> Stream:
         """With whoever has the key of ``peer``."""
-        door = self._door(peer)
-        if door is None:
+        address = self._address_of(peer)
+        if address is None:
             raise ConnectionError("nobody has said yet how to get there")
         error: Exception = ConnectionError("it has no address")
-        for host in door.hosts or ("",) * bool(door.token):
+        for host in address.hosts or ("",) * bool(address.token):
             try:
-                made = await self._reach(peer, door, host)
+                made = await self._reach(peer, address, host)
             except (*Failed, TimeoutError) as failed:
                 error = failed
                 continue
@@ -107,12 +107,12 @@ class Connections:
             error = ConnectionError(f"another node than {peer_id_text(peer)} answers at {host}")
         raise error
 
-    async def _reach(self, peer: PeerId, door: ServiceAddress, host: str) -> Stream:
+    async def _reach(self, peer: PeerId, address: ServiceAddress, host: str) -> Stream:
         if not host:
             return await stream(await self._meetings.take(peer), self._context)
-        connection = await dial(host, door.port)
-        if door.token:
-            await asyncio.get_running_loop().sock_sendall(connection, greeting(COMES, door.token))
+        connection = await dial(host, address.port)
+        if address.token:
+            await asyncio.get_running_loop().sock_sendall(connection, greeting(COMES, address.token))
         return await stream(connection, self._context)
 
     def _lose(self, peer: PeerId) -> None:
@@ -124,7 +124,7 @@ class Connections:
     async def _look_for(self, peer: PeerId) -> None:
         """Until it answers again, or nobody wants to get there any more."""
         try:
-            while self._door(peer) is not None:
+            while self._address_of(peer) is not None:
                 await asyncio.sleep(AWAY_S)
                 try:
                     self.keep(peer, await self._connect(peer))

@@ -46,11 +46,11 @@ class Flows:
         request = _FAMILY + answers
         kernel = self._kernel()
         kernel.send(_HEADER.pack(_HEADER.size + len(request), _GET, _REQUEST, 0, 0) + request)
-        told = kernel.recv(_BUFFER_BYTES)
-        _, kind, *_ = _HEADER.unpack_from(told)
+        reply = kernel.recv(_BUFFER_BYTES)
+        _, kind, *_ = _HEADER.unpack_from(reply)
         if kind == _ERROR:
             return "", 0
-        original = _parts(_parts(told[_HEADER.size + len(_FAMILY) :])[_ORIGINAL])
+        original = _parts(_parts(reply[_HEADER.size + len(_FAMILY) :])[_ORIGINAL])
         address = _parts(original[_ADDRESSES])[_DESTINATION]
         port = _parts(original[_PORTS])[_DESTINATION_PORT]
         found = socket.inet_ntoa(address), int.from_bytes(port)

@@ -153,16 +153,16 @@ class _Lane:
 
 
 class Datagrams(asyncio.DatagramProtocol):
-    """What this node's Instances send to services. ``known`` gives what is known now, ``kernel`` where a flow goes."""
+    """What this node's Instances send to services. ``lookups`` gives what is known now, ``kernel`` where a flow goes."""
 
     def __init__(
-        self, me: PeerId, outgoing: Outgoing, connections: Connections, known: Callable[[], Lookups], kernel: Flows
+        self, me: PeerId, outgoing: Outgoing, connections: Connections, lookups: Callable[[], Lookups], kernel: Flows
     ) -> None:
         self._me = me
         self._connections = connections
         self._avoided: dict[ReplicaPort, float] = {}
         self._outgoing = outgoing
-        self._known = known
+        self._lookups = lookups
         self._kernel = kernel
         self._flows: dict[tuple[str, int], _Flow] = {}
         self._lanes: dict[tuple[ReplicaPort, ConnectionSource], asyncio.Task[_Lane]] = {}
@@ -192,12 +192,12 @@ class Datagrams(asyncio.DatagramProtocol):
 
     def sweep(self) -> None:
         """End what has been silent, and what leads there no more: the next datagram finds another way."""
-        now_s, known = asyncio.get_running_loop().time(), self._known()
+        now_s, lookups = asyncio.get_running_loop().time(), self._lookups()
         targets: dict[tuple[str, tuple[str, int]], list[ReplicaPort]] = {}
         for flow in [*self._flows.values()]:
             meant = flow.client[0], flow.to
             if meant not in targets:
-                goal = self._goal(known, flow.client, flow.to)
+                goal = self._goal(lookups, flow.client, flow.to)
                 targets[meant] = goal.targets(flow.to[1], "UDP") if goal is not None else []
             is_left = flow.lane is not None and flow.lane.target not in targets[meant]
             if is_left or flow.is_refused or now_s - flow.used_s > IDLE_S:
@@ -220,15 +220,15 @@ class Datagrams(asyncio.DatagramProtocol):
             self._is_unsaid = True
             return "", 0
 
-    def _goal(self, known: Lookups, client: tuple[str, int], to: tuple[str, int]) -> Goal | None:
-        asker = known.asker(client[0])
-        return known.goal(asker, *to, "UDP") if asker is not None else None
+    def _goal(self, lookups: Lookups, client: tuple[str, int], to: tuple[str, int]) -> Goal | None:
+        asker = lookups.asker(client[0])
+        return lookups.goal(asker, *to, "UDP") if asker is not None else None
 
     def _begin(self, client: tuple[str, int], now_s: float) -> _Flow | None:
         if self._count[client[0]] >= FLOWS_MAX:
             return None
         to = self._meant(client)
-        goal = self._goal(self._known(), client, to)
+        goal = self._goal(self._lookups(), client, to)
         self._next = (self._next + 1) % 2**32
         flow = _Flow(client=client, number=self._next, to=to, used_s=now_s, is_refused=goal is None)
         self._flows[client] = flow
@@ -278,14 +278,14 @@ class Datagrams(asyncio.DatagramProtocol):
                 flow.used_s = asyncio.get_running_loop().time()
                 self._transport.sendto(data, flow.client)
 
-        known = self._known()
+        lookups = self._lookups()
         if target.peer == self._me:
-            if not (host := known.here(target.key, target.port, "UDP", goal.source)):
+            if not (host := lookups.here(target.key, target.port, "UDP", goal.source)):
                 raise ConnectionError("it is not here any more")
             sockets = Sockets(host, target.port, heard)
             lane.send, lane.end = sockets.send, sockets.close
             return lane
-        shared = await self._outgoing.open_at(known, target, goal.source, "UDP")
+        shared = await self._outgoing.open_at(lookups, target, goal.source, "UDP")
         lane.send = lambda flow, data: write(shared, flow, data)
         lane.end = lambda: shared.writer.write(_END)
         self._do(self._hear(lane, shared, heard))

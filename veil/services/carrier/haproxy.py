@@ -67,9 +67,11 @@ def files(
     found = {CONFIGURATION: _configuration(state, directory, ports, user, has_ipv6)}
     numbers = {site: str(number) for number, site in enumerate(state.sites)}
     found[HOSTS] = _table((site.host or ANY_HOST, number) for site, number in numbers.items())
-    ways = [(number, way) for site, number in numbers.items() for way in site.ways]
-    found[EXACT] = _table((number + way.path, _backend(way)) for number, way in ways if way.exact)
-    found[PREFIX] = _table((number + way.path.rstrip("/") + "/", _backend(way)) for number, way in ways if not way.exact)
+    routes = [(number, route) for site, number in numbers.items() for route in site.ways]
+    found[EXACT] = _table((number + route.path, _backend(route)) for number, route in routes if route.exact)
+    found[PREFIX] = _table(
+        (number + route.path.rstrip("/") + "/", _backend(route)) for number, route in routes if not route.exact
+    )
     found[CHALLENGES] = _table((site.host, site.thumbprint) for site in numbers if site.thumbprint)
     found[REDIRECTS] = _table((number, "yes") for site, number in numbers.items() if site.redirect and ports.https)
     certificates = {f"{_digest(one.pem)}.pem": one for one in state.certificates}
@@ -77,19 +79,19 @@ def files(
     return found | {name: one.pem for name, one in certificates.items()}
 
 
-def socket_of(way: SiteRoute) -> str:
+def socket_of(route: SiteRoute) -> str:
     """Its name in SOCKETS. Those of a path are short."""
-    return _digest(f"{way.service}:{way.port}")
+    return _digest(f"{route.service}:{route.port}")
 
 
 def _is_sound(site: Site) -> bool:
     """The node has checked it, and a node of an earlier version may have done so less well."""
-    paths = all(_PATH.fullmatch(way.path) for way in site.ways)
+    paths = all(_PATH.fullmatch(route.path) for route in site.ways)
     return paths and bool(_HOST.fullmatch(site.host) and _PROOF.fullmatch(site.thumbprint))
 
 
-def _backend(way: SiteRoute) -> str:
-    return socket_of(way) if way.port else NOBODY
+def _backend(route: SiteRoute) -> str:
+    return socket_of(route) if route.port else NOBODY
 
 
 def _digest(text: str) -> str:
@@ -114,7 +116,7 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
     binds += [f"bind :::{port} v6only{how}" for port, how in open_ports if has_ipv6]
     port = "" if ports.https == 443 else f":{ports.https}"
     challenge = "{ path -m reg ^/\\.well-known/acme-challenge/[-_A-Za-z0-9]+$ }"
-    backends = {_backend(way) for site in state.sites for way in site.ways if way.port}
+    backends = {_backend(route) for site in state.sites for route in site.ways if route.port}
     return _GLOBAL.format(sockets=directory / SOCKETS, uid=user[0], gid=user[1], connections=CONNECTIONS_MAX) + "\n".join(
         [
             "frontend sites",

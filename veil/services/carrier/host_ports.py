@@ -1,6 +1,6 @@
 """Ports of this machine at which clients from outside reach a service.
 
-They are taken alone: a program that has one already keeps it, and the entrance is tried again until the port is free.
+They are taken alone: a program that has one already keeps it, and it is tried again until the port is free.
 """
 
 import asyncio
@@ -16,30 +16,33 @@ from veil.services.relay import LIMIT_BYTES
 
 log = logging.getLogger(__name__)
 
-ALL_ADDRESSES = "0.0.0.0"  # noqa: S104 - an entrance is for everybody
+ALL_ADDRESSES = "0.0.0.0"  # noqa: S104 - a host port is for everybody
 
 
 class HostPorts:
-    """``known`` gives what is known now, ``told`` is the file that says which ports are open. :meth:`sync` is level-triggered."""
+    """Listens at the ports that services ask for, and lists the open ones in the file ``record``.
 
-    def __init__(self, outgoing: Outgoing, known: Callable[[], Lookups], told: Path) -> None:
+    ``lookups`` returns what is known now. :meth:`sync` is level-triggered.
+    """
+
+    def __init__(self, outgoing: Outgoing, lookups: Callable[[], Lookups], record: Path) -> None:
         self._outgoing = outgoing
-        self._known = known
-        self._told = told
+        self._lookups = lookups
+        self._record = record
         self._open: dict[int, tuple[HostPort, asyncio.Server]] = {}
         self._taken: set[int] = set()
 
     async def sync(self) -> None:
         """Listen at exactly the ports that are asked for; of two services with the same one the first by name has it."""
-        wanted = self._known().entrances
-        for port in [port for port, (entrance, _) in self._open.items() if wanted.get(port) != entrance]:
+        wanted = self._lookups().host_ports
+        for port in [port for port, (host_port, _) in self._open.items() if wanted.get(port) != host_port]:
             self._open.pop(port)[1].close()
-        for port, entrance in wanted.items():
+        for port, host_port in wanted.items():
             if port not in self._open:
-                await self._listen(port, entrance)
+                await self._listen(port, host_port)
         said = json.dumps(sorted(self._open))
-        if not self._told.exists() or self._told.read_text() != said:
-            self._told.write_text(said)
+        if not self._record.exists() or self._record.read_text() != said:
+            self._record.write_text(said)
 
     def close(self) -> None:
         """Connections go on."""
@@ -47,14 +50,14 @@ class HostPorts:
             server.close()
         self._open.clear()
 
-    async def _listen(self, port: int, entrance: HostPort) -> None:
-        enter = functools.partial(self._outgoing.enter, port, entrance)
+    async def _listen(self, port: int, host_port: HostPort) -> None:
+        enter = functools.partial(self._outgoing.enter, port, host_port)
         try:
-            self._open[port] = entrance, await asyncio.start_server(enter, ALL_ADDRESSES, port, limit=LIMIT_BYTES)
+            self._open[port] = host_port, await asyncio.start_server(enter, ALL_ADDRESSES, port, limit=LIMIT_BYTES)
         except OSError as error:
             if port not in self._taken:
-                log.warning("%s has no entrance at port %d: %s", entrance.service, port, error.strerror)
+                log.warning("%s has no entrance at port %d: %s", host_port.service, port, error.strerror)
             self._taken.add(port)
             return
         self._taken.discard(port)
-        log.info("%s is reached from outside at port %d", entrance.service, port)
+        log.info("%s is reached from outside at port %d", host_port.service, port)

@@ -30,25 +30,25 @@ CONNECTIONS_MAX = 16384
 
 
 class Incoming:
-    """To one node. ``known`` gives what is known now."""
+    """To one node. ``lookups`` gives what is known now."""
 
-    def __init__(self, identity: Identity, known: Callable[[], Lookups]) -> None:
+    def __init__(self, identity: Identity, lookups: Callable[[], Lookups]) -> None:
         self._identity = identity
-        self._known = known
+        self._lookups = lookups
         self.count = 0
         """Connections that are in use."""
 
-    async def serve(self, shared: Stream, on_known: Callable[[PeerId], None] = lambda peer: None) -> None:
-        """One after the other, as long as each ends in order. ``on_known`` is told whose they are."""
+    async def serve(self, shared: Stream, on_identified: Callable[[PeerId], None] = lambda peer: None) -> None:
+        """One after the other, as long as each ends in order. ``on_identified`` is told whose they are."""
         try:
-            while await self._serve_one(shared, on_known):
+            while await self._serve_one(shared, on_identified):
                 pass
         except (*Failed, TimeoutError):
             pass
         finally:
             shared.writer.close()
 
-    async def _serve_one(self, shared: Stream, on_known: Callable[[PeerId], None]) -> bool:
+    async def _serve_one(self, shared: Stream, on_identified: Callable[[PeerId], None]) -> bool:
         async with asyncio.timeout(IDLE_S):
             size = int.from_bytes(await shared.reader.readexactly(4))
             if size > OPEN_MAX_BYTES:
@@ -57,7 +57,7 @@ class Incoming:
         try:
             if self.count >= CONNECTIONS_MAX:
                 raise LimitExceeded(f"CONNECTIONS_MAX={CONNECTIONS_MAX} connections are open")
-            host, port, protocol = self._admit(data, on_known)
+            host, port, protocol = self._admit(data, on_identified)
         except VeilError as error:
             log.warning("%s is refused: %s", shared.writer.get_extra_info("peername")[0], error.message)
             shared.writer.write(NO)
@@ -82,22 +82,22 @@ class Incoming:
         finally:
             self.count -= 1
 
-    def _admit(self, data: bytes, on_known: Callable[[PeerId], None]) -> tuple[str, int, Protocol]:
+    def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[str, int, Protocol]:
         """Where to, for whom may go there. Raises Forbidden, SignatureInvalid, WireInvalid."""
-        known = self._known()
+        lookups = self._lookups()
         peer, asked = check(
             data,
-            cluster=ClusterId(known.state.cluster),
+            cluster=ClusterId(lookups.state.cluster),
             me=self._identity.peer_id,
             now_s=time.time(),
-            members=known.members,
-            homes=known.homes,
+            members=lookups.members,
+            homes=lookups.homes,
         )
-        on_known(peer)
+        on_identified(peer)
         key = ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
         source = ConnectionSource(asked.workload, asked.client)
-        if not (address := known.here(key, asked.port, asked.protocol, source)):
+        if not (address := lookups.here(key, asked.port, asked.protocol, source)):
             raise NotFound("the replica is not here, or does not list the port")
-        if not known.admits(key, asked.port, asked.protocol, source, peer):
+        if not lookups.admits(key, asked.port, asked.protocol, source, peer):
             raise Forbidden(f"no NetworkPolicy lets {asked.workload or asked.client} in")
         return address, asked.port, asked.protocol

@@ -34,7 +34,7 @@ RETRY_S = 1.0
 """After the machine had no descriptor or memory left."""
 
 
-class Listening:
+class PeerListener:
     """At ``listener``, which is bound."""
 
     def __init__(self, listener: socket.socket, context: ssl.SSLContext, incoming: Incoming, meetings: Meetings) -> None:
@@ -77,7 +77,7 @@ class Listening:
                 self._say_refused(address[0])
 
     async def _serve(self, connection: socket.socket, address: str) -> None:
-        def know(peer: PeerId) -> None:
+        def identified(peer: PeerId) -> None:
             self._admission.passed(address, peer)
 
         try:
@@ -95,9 +95,9 @@ class Listening:
             except Failed as error:
                 log.info("%s: no handshake: %s", address, error)
                 return
-            await self._incoming.serve(shared, know)
+            await self._incoming.serve(shared, identified)
         else:
-            await self._meetings.serve(connection, know)
+            await self._meetings.serve(connection, identified)
 
     def _say_refused(self, address: str) -> None:
         """At the first, second, fourth, eighth: whoever floods does not fill the log as well."""

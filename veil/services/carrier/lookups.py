@@ -33,7 +33,7 @@ class Goal(NamedTuple):
         """Behind one of the service's ports."""
         return [
             ReplicaPort(PeerId(one.peer), ReplicaKey(ObjectId(of.object_id), Generation(one.generation), one.replica), target)
-            for of, target in self._behind(port, protocol)
+            for of, target in self._backends(port, protocol)
             if self._is_let_through(of, protocol, target)
             for one in of.ready
             if self.replica in ("", f"{of.name}-{one.replica}")
@@ -41,10 +41,10 @@ class Goal(NamedTuple):
 
     def is_barred(self, port: int, protocol: Protocol = "TCP") -> bool:
         """Whether NetworkPolicies let nobody through, whoever is ready."""
-        behind = [*self._behind(port, protocol)]
-        return bool(behind) and not any(self._is_let_through(of, protocol, target) for of, target in behind)
+        backends = [*self._backends(port, protocol)]
+        return bool(backends) and not any(self._is_let_through(of, protocol, target) for of, target in backends)
 
-    def _behind(self, port: int, protocol: Protocol) -> Iterator[tuple[ServiceBackend, int]]:
+    def _backends(self, port: int, protocol: Protocol) -> Iterator[tuple[ServiceBackend, int]]:
         """The workloads, and their own port."""
         is_any = not (self.service.ports or self.service.udp_ports)
         ports = self.service.udp_ports if protocol == "UDP" else self.service.ports
@@ -86,7 +86,7 @@ class Lookups:
         self._served = {one.instance: one for one in state.served}
         self._spaces = {one.id: one for one in state.spaces}
         self._open = frozenset(one.name for one in state.spaces if one.open)
-        self._doors = {one.peer: one for one in state.doors}
+        self._addresses = {one.peer: one for one in state.doors}
         self._goals = dict(_goals(state))
 
     def asker(self, address: str) -> ServedInstance | None:
@@ -107,27 +107,27 @@ class Lookups:
         return None if goal.is_barred(port, protocol) else goal
 
     @functools.cached_property
-    def entrances(self) -> dict[int, HostPort]:
+    def host_ports(self) -> dict[int, HostPort]:
         """By the ports of this machine. Of two services with the same one the first by name has it."""
         own = [(port, HostPort(_called(one), port)) for one in self.state.services if one.entrance for port in one.ports]
         others = [(at, HostPort(_called(one), port)) for one in self.state.services for at, port in one.node_ports]
         return dict(sorted((*own, *others), reverse=True))
 
-    def entered(self, at: int, entrance: HostPort, client: str = "") -> Goal | None:
+    def entered(self, at: int, host_port: HostPort, client: str = "") -> Goal | None:
         """Where a client at this port wants to go; None when it leads there no more, or not for this address."""
-        if self.entrances.get(at) != entrance:
+        if self.host_ports.get(at) != host_port:
             return None
-        service = next(one for one in self.state.services if _called(one) == entrance.service)
+        service = next(one for one in self.state.services if _called(one) == host_port.service)
         goal = Goal(service, "", ConnectionSource(client=client), self._of(service.namespace), is_inside=False)
-        return None if goal.is_barred(entrance.port) else goal
+        return None if goal.is_barred(host_port.port) else goal
 
-    def visited(self, entrance: HostPort) -> Goal | None:
+    def visited(self, host_port: HostPort) -> Goal | None:
         """Where a site leads; None for what there is no more, or is not for everybody: nobody knows whose requests come there."""
-        service = next((one for one in self.state.services if _called(one) == entrance.service), None)
-        if service is None or not service.hears("TCP", entrance.port):
+        service = next((one for one in self.state.services if _called(one) == host_port.service), None)
+        if service is None or not service.hears("TCP", host_port.port):
             return None
         goal = Goal(service, "", ConnectionSource(client=SOMEWHERE), self._of(service.namespace), is_inside=False)
-        return None if goal.is_barred(entrance.port) else goal
+        return None if goal.is_barred(host_port.port) else goal
 
     def here(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource) -> str:
         """The address of a replica on this node that takes connections of ``source`` at ``port``, or empty.
@@ -148,8 +148,8 @@ class Lookups:
         policies = self._of(one.namespace)
         if (rules := policies.entering(one.workload)) is None:
             return True
-        known = peer in self.homes(key.object_id[:16]) if source.client else policies.runs(peer, source.workload)
-        return known and passes(rules, source.end, protocol, port)
+        is_confirmed = peer in self.homes(key.object_id[:16]) if source.client else policies.runs(peer, source.workload)
+        return is_confirmed and passes(rules, source.end, protocol, port)
 
     def homes(self, namespace: bytes) -> Sequence[PeerId]:
         space = self._spaces.get(namespace)
@@ -159,8 +159,8 @@ class Lookups:
         """The namespace of an object."""
         return self._spaces.get(of[:16])
 
-    def door(self, peer: bytes) -> ServiceAddress | None:
-        return self._doors.get(peer)
+    def address_of(self, peer: bytes) -> ServiceAddress | None:
+        return self._addresses.get(peer)
 
 
 def _called(service: Service) -> str:

@@ -41,11 +41,11 @@ _SO_ORIGINAL_DST = 80
 
 
 class Outgoing:
-    """Of one node. ``known`` gives what is known now."""
+    """Of one node. ``lookups`` gives what is known now."""
 
-    def __init__(self, identity: Identity, known: Callable[[], Lookups], connections: Connections) -> None:
+    def __init__(self, identity: Identity, lookups: Callable[[], Lookups], connections: Connections) -> None:
         self._identity = identity
-        self._known = known
+        self._lookups = lookups
         self._connections = connections
         self._avoided: dict[ReplicaPort, float] = {}
         self._open: Counter[str] = Counter()
@@ -57,22 +57,22 @@ class Outgoing:
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """A connection of an Instance."""
-        asker = self._known().asker(writer.get_extra_info("peername")[0])
+        asker = self._lookups().asker(writer.get_extra_info("peername")[0])
         address, port = meant(writer.get_extra_info("socket"))
 
         def goal() -> Goal | None:
-            return self._known().goal(asker, address, port) if asker is not None else None
+            return self._lookups().goal(asker, address, port) if asker is not None else None
 
         await self._begin(Stream(reader, writer), goal, port)
 
-    async def enter(self, at: int, entrance: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def enter(self, at: int, host_port: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """A connection of a client from outside, to a port of this machine."""
         client = str(writer.get_extra_info("peername")[0])
-        await self._begin(Stream(reader, writer), lambda: self._known().entered(at, entrance, client), entrance.port)
+        await self._begin(Stream(reader, writer), lambda: self._lookups().entered(at, host_port, client), host_port.port)
 
-    async def visit(self, entrance: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+    async def visit(self, host_port: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         """A connection of a client of a site."""
-        await self._begin(Stream(reader, writer), lambda: self._known().visited(entrance), entrance.port)
+        await self._begin(Stream(reader, writer), lambda: self._lookups().visited(host_port), host_port.port)
 
     async def _begin(self, program: Stream, goal: Callable[[], Goal | None], port: int) -> None:
         """Within the bounds of its namespace; nobody hears why another one is refused."""
@@ -101,12 +101,12 @@ class Outgoing:
 
     async def _carry_to(self, target: ReplicaPort, program: Stream, goal: Goal) -> bool:
         """Until the connection has ended. False when there was none."""
-        known = self._known()
+        lookups = self._lookups()
         try:
             if target.peer == self._identity.peer_id:
-                outcome = await join(program, await _dial(known.here(target.key, target.port, "TCP", goal.source), target.port))
+                outcome = await join(program, await _dial(lookups.here(target.key, target.port, "TCP", goal.source), target.port))
             else:
-                shared = await self.open_at(known, target, goal.source)
+                shared = await self.open_at(lookups, target, goal.source)
                 outcome = await carry(program, shared)
                 if outcome is RelayOutcome.ENDED:
                     self._connections.keep(target.peer, shared)
@@ -120,9 +120,11 @@ class Outgoing:
             return False
         return True
 
-    async def open_at(self, known: Lookups, target: ReplicaPort, source: ConnectionSource, protocol: Protocol = "TCP") -> Stream:
+    async def open_at(
+        self, lookups: Lookups, target: ReplicaPort, source: ConnectionSource, protocol: Protocol = "TCP"
+    ) -> Stream:
         """A connection that leads there."""
-        space = known.space(target.key.object_id)
+        space = lookups.space(target.key.object_id)
         if space is None or not space.ticket:
             raise ConnectionError("no home node has given its word yet")
         asked = ServiceOpen(
@@ -137,7 +139,7 @@ class Outgoing:
             client=source.client,
             ticket=decode(space.ticket, Signed),
         )
-        return await self._connections.open(target.peer, encode(sign(self._identity, ClusterId(known.state.cluster), asked)))
+        return await self._connections.open(target.peer, encode(sign(self._identity, ClusterId(lookups.state.cluster), asked)))
 
 
 def in_order(

@@ -31,15 +31,15 @@ from veil.services.carrier.datagrams import Datagrams
 from veil.services.carrier.encryption import server_context
 from veil.services.carrier.host_ports import HostPorts
 from veil.services.carrier.incoming import Incoming
-from veil.services.carrier.listener import Listening
+from veil.services.carrier.listener import PeerListener
 from veil.services.carrier.lookups import Lookups
 from veil.services.carrier.outgoing import Outgoing
-from veil.services.carrier.resolver import Resolving, bound
+from veil.services.carrier.resolver import NameResolver, bound
 from veil.services.carrier.sites import Sites
 from veil.services.carrier.takeover import REST_S, take_over
 from veil.services.meeting import Meetings
 from veil.services.relay import LIMIT_BYTES
-from veil.services.state import ENTRANCES, LOG, PORT, RECORDS, CarrierState, StateFile
+from veil.services.state import HOST_PORTS, LOG, PORT, RECORDS, CarrierState, StateFile
 from veil.types import ClusterId
 
 log = logging.getLogger(__name__)
@@ -50,7 +50,7 @@ ALONE_S = 86400.0
 """How long other nodes are let in beside a node that is away. Home nodes name no replica of such a node after some seconds."""
 
 
-class Current:
+class CurrentLookups:
     """What the state file says now; what it said last when it cannot be read.
 
     Beside a node that has been away for ALONE_S nobody counts as a member: some may have been removed from the registry since.
@@ -60,7 +60,7 @@ class Current:
         self._file = file
         self._now = now
         self._state = CarrierState()
-        self._known = Lookups(self._state)
+        self._lookups = Lookups(self._state)
         self._node_seen_s = now()
         self._is_alone = False
 
@@ -70,7 +70,7 @@ class Current:
             if state is not self._state:
                 self._state = state
                 self._look()
-        return self._known
+        return self._lookups
 
     def sync(self) -> None:
         """See whether the node still runs. Level-triggered."""
@@ -81,46 +81,46 @@ class Current:
             self._look()
 
     def _look(self) -> None:
-        self._known = Lookups(structs.replace(self._state, members=()) if self._is_alone else self._state)
+        self._lookups = Lookups(structs.replace(self._state, members=()) if self._is_alone else self._state)
 
 
 async def serve(path: Path, key: Path, address: str, listen: str) -> None:
     """Until there is nobody to serve any more, or SIGTERM. Raises OSError when somebody else has a port."""
-    file, ending, identity = StateFile(path), asyncio.Event(), Identity.load(key)
-    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, ending.set)
-    known = Current(file)
-    meetings = Meetings(identity, lambda: ClusterId(known().state.cluster))
-    connections = Connections(lambda peer: known().door(peer), meetings)
-    outgoing = Outgoing(identity, known, connections)
-    datagrams = Datagrams(identity.peer_id, outgoing, connections, known, Flows((address, SERVICES_PORT)))
-    incoming, context = Incoming(identity, known), server_context(identity)
-    waiting = WaitingConnections(context, incoming.serve)
-    async with Resolving(lambda: known().names).listening(address, NAMES_PORT):
+    file, terminated, identity = StateFile(path), asyncio.Event(), Identity.load(key)
+    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
+    lookups = CurrentLookups(file)
+    meetings = Meetings(identity, lambda: ClusterId(lookups().state.cluster))
+    connections = Connections(lambda peer: lookups().address_of(peer), meetings)
+    outgoing = Outgoing(identity, lookups, connections)
+    datagrams = Datagrams(identity.peer_id, outgoing, connections, lookups, Flows((address, SERVICES_PORT)))
+    incoming, context = Incoming(identity, lookups), server_context(identity)
+    callbacks = WaitingConnections(context, incoming.serve)
+    async with NameResolver(lambda: lookups().names).listening(address, NAMES_PORT):
         inside = await asyncio.start_server(
             outgoing.serve, sock=bound(address, SERVICES_PORT, socket.SOCK_STREAM), limit=LIMIT_BYTES
         )
         await asyncio.get_running_loop().create_datagram_endpoint(
             lambda: datagrams, sock=bound(address, SERVICES_PORT, socket.SOCK_DGRAM)
         )
-        outside = Listening(_outside(listen, path.with_name(PORT)), context, incoming, meetings)
+        outside = PeerListener(_outside(listen, path.with_name(PORT)), context, incoming, meetings)
         log.info("serving instances at %s, other nodes at %s", address, outside.place)
         for listener in (*inside.sockets, outside.listener):
             take_over(listener)
         _replace(path.parent)
-        entrances, sites = HostPorts(outgoing, known, path.with_name(ENTRANCES)), Sites(outgoing, known, path.parent)
-        while not ending.is_set() and _is_needed(file):
-            known.sync()
-            await entrances.sync()
+        host_ports, sites = HostPorts(outgoing, lookups, path.with_name(HOST_PORTS)), Sites(outgoing, lookups, path.parent)
+        while not terminated.is_set() and _is_needed(file):
+            lookups.sync()
+            await host_ports.sync()
             await sites.sync()
-            waiting.sync(known().state.meetings)
+            callbacks.sync(lookups().state.meetings)
             datagrams.sweep()
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(LOOK_S):
-                    await ending.wait()
-        entrances.close()
-        waiting.close()
+                    await terminated.wait()
+        host_ports.close()
+        callbacks.close()
         meetings.close()
-        if ending.is_set():
+        if terminated.is_set():
             sites.close()
             await asyncio.sleep(REST_S)
         else:
@@ -128,7 +128,7 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
         datagrams.close()
         inside.close()
         outside.close()
-    while ending.is_set() and outgoing.count + incoming.count + meetings.count:  # noqa: ASYNC110 - nobody waits for it
+    while terminated.is_set() and outgoing.count + incoming.count + meetings.count:  # noqa: ASYNC110 - nobody waits for it
         await asyncio.sleep(LOOK_S)
 
 

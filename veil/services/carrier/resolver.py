@@ -76,7 +76,7 @@ def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
     return made
 
 
-class Resolving:
+class NameResolver:
     """``names`` gives what is known now, ``resolvers`` whom to ask besides."""
 
     def __init__(self, names: Callable[[], Names], resolvers: Callable[[], Sequence[str]] = machines_resolvers) -> None:
@@ -181,11 +181,11 @@ class Resolving:
 
 
 class _Datagrams(asyncio.DatagramProtocol):
-    def __init__(self, resolving: Resolving) -> None:
-        self._resolving = resolving
+    def __init__(self, resolver: NameResolver) -> None:
+        self._resolver = resolver
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
 
     def datagram_received(self, data: bytes, addr: tuple[str, int]) -> None:
-        self._resolving.begin(data, addr, self._transport)
+        self._resolver.begin(data, addr, self._transport)

@@ -41,11 +41,11 @@ DIRECTORY = "sites"
 
 
 class Sites:
-    """``known`` gives what is known now; ``beside`` is the directory of the state file. :meth:`sync` is level-triggered."""
+    """``lookups`` gives what is known now; ``beside`` is the directory of the state file. :meth:`sync` is level-triggered."""
 
-    def __init__(self, outgoing: Outgoing, known: Callable[[], Lookups], beside: Path) -> None:
+    def __init__(self, outgoing: Outgoing, lookups: Callable[[], Lookups], beside: Path) -> None:
         self._outgoing = outgoing
-        self._known = known
+        self._lookups = lookups
         self._beside = beside
         self._directory = beside / DIRECTORY
         self._servers: dict[str, asyncio.Server] = {}
@@ -54,20 +54,20 @@ class Sites:
 
     async def sync(self) -> None:
         """Serve exactly the sites that are known, and say how that goes."""
-        state, told = self._known().state, proxy.read_told(self._beside)
+        state, status = self._lookups().state, proxy.read_status(self._beside)
         if not state.sites:
             self.close()
             await asyncio.to_thread(proxy.stop, self._beside)
             self._given, now = {}, ProxyStatus()
         else:
             try:
-                now = await self._serve(state, told)
+                now = await self._serve(state, status)
             except (OSError, ContainerFailed) as error:
-                now = ProxyStatus(told.ports if proxy.running(self._beside) else (), "NotListening", str(error))
-        if now != told:
+                now = ProxyStatus(status.ports if proxy.running(self._beside) else (), "NotListening", str(error))
+        if now != status:
             if now.reason:
                 log.warning("sites: %s: %s", now.reason, now.message)
-            proxy.tell(self._beside, now)
+            proxy.write_status(self._beside, now)
 
     def close(self) -> None:
         """Somebody else goes on with it."""
@@ -80,14 +80,14 @@ class Sites:
         self.close()
         proxy.stop(self._beside)
 
-    async def _serve(self, state: CarrierState, told: ProxyStatus) -> ProxyStatus:
+    async def _serve(self, state: CarrierState, status: ProxyStatus) -> ProxyStatus:
         """Raises OSError, ContainerFailed."""
         program = shutil.which(PROGRAM, path=search_path())
         if program is None:
             return ProxyStatus(reason="HaproxyMissing", message="there is no haproxy on this machine")
-        await self._listen({socket_of(way): way for site in state.sites for way in site.ways if way.port})
+        await self._listen({socket_of(route): route for site in state.sites for route in site.ways if route.port})
         process = proxy.running(self._beside)
-        had = told.ports if process is not None else ()
+        had = status.ports if process is not None else ()
         ports = WebPorts(*(port if port in had or _is_free(port) else 0 for port in state.site_ports))
         if any(ports):
             wanted = files(state, directory=self._directory, ports=ports, user=_worker(), has_ipv6=_has_ipv6())
@@ -142,8 +142,8 @@ class Sites:
             self._servers.pop(name).close()
             (sockets / name).unlink(missing_ok=True)
         for name in wanted.keys() - self._servers.keys():
-            way = wanted[name]
-            serve = functools.partial(self._outgoing.visit, HostPort(way.service, way.port))
+            route = wanted[name]
+            serve = functools.partial(self._outgoing.visit, HostPort(route.service, route.port))
             self._servers[name] = await asyncio.start_unix_server(serve, sock=_bound(sockets, name), limit=LIMIT_BYTES)
 
 

@@ -8,8 +8,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
-from veil.agent.logs import container_logs as rotating
-from veil.agent.logs import reader as module
+from veil.agent.logs import container_logs, reader
 from veil.agent.logs.container_logs import LOG_MAX_BYTES, Logs, rotate
 from veil.agent.logs.files import LOG_FILES_MAX
 from veil.agent.logs.index import index_path, load
@@ -63,7 +62,7 @@ async def test_the_last_lines(logs: Logs, lines: int | None, expected: bytes, en
 
 
 async def test_the_last_lines_of_a_large_file(logs: Logs, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "BACKWARD_BYTES", 7)
+    monkeypatch.setattr(reader, "BACKWARD_BYTES", 7)
     text = b"".join(b"line %d\n" % number for number in range(1000))
     write(logs, text)
     assert await read(logs, tail_lines=12) == b"".join(b"line %d\n" % number for number in range(988, 1000))
@@ -117,7 +116,7 @@ async def test_timestamps_are_the_times_of_arrival(logs: Logs, clock: HandClock)
 
 
 async def test_a_line_longer_than_a_piece_has_one_time(logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module, "CHUNK_BYTES", 7)
+    monkeypatch.setattr(reader, "CHUNK_BYTES", 7)
     write_at(logs, clock, 0, b"a" * 20 + b"\r" + b"b" * 20 + b"\nnext\n")
     stamp = b"2023-11-14T22:13:20.000000Z "
     assert await read(logs, timestamps=True) == stamp + b"a" * 20 + b"\r" + b"b" * 20 + b"\n" + stamp + b"next\n"
@@ -147,7 +146,7 @@ async def test_an_index_with_half_a_record_is_mended(logs: Logs, clock: HandCloc
 
 
 async def test_times_go_on_after_a_rotation(logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 3)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 3)
     write_at(logs, clock, 0, b"before\n")
     assert tend(logs) == 1
     write_at(logs, clock, 10, b"ab\n")
@@ -156,7 +155,7 @@ async def test_times_go_on_after_a_rotation(logs: Logs, clock: HandClock, monkey
     assert await read(logs, timestamps=True, since_s=5) == after
     clock.time_s += 1
     assert tend(logs) == 0
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 2)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 2)
     assert tend(logs) == 1
     assert await read(logs, timestamps=True) == before + after
 
@@ -212,7 +211,7 @@ async def test_follow_gives_whole_lines_as_they_come_and_the_rest_at_the_end(log
 
 def rotated(logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch, *pieces: bytes) -> None:
     """Each piece in a file of its own, written 10 s after the one before."""
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 0)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 0)
     for number, piece in enumerate(pieces):
         if number:
             assert tend(logs) == 1
@@ -262,7 +261,7 @@ async def test_a_slow_follower_misses_nothing_that_is_kept(
     logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch, rotations: int
 ) -> None:
     """However large the file has become again: what it had not read yet is in a file by another name."""
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 0)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 0)
     alive = True
     write(logs, b"before\n")
     pieces = logs.read("i", LogOptions(container="web", follow=True), alive=lambda: alive)
@@ -280,7 +279,7 @@ async def test_a_slow_follower_misses_nothing_that_is_kept(
 async def test_a_follower_that_is_too_slow_goes_on_with_the_oldest_that_is_kept(
     logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 0)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 0)
     alive = True
     write(logs, b"before\n")
     pieces = logs.read("i", LogOptions(container="web", follow=True), alive=lambda: alive)
@@ -317,8 +316,8 @@ def test_only_large_files_are_rotated(logs: Logs) -> None:
 @pytest.fixture
 def flooded(logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A program has written 9 times as much as is kept, 10 s after its first line."""
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 100_000)
-    monkeypatch.setattr(rotating, "KEPT_MAX_BYTES", 200_000)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 100_000)
+    monkeypatch.setattr(container_logs, "KEPT_MAX_BYTES", 200_000)
     write_at(logs, clock, 0, b"first\n")
     write_at(logs, clock, 10, b"".join(b"%08d\n" % number for number in range(200_000)))
     assert tend(logs) == 1
@@ -339,7 +338,7 @@ async def test_a_flood_leaves_its_end_alone(logs: Logs, flooded: Path) -> None:
 
 
 async def test_a_flood_that_ends_its_run_leaves_no_more(logs: Logs, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(rotating, "KEPT_MAX_BYTES", 100_000)
+    monkeypatch.setattr(container_logs, "KEPT_MAX_BYTES", 100_000)
     path = write(logs, b"-" * 5_000_000 + b"\nlast words\n")
     logs.put_aside("i", "web")
     assert (await read(logs, previous=True)).endswith(b"-\nlast words\n")
@@ -349,8 +348,8 @@ async def test_a_flood_that_ends_its_run_leaves_no_more(logs: Logs, monkeypatch:
 async def test_who_followed_a_flood_goes_on_with_what_is_kept(
     logs: Logs, clock: HandClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(rotating, "LOG_MAX_BYTES", 100_000)
-    monkeypatch.setattr(rotating, "KEPT_MAX_BYTES", 100_000)
+    monkeypatch.setattr(container_logs, "LOG_MAX_BYTES", 100_000)
+    monkeypatch.setattr(container_logs, "KEPT_MAX_BYTES", 100_000)
     alive = True
     write(logs, b"first\n")
     pieces = logs.read("i", LogOptions(container="web", follow=True), alive=lambda: alive)

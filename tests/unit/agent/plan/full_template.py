@@ -6,7 +6,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.agent.plan.keys import LABEL_SPEC, DesiredInstance
-from veil.agent.plan.spec import InstancePlan, LogPaths, Planned, plan_instance
+from veil.agent.plan.spec import InstancePlan, LogPaths, Planned, Surroundings, plan_instance
 from veil.runtime.images.credentials import Logins
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import Resources
@@ -101,14 +101,14 @@ def asked(template: dict[str, Any]) -> InstancePlan:
         spec=template,
         resources=Resources(containers={}),
     )
-    plan = plan_instance(
-        desired,
+    surroundings = Surroundings(
         node="n1",
         log_paths=LogPaths(Path("logs")),
         volumes_home=Path("volumes"),
         network_home=Path("net"),
         nfs=lambda export: Path("/mnt") / export,
     )
+    plan = plan_instance(desired, surroundings)
     return replace(plan, containers=_undigested(plan.containers), inits=_undigested(plan.inits), logins=Logins())
 
 

@@ -75,7 +75,7 @@ async def test_on_the_machines_network_it_is_the_machines(host: Any, monkeypatch
 
 @pytest.mark.looptime
 async def test_a_runtime_that_says_it_too_late_is_named(host: Any) -> None:
-    host.agent._acting._networks = RuntimeNetworks()
+    host.agent._executor._networks = RuntimeNetworks()
     wanted = asking(host)
     object.__setattr__(wanted, "own", True)
     host.want(wanted)

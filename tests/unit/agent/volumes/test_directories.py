@@ -180,7 +180,7 @@ def mounting(host: Any, point: Path, *, answers: bool = True) -> None:
     """What the operator has mounted, from now on."""
     given = NfsMounts([("nas:/export/films", point)], mounted=lambda: [(point, "nfs4")], answers=lambda path: answers)
     host.agent._volumes.nfs = given
-    host.agent._tending._plans._made.clear()
+    host.agent._reconciler._plans._made.clear()
 
 
 async def test_what_an_nfs_server_has_is_where_the_operator_mounted_it(host: Any, tmp_path: Path) -> None:

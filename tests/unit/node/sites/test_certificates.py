@@ -72,8 +72,8 @@ class Home:
     def serve(self) -> None:
         """As the process does within seconds."""
         state = StateFile(self.directory / STATE).read()
-        proxy.tell(
-            self.directory, structs.replace(proxy.read_told(self.directory), serves=proxy.mark(state.sites, state.certificates))
+        proxy.write_status(
+            self.directory, structs.replace(proxy.read_status(self.directory), serves=proxy.mark(state.sites, state.certificates))
         )
 
     async def later(self, seconds: float) -> str:
@@ -101,7 +101,7 @@ class Home:
 @pytest.fixture
 def home(tmp_path: Path) -> Home:
     made = Home(tmp_path)
-    proxy.tell(tmp_path, proxy.ProxyStatus((80, 443)))
+    proxy.write_status(tmp_path, proxy.ProxyStatus((80, 443)))
     return made
 
 
@@ -156,10 +156,10 @@ async def test_without_an_issuer_it_says_so(home: Home) -> None:
 async def test_what_the_machine_lacks_is_told_at_the_ingress(home: Home) -> None:
     await home.later(0)
     await home.later(SETTLED_S)
-    proxy.tell(home.directory, proxy.ProxyStatus((80,), "SitePortTaken", "another program has port 443"))
+    proxy.write_status(home.directory, proxy.ProxyStatus((80,), "SitePortTaken", "another program has port 443"))
     assert await home.later(0) == "SitePortTaken"
     assert home.store.get("Ingress", "shop", "a")["status"]["loadBalancer"]["ingress"], "it is reached by HTTP"
-    proxy.tell(home.directory, proxy.ProxyStatus((), "HaproxyMissing", "there is no haproxy on this machine"))
+    proxy.write_status(home.directory, proxy.ProxyStatus((), "HaproxyMissing", "there is no haproxy on this machine"))
     assert await home.later(0) == "HaproxyMissing"
     assert home.store.get("Ingress", "shop", "a")["status"]["loadBalancer"] == {}
 

@@ -13,7 +13,7 @@ from veil.errors import ContainerFailed, LimitExceeded
 from veil.runtime import ports
 from veil.runtime.containerd import schema
 from veil.runtime.containerd.isolation import proc_files
-from veil.runtime.containerd.isolation.open_files import FILES_MAX, limit_of
+from veil.runtime.containerd.isolation.limits import FILES_MAX, limit_of
 from veil.runtime.containerd.isolation.seccomp import default_profile
 from veil.runtime.containerd.spec import User, resources, runtime_spec
 from veil.runtime.containerd.tasks import _stats

@@ -8,7 +8,6 @@ import pytest
 
 from veil.identity import Identity
 from veil.services import sockets
-from veil.services.carrier import connections as connecting
 from veil.services.carrier.connections import YES, Connections
 from veil.services.carrier.encryption import server_context
 from veil.services.meeting import Meetings
@@ -33,7 +32,7 @@ class Far:
     async def start(self) -> None:
         self.server = await asyncio.start_server(self._serve, "127.0.0.1", 0, ssl=server_context(self.identity))
 
-    def door(self, peer: PeerId) -> ServiceAddress | None:
+    def address_of(self, peer: PeerId) -> ServiceAddress | None:
         port = self.server.sockets[0].getsockname()[1]
         return ServiceAddress(peer=peer, hosts=("127.0.0.1",), port=port) if peer == self.peer else None
 
@@ -47,14 +46,14 @@ class Far:
         writer.close()
 
 
-def connecting_to(door: Callable[[PeerId], ServiceAddress | None]) -> Connections:
-    return Connections(door, Meetings(Identity.generate(), lambda: ClusterId(bytes(32))))
+def connecting_to(address_of: Callable[[PeerId], ServiceAddress | None]) -> Connections:
+    return Connections(address_of, Meetings(Identity.generate(), lambda: ClusterId(bytes(32))))
 
 
 @pytest.fixture
 async def far(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Far]:
-    monkeypatch.setattr(connecting, "CONNECT_S", SHORT_S)
-    monkeypatch.setattr(connecting, "AWAY_S", 0.01)
+    monkeypatch.setattr("veil.services.carrier.connections.CONNECT_S", SHORT_S)
+    monkeypatch.setattr("veil.services.carrier.connections.AWAY_S", 0.01)
     made = Far()
     await made.start()
     yield made
@@ -62,7 +61,7 @@ async def far(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Far]:
 
 
 async def test_an_idle_connection_is_used_again(far: Far) -> None:
-    connections = connecting_to(far.door)
+    connections = connecting_to(far.address_of)
     shared = await connections.open(far.peer, b"asked")
     connections.keep(far.peer, shared)
     assert await connections.open(far.peer, b"asked") is shared
@@ -71,7 +70,7 @@ async def test_an_idle_connection_is_used_again(far: Far) -> None:
 
 
 async def test_a_silent_machine_costs_one_wait(far: Far) -> None:
-    connections = connecting_to(far.door)
+    connections = connecting_to(far.address_of)
     for shared in [await connections.open(far.peer, b"asked") for _ in range(3)]:
         connections.keep(far.peer, shared)
     far.silent = True
@@ -88,7 +87,7 @@ async def test_a_silent_machine_costs_one_wait(far: Far) -> None:
 
 async def test_another_node_at_its_address_is_not_taken_for_it(far: Far) -> None:
     other = Identity.generate().peer_id
-    connections = connecting_to(lambda peer: far.door(far.peer))
+    connections = connecting_to(lambda peer: far.address_of(far.peer))
     with pytest.raises(ConnectionError, match="another node"):
         await connections.open(other, b"asked")
 

@@ -5,7 +5,7 @@ from pathlib import Path
 
 from veil.identity import Identity
 from veil.runtime.machine.detached import ProcessId, parse_stat
-from veil.services.carrier.process import ALONE_S, Current
+from veil.services.carrier.process import ALONE_S, CurrentLookups
 from veil.services.state import CarrierState, StateFile
 
 MEMBER = Identity.generate().peer_id
@@ -28,7 +28,7 @@ def test_beside_a_node_that_is_away_for_long_nobody_is_a_member(tmp_path: Path) 
     file, hours = StateFile(tmp_path / "services.json"), Hours()
     alive, gone = (own().pid, own().start_ticks), (own().pid, own().start_ticks + 1)
     file.write(CarrierState(node=alive, members=(MEMBER,)))
-    current = Current(StateFile(tmp_path / "services.json"), hours)
+    current = CurrentLookups(StateFile(tmp_path / "services.json"), hours)
     current()
     hours.now_s += 2 * ALONE_S
     current.sync()

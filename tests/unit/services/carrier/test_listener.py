@@ -7,10 +7,9 @@ import pytest
 
 from veil.identity import Identity
 from veil.mesh.admission import Rate
-from veil.services.carrier import listener as listening
 from veil.services.carrier.connections import YES, Connections
 from veil.services.carrier.encryption import server_context
-from veil.services.carrier.listener import Listening
+from veil.services.carrier.listener import PeerListener
 from veil.services.meeting import Meetings
 from veil.services.relay import Stream
 from veil.services.state import ServiceAddress
@@ -22,25 +21,25 @@ BURST = 6
 class Replicas:
     """In the place of what serves Instances: says yes."""
 
-    async def serve(self, shared: Stream, on_known) -> None:
+    async def serve(self, shared: Stream, on_identified) -> None:
         size = int.from_bytes(await shared.reader.readexactly(4))
-        on_known(await shared.reader.readexactly(size))
+        on_identified(await shared.reader.readexactly(size))
         shared.writer.write(YES)
         await shared.reader.read()
         shared.writer.close()
 
 
 async def test_handshakes_that_lead_to_nothing_are_bounded(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(listening, "ADDRESS", Rate(BURST, 0.01))
-    identity, listener = Identity.generate(), socket.socket()
-    listener.bind(("127.0.0.1", 0))
+    monkeypatch.setattr("veil.services.carrier.listener.ADDRESS", Rate(BURST, 0.01))
+    identity, bound = Identity.generate(), socket.socket()
+    bound.bind(("127.0.0.1", 0))
     meetings = Meetings(identity, lambda: ClusterId(bytes(32)))
-    door = Listening(listener, server_context(identity), Replicas(), meetings)  # type: ignore[arg-type]
-    places = {identity.peer_id: ServiceAddress(peer=identity.peer_id, hosts=("127.0.0.1",), port=door.place[1])}
+    listener = PeerListener(bound, server_context(identity), Replicas(), meetings)  # type: ignore[arg-type]
+    places = {identity.peer_id: ServiceAddress(peer=identity.peer_id, hosts=("127.0.0.1",), port=listener.place[1])}
     member = Connections(places.get, meetings)
     for _ in range(2 * BURST):
         (await member.open(identity.peer_id, b"me")).abort()
-    strangers = [await asyncio.open_connection(*door.place) for _ in range(BURST + 4)]
+    strangers = [await asyncio.open_connection(*listener.place) for _ in range(BURST + 4)]
     ended = [asyncio.create_task(reader.read()) for reader, _ in strangers]
     async with asyncio.timeout(5):
         while sum(one.done() for one in ended) < 4:
@@ -51,4 +50,4 @@ async def test_handshakes_that_lead_to_nothing_are_bounded(monkeypatch: pytest.M
     for _, writer in strangers:
         writer.close()
     await asyncio.gather(*ended, return_exceptions=True)
-    door.close()
+    listener.close()

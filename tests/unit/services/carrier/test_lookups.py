@@ -28,7 +28,7 @@ HERE = ServedInstance(
     ports=(5432,),
 )
 READY = (Replica(b"p" * 32, 1, 0), Replica(b"q" * 32, 1, 1))
-KNOWN = Lookups(
+LOOKUPS = Lookups(
     CarrierState(
         served=(WEB, STRANGER, HERE),
         services=(
@@ -46,7 +46,7 @@ INSIDE = ConnectionSource("web")
 
 
 def test_an_address_leads_to_all_replicas_or_to_one() -> None:
-    whole, one = KNOWN.goal(WEB, "198.18.0.1", 5432), KNOWN.goal(WEB, "198.18.0.2", 5432)
+    whole, one = LOOKUPS.goal(WEB, "198.18.0.1", 5432), LOOKUPS.goal(WEB, "198.18.0.2", 5432)
     assert whole is not None
     assert one is not None
     keys = [ReplicaKey(DB, Generation(1), number) for number in (0, 1)]
@@ -60,27 +60,27 @@ def test_an_address_leads_to_all_replicas_or_to_one() -> None:
     ids=["another-namespace", "another-port", "gone", "nobody's"],
 )
 def test_what_leads_nowhere(asker: ServedInstance, address: str, port: int) -> None:
-    assert KNOWN.goal(asker, address, port) is None
+    assert LOOKUPS.goal(asker, address, port) is None
 
 
 def test_a_replica_is_here_with_the_ports_that_it_lists() -> None:
     key = ReplicaKey(DB, Generation(1), 0)
-    assert KNOWN.here(key, 5432, "TCP", INSIDE) == "10.88.0.4"
-    assert KNOWN.here(key, 22, "TCP", INSIDE) == KNOWN.here(ReplicaKey(DB, Generation(2), 0), 5432, "TCP", INSIDE) == ""
+    assert LOOKUPS.here(key, 5432, "TCP", INSIDE) == "10.88.0.4"
+    assert LOOKUPS.here(key, 22, "TCP", INSIDE) == LOOKUPS.here(ReplicaKey(DB, Generation(2), 0), 5432, "TCP", INSIDE) == ""
 
 
 def test_a_namespace_opens_unlisted_ports_to_its_own_alone() -> None:
     """As Redis' and RabbitMQ's members reach each other in Kubernetes."""
     key, space = ReplicaKey(DB, Generation(1), 0), Space(name="team-a", id=DB[:16], open=True)
-    known = Lookups(structs.replace(KNOWN.state, spaces=(space,)))
-    goal = known.goal(WEB, "198.18.0.1", 16379)
+    lookups = Lookups(structs.replace(LOOKUPS.state, spaces=(space,)))
+    goal = lookups.goal(WEB, "198.18.0.1", 16379)
     assert goal is not None
     assert [target.port for target in goal.targets(16379)] == [16379, 16379]
     assert [target.port for target in goal.targets(80)] == [8080, 8080], "what the Service says of a port stays"
-    assert known.here(key, 16379, "TCP", INSIDE) == known.here(key, 53, "UDP", INSIDE) == HERE.address
-    assert known.goal(STRANGER, "198.18.0.1", 16379) is None
-    assert known.here(key, 16379, "TCP", ConnectionSource(client="192.0.2.1")) == ""
-    elsewhere = Lookups(structs.replace(KNOWN.state, spaces=(structs.replace(space, name="team-b"),)))
+    assert lookups.here(key, 16379, "TCP", INSIDE) == lookups.here(key, 53, "UDP", INSIDE) == HERE.address
+    assert lookups.goal(STRANGER, "198.18.0.1", 16379) is None
+    assert lookups.here(key, 16379, "TCP", ConnectionSource(client="192.0.2.1")) == ""
+    elsewhere = Lookups(structs.replace(LOOKUPS.state, spaces=(structs.replace(space, name="team-b"),)))
     assert (elsewhere.goal(WEB, "198.18.0.1", 16379), elsewhere.here(key, 16379, "TCP", INSIDE)) == (None, "")
 
 
@@ -90,30 +90,30 @@ def test_who_says_nothing_of_ports_is_reached_at_any() -> None:
         namespace="team-a", name="db", ports=(), workloads=(ServiceBackend(name="db", object_id=DB, targets=(), ready=READY[:1]),)
     )
     here = structs.replace(HERE, ports=())
-    known = Lookups(CarrierState(served=(WEB, STRANGER, here), services=(silent,), addresses={"team-a/db": "198.18.0.1"}))
-    goal = known.goal(WEB, "198.18.0.1", 3306)
+    lookups = Lookups(CarrierState(served=(WEB, STRANGER, here), services=(silent,), addresses={"team-a/db": "198.18.0.1"}))
+    goal = lookups.goal(WEB, "198.18.0.1", 3306)
     assert goal is not None
     assert goal.targets(3306) == [ReplicaPort(READY[0].peer, key, 3306)]
-    assert known.here(key, 3306, "TCP", INSIDE) == here.address
-    assert known.goal(STRANGER, "198.18.0.1", 3306) is None
+    assert lookups.here(key, 3306, "TCP", INSIDE) == here.address
+    assert lookups.goal(STRANGER, "198.18.0.1", 3306) is None
 
 
 def test_an_entrance_leads_to_its_service_and_a_port_to_one_alone() -> None:
     """Clients come in at its own ports, at others that stand for them, or not at all."""
     first, second, closed = (
         Service(
-            namespace="team-a", name=name, ports=(80,), workloads=KNOWN.state.services[0].workloads, entrance=name != "closed"
+            namespace="team-a", name=name, ports=(80,), workloads=LOOKUPS.state.services[0].workloads, entrance=name != "closed"
         )
         for name in ("first", "second", "closed")
     )
     by_node = structs.replace(closed, name="by-node", node_ports=((30080, 80),))
-    known = Lookups(CarrierState(services=(second, closed, first, by_node)))
-    assert known.entrances == {80: HostPort("team-a/first", 80), 30080: HostPort("team-a/by-node", 80)}
-    for at, entrance in known.entrances.items():
-        goal = known.entered(at, entrance)
+    lookups = Lookups(CarrierState(services=(second, closed, first, by_node)))
+    assert lookups.host_ports == {80: HostPort("team-a/first", 80), 30080: HostPort("team-a/by-node", 80)}
+    for at, host_port in lookups.host_ports.items():
+        goal = lookups.entered(at, host_port)
         assert goal is not None
-        assert (f"team-a/{goal.service.name}", len(goal.targets(entrance.port))) == (entrance.service, 2)
-    assert known.entered(80, HostPort("team-a/second", 80)) is None
+        assert (f"team-a/{goal.service.name}", len(goal.targets(host_port.port))) == (host_port.service, 2)
+    assert lookups.entered(80, HostPort("team-a/second", 80)) is None
 
 
 def test_who_failed_comes_last_for_a_while() -> None:

@@ -10,7 +10,7 @@ import pytest
 from dns.message import Message
 
 from veil.services.carrier.names import Names
-from veil.services.carrier.resolver import Resolving
+from veil.services.carrier.resolver import NameResolver
 
 FIRST, SECOND = "192.0.2.1", "192.0.2.2"
 ADDRESS = "203.0.113.5"
@@ -27,7 +27,9 @@ async def asked(monkeypatch: pytest.MonkeyPatch, says: Mapping[str, dns.rcode.Rc
         return reply, False
 
     monkeypatch.setattr(dns.asyncquery, "udp_with_fallback", ask)
-    return await Resolving(lambda: Names([]), lambda: [FIRST, SECOND])._elsewhere(dns.message.make_query("db.corp.example.", "A"))
+    return await NameResolver(lambda: Names([]), lambda: [FIRST, SECOND])._elsewhere(
+        dns.message.make_query("db.corp.example.", "A")
+    )
 
 
 @pytest.mark.parametrize("code", [dns.rcode.REFUSED, dns.rcode.SERVFAIL, dns.rcode.NOTIMP])

@@ -41,7 +41,7 @@ def _reach(listener: socket.socket, kind: socket.SocketKind, port: int) -> None:
 
 
 def test_a_door_takes_both_kinds_of_addresses() -> None:
-    with bound("[::]", 0, socket.SOCK_STREAM) as door:
-        door.listen()
+    with bound("[::]", 0, socket.SOCK_STREAM) as listener:
+        listener.listen()
         for host in ("127.0.0.1", "::1"):
-            socket.create_connection((host, door.getsockname()[1]), 1).close()
+            socket.create_connection((host, listener.getsockname()[1]), 1).close()

@@ -6,7 +6,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from veil.runtime.containerd.isolation import proc_files as module
+from veil.runtime.containerd.isolation import proc_files
 from veil.runtime.containerd.isolation.proc_files import (
     Load,
     Memory,
@@ -90,7 +90,7 @@ def test_time_of_processors_as_programs_read_it(tmp_path: Path, monkeypatch: pyt
     monkeypatch.setattr(psutil, "PROCFS_PATH", str(tmp_path))
     looks = []
     for busy_s, passed_s in ((3.0, 0.0), (13.0, 10.0)):
-        monkeypatch.setattr(module.time, "clock_gettime", lambda clock, up_s=up_s + passed_s: up_s)
+        monkeypatch.setattr(proc_files.time, "clock_gettime", lambda clock, up_s=up_s + passed_s: up_s)
         (tmp_path / "stat").write_text(stat(Load(cpu_s=busy_s, kernel_s=busy_s / 5, at_s=0.0), 4, 2))
         looks.append(psutil.cpu_times())
         assert [each.user for each in psutil.cpu_times(percpu=True)] == pytest.approx([looks[-1].user / 2] * 2, abs=0.02)
@@ -101,8 +101,8 @@ def test_time_of_processors_as_programs_read_it(tmp_path: Path, monkeypatch: pyt
 
 
 def test_processors(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(module.os, "sched_getaffinity", lambda pid: set(range(8)))
-    assert [module.processors(cpu_milli) for cpu_milli in (0, 10, 1000, 1001, 99_000)] == [8, 1, 1, 2, 8]
+    monkeypatch.setattr(proc_files.os, "sched_getaffinity", lambda pid: set(range(8)))
+    assert [proc_files.processors(cpu_milli) for cpu_milli in (0, 10, 1000, 1001, 99_000)] == [8, 1, 1, 2, 8]
     machine = "".join(f"processor\t: {number}\nmodel\t: same\n\n" for number in range(3)) + "Hardware\t: a board\n"
     assert cpuinfo(machine, 2) == machine.replace("processor\t: 2\nmodel\t: same\n\n", "")
     assert cpuinfo(machine, 3) == machine
@@ -110,7 +110,7 @@ def test_processors(monkeypatch: pytest.MonkeyPatch) -> None:
 
 def test_a_container_keeps_the_same_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It has them mounted: what changes is what is in them."""
-    monkeypatch.setattr(module, "_roots", lambda: [tmp_path / "cgroup"])
+    monkeypatch.setattr(proc_files, "_roots", lambda: [tmp_path / "cgroup"])
     own = OwnMachines(tmp_path / "home", "/veil")
     own.renew()
     for id, resources in {"a": {"memory": {"limit": 64 * MB}}, "b": {}}.items():
