@@ -58,4 +58,4 @@ def test_a_record_loses_them_in_what_it_quotes_and_in_its_traceback(figures: Fig
 
 def test_it_does_not_grow_without_end(figures: FigureFilter) -> None:
     figures.learn(of(cpu_milli=number, memory_bytes=0) for number in range(1, REMEMBERED))
-    assert len(figures._known) == REMEMBERED
+    assert len(figures._figures) == REMEMBERED
