@@ -30,7 +30,7 @@ from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import STATE, Running
+from veil.services.supervisor import STATE, CarrierSupervisor
 from veil.services.tickets import give
 from veil.types import ClusterId, Generation, ReplicaKey
 from veil.wire.codec import encode
@@ -81,12 +81,12 @@ class Node:
         self.identity = Identity.generate()
         self.identity.save(directory / "peer.key")
         self.key = ReplicaKey(object_id(NAMESPACE, workload), Generation(1), 0)
-        self.told = Running(directory, address=str(gateway_of(SUBNET)), listen="", cgroup="")
+        self.supervisor = CarrierSupervisor(directory, address=str(gateway_of(SUBNET)), listen="", cgroup="")
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
         self.instance = Wire(str(self.networks.home(self.key.text) / "netns"), "")
 
     def _tell(self, attached: Sequence[Attached]) -> None:
-        self.told.tell(
+        self.supervisor.tell(
             ServedInstance(
                 address=str(one.address),
                 namespace=NAMESPACE,
@@ -113,14 +113,14 @@ def connect(nodes: Sequence[Node]) -> str:
     space = server.key.object_id[:16]
     for node in nodes:
         ticket = encode(give(server.identity, CLUSTER, space, node.identity.peer_id, time.time()))
-        node.told.learn(
+        node.supervisor.learn(
             cluster=CLUSTER,
             members=[one.identity.peer_id for one in nodes],
             spaces=[Space(name=NAMESPACE, id=space, homes=(server.identity.peer_id,), ticket=ticket)],
             services=[Service(namespace=NAMESPACE, name="it", ports=(PORT,), udp_ports=(PORT,), workloads=(behind,))],
             doors=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in nodes],
         )
-    return nodes[0].told.addresses[f"{NAMESPACE}/it"]
+    return nodes[0].supervisor.addresses[f"{NAMESPACE}/it"]
 
 
 @contextmanager

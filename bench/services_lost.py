@@ -147,7 +147,7 @@ class Lab:
         behind = ServiceBackend(name="server", object_id=self.servers[0].key.object_id, targets=(PORT,), ready=ready)
         for node in self.nodes:
             ticket = encode(give(home, CLUSTER, space, node.identity.peer_id, time.time()))
-            node.told.learn(
+            node.supervisor.learn(
                 cluster=CLUSTER,
                 members=[one.identity.peer_id for one in self.nodes],
                 spaces=[Space(name=NAMESPACE, id=space, homes=(home.peer_id,), ticket=ticket)],
@@ -155,7 +155,7 @@ class Lab:
                 doors=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in self.servers],
             )
             node.start()
-        self.address = self.client.told.addresses[f"{NAMESPACE}/it"]
+        self.address = self.client.supervisor.addresses[f"{NAMESPACE}/it"]
         self.programs = [Replying(node.instance, number) for number, node in enumerate(self.servers)]
 
     def connect(self) -> tuple[socket.socket, bytes]:

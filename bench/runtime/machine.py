@@ -8,7 +8,7 @@ from pathlib import Path
 from typing import Any
 
 from tests.integration.runtime.unpacked import runsc
-from veil.agent.agent import Agent
+from veil.agent.agent import Agent, AgentSetup
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.classes import offered_classes
 from veil.runtime.containerd import ContainerdRuntime
@@ -47,7 +47,9 @@ class Machine:
             await runtime.start_driver()
             await runtime.import_image(BUSYBOX_IMAGE, archive)
         self.journal = Journal(self.directory / "journal.db")
-        self.agent = Agent(self.runtime, self.journal, SystemClock(), self.directory / "logs", self._heard, node="bench")
+        self.agent = Agent(
+            self.runtime, self.journal, SystemClock(), self.directory / "logs", self._heard, setup=AgentSetup(node="bench")
+        )
         await self.agent.start()
         self.agent.set_desired({})
 

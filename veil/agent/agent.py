@@ -1,4 +1,4 @@
-"""Desired Instances in, containers out: the part of a node that starts, restarts and ends things.
+"""The agent turns desired Instances into containers: it is the part of a node that starts, restarts and ends them.
 
 Everything is level-triggered. Whatever happens (another desired state, an event of the runtime, a gap in its events, a timer)
 only says *which* Instance to look at; what is done follows from what is desired, what the runtime has and what the journal
@@ -9,6 +9,7 @@ by doing what it always does.
 import asyncio
 import logging
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
@@ -48,11 +49,11 @@ from veil.work_queue import WorkQueue
 log = logging.getLogger(__name__)
 
 RESYNC_S = 30.0
-"""How often everything is looked at without a reason: what no event told is repaired within that time."""
+"""How often the agent looks at everything without a reason: it repairs within that time what no event reported."""
 
 EVENTS_RETRY_S = 0.5
 TEND_S = 0.5
-"""Between two looks at log files: how exact the times of their lines are, and how long one can grow beyond its size."""
+"""How often the agent looks at log files: it decides how exact the times of lines are, and how long a file can be too large."""
 
 
 class AgentJournal(Protocol):
@@ -62,12 +63,27 @@ class AgentJournal(Protocol):
     def restarts(self) -> RestartTable: ...
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class AgentSetup:
+    """The node on which an agent runs Instances: its name, and what its operator gives them."""
+
+    node: str
+    """Containers carry the node's name, and the agent never touches those of another name."""
+    volumes: Volumes | None = None
+    """Where volumes are made; None for a directory beside the logs."""
+    networks: Networks | RuntimeNetworks | None = None
+    """What makes networks; None if containers have whatever network the runtime gives them."""
+    image_policy: ImagePolicy = field(default_factory=EveryImage)
+    gpus: Gpus | None = None
+    consent: Consent = field(default_factory=Consent)
+    classes: RuntimeClasses = RUNC_ALONE
+
+
 class Agent:
     """Runs this node's Instances.
 
-    ``on_status`` hears every change of an Instance's status; ``on_gone`` that nothing of an Instance is left. ``node`` is the
-    node's name: containers carry it, and those of another name are never touched. Nothing is removed before the first
-    :meth:`set_desired`. Without ``networks`` the runtime's containers have whatever network it gives them.
+    It calls ``on_status`` with every change of an Instance's status, and ``on_gone`` when nothing of an Instance is left. It
+    removes nothing before the first :meth:`set_desired`.
     """
 
     def __init__(
@@ -78,44 +94,32 @@ class Agent:
         log_dir: Path,
         on_status: Callable[[ReplicaKey, InstanceStatus], None],
         *,
-        node: str,
+        setup: AgentSetup,
         on_gone: Callable[[ReplicaKey], None] = lambda key: None,
-        volumes: Volumes | None = None,
-        networks: Networks | RuntimeNetworks | None = None,
         random: Random | None = None,
-        image_policy: ImagePolicy | None = None,
-        gpus: Gpus | None = None,
-        consent: Consent | None = None,
-        classes: RuntimeClasses = RUNC_ALONE,
     ) -> None:
+        networks, consent = setup.networks, setup.consent
         self._runtime = runtime
         self._clock = clock
         self._networks = networks
         self._logs = Logs(log_dir, clock)
-        self._volumes = volumes or Volumes(log_dir.with_name("volumes"))
+        self._volumes = setup.volumes or Volumes(log_dir.with_name("volumes"))
         self._assignments = Assignments(on_status)
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue("agent", self._look, random=random or SystemRandom())
-        self._images = ImagePulls(runtime, clock, self._queue.add, image_policy or EveryImage())
+        self._images = ImagePulls(runtime, clock, self._queue.add, setup.image_policy)
         self._image_gc = ImageGc(runtime, clock, self._wanted_images, self._images.some_removed)
-        self._containers = Containers(runtime, node)
+        self._containers = Containers(runtime, setup.node)
         caller = ProbeCalls(runtime, self._address_of)
         self._prober = ContainerProber(caller, AfterStart(runtime, caller, journal.restarts), clock, self._queue.add)
-        plans = Plans(node, self._logs.paths, self._volumes, networks, classes)
+        plans = Plans(setup.node, self._logs.paths, self._volumes, networks, setup.classes)
         self._troubles = Troubles(clock)
-        consent, restart_requests = consent or Consent(), RestartRequests()
-        self.standing = InstanceWarnings(self._assignments, plans, consent=consent, volumes=self._volumes, networks=networks)
+        restart_requests = RestartRequests()
+        self.warnings = InstanceWarnings(self._assignments, plans, consent=consent, volumes=self._volumes, networks=networks)
         self.sessions = InstanceSessions(
             runtime, self._assignments, logs=self._logs, restart_requests=restart_requests, wake=self._queue.add
         )
-        self._evictions = Evictions(
-            runtime,
-            clock,
-            self._logs.paths,
-            log_dir.with_name("evicted"),
-            plans=self.standing.plans,
-            free=self._image_gc.collect,
-            wake=self._queue.add,
-        )
+        marks, free, wake = log_dir.with_name("evicted"), self._image_gc.collect, self._queue.add
+        self._evictions = Evictions(runtime, clock, self._logs.paths, marks, plans=self.warnings.plans, free=free, wake=wake)
         parts = AgentParts(
             clock=clock,
             containers=self._containers,
@@ -126,7 +130,7 @@ class Agent:
             restarts=journal.restarts,
             troubles=self._troubles,
         )
-        self._executor = Executor(runtime, parts, gpus=gpus or Gpus(runtime), consent=consent)
+        self._executor = Executor(runtime, parts, gpus=setup.gpus or Gpus(runtime), consent=consent)
         self._reconciler = InstanceReconciler(
             parts,
             self._assignments,
@@ -139,10 +143,10 @@ class Agent:
         )
         self._tasks: list[asyncio.Task[None]] = []
         self.figures = FigureFilter()
-        """For the handler that writes this process's log."""
+        """The node adds this filter to the handler that writes this process's log."""
 
     async def start(self) -> None:
-        """Begin. The runtime's driver has been started; it may be away."""
+        """Starts the agent's tasks. The runtime's driver has been started; it may be away."""
         await asyncio.to_thread(self._logs.adopt)
         await asyncio.to_thread(self._evictions.adopt)
         self._queue.start()
@@ -154,7 +158,7 @@ class Agent:
         self._tasks = [loop.create_task(kept_up(f"agent {name}", one), name=f"agent {name}") for name, one in work.items()]
 
     async def close(self) -> None:
-        """Stop looking. Containers go on."""
+        """Stops the agent's tasks. Containers go on."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -165,7 +169,7 @@ class Agent:
     def set_desired(
         self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
     ) -> None:
-        """Exactly these are to run here from now on; every other Instance of this node is stopped and removed.
+        """Sets exactly which Instances run here from now on; the agent stops and removes every other one of this node.
 
         ``ended``: those of which it is to be said that they are gone, also where there never was anything of them. ``grace``:
         how long those that are stopped may take.
@@ -182,35 +186,38 @@ class Agent:
 
     @property
     def disk_within_requests_bytes(self) -> int:
-        """What the Instances hold of the disk that was promised to them."""
+        """How much the Instances hold of the disk that was promised to them."""
         return self._evictions.within_requests_bytes
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
-        """What an Instance holds of the disk, with its data. Raises VeilError, OSError."""
+        """Returns what an Instance holds of the disk, with its data. Raises VeilError, OSError."""
         return await self._evictions.disk_bytes(key)
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
-        """Instances that another node may have, because this one ran out of something."""
+        """The Instances that another node may take, because this one ran out of something."""
         return self._evictions.given_up
 
     def statuses(self) -> dict[ReplicaKey, InstanceStatus]:
-        """What was last said of each Instance that is here."""
+        """Returns the last status of each Instance that is here."""
         return dict(self._assignments.statuses)
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Reason and words of each Instance that does not simply run: for those who may read its logs."""
+        """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
         return self._assignments.words()
 
     def _address_of(self, id: str) -> str:
-        """Of a container that is there: the one at which others reach it, if any do."""
+        """Returns the address at which others reach a container that is there; loopback if none do."""
         key = self._containers.owner(id)
         if self._networks is None or key is None or not self._networks.is_shared(key.text):
             return LOOPBACK.own
         return self._networks.addresses(key.text).own
 
     def _wanted_images(self) -> list[str]:
-        """Of an Instance that was evicted, not until it begins anew: they may be what there was no room for."""
+        """Returns the images of the desired Instances.
+
+        An evicted one counts once it restarts: they may be what filled the disk.
+        """
         found = []
         for desired in [desired for key, desired in self._assignments.all().items() if not self._evictions.rests(key)]:
             for kind in ("containers", "initContainers"):
@@ -219,7 +226,7 @@ class Agent:
         return found
 
     async def _look(self, key: ReplicaKey | None) -> float | None:
-        """Bring one Instance closer to what is desired (None: find out which there are). Gives back when to look again."""
+        """Bring one Instance closer to what is desired (None: find out which there are). Returns when to look again."""
         try:
             if key is None:
                 return await self._resync()
@@ -263,7 +270,10 @@ class Agent:
                 await self._reconciler.remove_files(instance)
 
     async def _hear(self) -> None:
-        """Events only say where to look; after a gap everything is looked at. Who starts things here knows of it already."""
+        """Follows the runtime's events, which only say where to look; after a gap the agent looks at everything.
+
+        Who starts things here knows of it already.
+        """
         while True:
             try:
                 async for event in self._runtime.events():

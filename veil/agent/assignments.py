@@ -1,4 +1,4 @@
-"""Which Instances are to run on this node, and what was last said of each."""
+"""Keeps which Instances are to run on this node, and the last status of each."""
 
 from collections.abc import Callable, Iterable, Mapping
 
@@ -11,21 +11,21 @@ from veil.wire.placement.rounds import InstanceStatus
 
 
 class Assignments:
-    """``on_status`` hears every change of an Instance's status."""
+    """Holds the desired Instances and publishes their statuses. It calls ``on_status`` with every change of one."""
 
     def __init__(self, on_status: Callable[[ReplicaKey, InstanceStatus], None]) -> None:
         self._on_status = on_status
         self._desired: dict[ReplicaKey, DesiredInstance] = {}
         self.is_known = False
-        """Whether it was said at all: nothing is removed before."""
+        """True once the node has assigned anything, also an empty set: the agent removes nothing before."""
         self.ended: frozenset[ReplicaKey] = frozenset()
-        """Those of which it is to be said that they are gone, also where there never was anything of them."""
+        """The agent reports these Instances as gone, also where there never was anything of them."""
         self.statuses: dict[ReplicaKey, InstanceStatus] = {}
         self._in_full: dict[ReplicaKey, str] = {}
         """What the last status would say if only its owner heard it."""
 
     def assign(self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey]) -> set[ReplicaKey]:
-        """Exactly these from now on. Gives back those that are new, other than before, or not wanted any more."""
+        """Replaces the desired Instances. Returns the keys that are new, changed, or not wanted any more."""
         before, self._desired, self.ended = self._desired, dict(desired), frozenset(ended)
         self.is_known = True
         return {key for key in before.keys() | self._desired.keys() if before.get(key) != self._desired.get(key)}
@@ -37,7 +37,7 @@ class Assignments:
         return self._desired.get(key)
 
     def find(self, key: ReplicaKey) -> DesiredInstance:
-        """Raises NotFound."""
+        """Returns a desired Instance. Raises NotFound."""
         if (found := self._desired.get(key)) is None:
             raise NotFound("this node does not run the Instance", hint="it has moved: look again with `veil get instances`")
         return found
@@ -46,26 +46,26 @@ class Assignments:
         return self._desired
 
     def name(self, key: ReplicaKey) -> str:
-        """Of one that is assigned, for people."""
+        """Returns ``namespace/name`` of an assigned Instance, for people to read."""
         of = self._desired[key]
         return f"{of.namespace}/{instance_name(of.workload, key.generation, key.replica)}"
 
     def goes_on(self, key: ReplicaKey) -> bool:
-        """Whether it is to run and has not ended for good."""
+        """True if the Instance is to run and has not ended for good."""
         status = self.statuses.get(key)
         return key in self._desired and (status is None or status.phase not in ("Succeeded", "Failed"))
 
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
-        """Reason and words, in full, of each Instance that does not simply run."""
+        """Returns reason and full message of each Instance that does not simply run."""
         return {key: (self.statuses[key].reason, words) for key, words in self._in_full.items() if self.statuses[key].reason}
 
     def forget(self, key: ReplicaKey) -> None:
-        """Nothing of it is left."""
+        """Forgets the status of an Instance of which nothing is left."""
         self.statuses.pop(key, None)
         self._in_full.pop(key, None)
 
     def publish(self, key: ReplicaKey, status: InstanceStatus, *, said: str = "") -> None:
-        """Say what it is doing, without a word of a template that not everybody may read. ``said``: by the runtime."""
+        """Reports an Instance's status, without a word of a template that is not public. ``said``: the runtime's own words."""
         desired = self._desired.get(key)
         self._in_full[key] = in_full(status, said)
         if desired is None or not desired.public:

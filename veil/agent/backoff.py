@@ -1,4 +1,4 @@
-"""When an ended container runs again, and when a failed attempt is made again. The figures are the kubelet's.
+"""Decides when an ended container runs again, and when a failed attempt is repeated. The figures are the kubelet's.
 
 The first restart is immediate, then the pauses double from 10 s to 300 s; a run of 10 minutes makes the next restart
 immediate again. What is needed for that is kept in the journal, so that a restart of the node is no way out of a crash loop.
@@ -14,7 +14,7 @@ BACKOFF_MAX_S = 300.0
 BACKOFF_RESET_S = 600.0
 REFUSED_FIRST_S = 1.0
 REFUSED_MAX_S = 30.0
-"""Between attempts that only look whether this node has something by now: a port, a GPU, a path."""
+"""The longest pause between attempts that only look whether this node has something by now: a port, a GPU, a path."""
 
 CLOCK_MARGIN_S = 2.0
 """How far an end that has been seen may lie in the future by rounding alone."""
@@ -37,19 +37,22 @@ class History:
 
 
 def first_start(history: History, now_s: float) -> History:
-    """After a start that is no restart."""
+    """Returns the history after a start that is no restart."""
     return replace(history, last_s=now_s)
 
 
 def restarted(history: History, *, ended_s: float, now_s: float) -> History:
-    """After a restart at ``now_s`` of a run that ended at ``ended_s`` (0 = unknown: now)."""
+    """Returns the history after a restart at ``now_s`` of a run that ended at ``ended_s`` (0 = unknown: now)."""
     pause_s = _pause_s(history, ended_s or now_s)
     following_s = min(BACKOFF_MAX_S, pause_s * 2) if pause_s else BACKOFF_FIRST_S
     return History(count=history.count + 1, last_s=now_s, backoff_s=following_s)
 
 
 def due_s(history: History, *, ended_s: float, now_s: float) -> float:
-    """From when on it may be started again, Unix seconds. An unknown end (0) counts as the moment after its start."""
+    """Returns from when on a container may be started again, in Unix seconds.
+
+    An unknown end (0) counts as the moment after its start.
+    """
     ended_s = ended_s or history.last_s
     if ended_s > now_s + CLOCK_MARGIN_S:
         return now_s
@@ -72,7 +75,7 @@ class Trouble:
     """The runtime's own words."""
 
     def holds(self, now_s: float) -> bool:
-        """Whether it is too early for the next attempt."""
+        """True if it is too early for the next attempt."""
         return now_s < self.until_s <= now_s + BACKOFF_MAX_S
 
 
@@ -86,7 +89,7 @@ def again(
     most_s: float = BACKOFF_MAX_S,
     said: str = "",
 ) -> Trouble:
-    """After one more failure."""
+    """Returns the trouble after one more failure, with a doubled pause."""
     attempts = before.attempts + 1 if before is not None else 1
     pause_s = min(most_s, first_s * 2.0 ** min(attempts - 1, 16))
     return Trouble(reason=reason, message=message, attempts=attempts, until_s=now_s + pause_s, said=said)

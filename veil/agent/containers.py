@@ -1,4 +1,4 @@
-"""Which containers in the runtime are this node's Instances': the only place that creates, starts, stops and removes them.
+"""Knows which containers in the runtime belong to this node's Instances, and alone creates, starts, stops and removes them.
 
 What the runtime said of a container (in a listing, or when it was started) serves one look at it, unless something happened to
 the container since: then the runtime is asked again. So a look at everything costs one listing, however many there are.
@@ -20,7 +20,7 @@ from veil.types import ReplicaKey
 
 
 class Containers:
-    """Ids by Instance. An id is known from before its creation until the runtime says that it is gone."""
+    """Keeps the ids of containers by Instance. An id is known from before its creation until the runtime says that it is gone."""
 
     def __init__(self, runtime: Runtime, node: str, before_stop: BeforeStop | None = None) -> None:
         self._runtime = runtime
@@ -29,35 +29,35 @@ class Containers:
         self._ids: dict[ReplicaKey, set[str]] = {}
         self._owners: dict[str, ReplicaKey] = {}
         self._views: dict[str, Container] = {}
-        """What was said last, until it is used."""
+        """The runtime's last word on each container is kept until it is used."""
         self._turn = 0
         self._touched: dict[str, int] = {}
         """The turn at which something last happened to each: what was asked for before that may not say so."""
         self._grace = Grace()
         self._stopping: dict[str, asyncio.Future[Container]] = {}
         self.listed = False
-        """The runtime was asked for everything at least once."""
+        """True once the agent has listed all of the runtime's containers."""
 
     def expect(self, plan: InstancePlan) -> None:
-        """How its containers are to be stopped."""
+        """Notes the preStop hooks of a plan, which run when its containers are stopped."""
         self._before_stop.know((planned.spec.id, planned.pre_stop) for planned in plan.everything)
 
     def keys(self) -> Set[ReplicaKey]:
-        """The Instances that have containers here."""
+        """Returns the Instances that have containers here."""
         return self._ids.keys()
 
     def allow(self, grace: Grace) -> None:
-        """How long a stop may take from now on. One that is under way, and is to end at once by now, is cut short."""
+        """Sets how long a stop may take from now on. One that is under way, and is to end at once by now, is cut short."""
         hurried, self._grace = grace.at_once - self._grace.at_once, grace
         for id in [id for id in self._stopping if self._owners.get(id) in hurried]:
             self._stopping[id].cancel()
 
     def owner(self, id: str) -> ReplicaKey | None:
-        """Whose container it is; None for one that is not ours."""
+        """Returns the Instance that a container belongs to; None for one that is not ours."""
         return self._owners.get(id)
 
     def happened(self, id: str) -> ReplicaKey | None:
-        """Something did, to the container ``id``. Whose it is; None for one that is not ours."""
+        """Notes that something happened to the container ``id``. Returns its Instance; None for one that is not ours."""
         self._touch(id)
         return self._owners.get(id)
 
@@ -75,7 +75,7 @@ class Containers:
         self.listed = True
 
     async def of(self, key: ReplicaKey, expected: Iterable[str] = ()) -> list[Container]:
-        """What there is of an Instance now: the known ids and, before everything was listed once, the ``expected`` ones."""
+        """Returns an Instance's containers: the known ids and, before everything was listed once, the ``expected`` ones."""
         known = self._ids.get(key, set())
         there: list[Container] = []
         for id in sorted(known if self.listed else {*expected, *known}):
@@ -142,13 +142,13 @@ class Containers:
         await self._in_turns(those, grace_s, lambda id, left_s: self.remove(key, id, grace_s=left_s))
 
     async def stop_all(self, those: Iterable[Container], *, grace_s: float) -> None:
-        """The same, and they stay."""
+        """Stops an Instance's containers in their turns, and keeps them."""
         await self._in_turns(those, grace_s, lambda id, left_s: self.stop(id, grace_s=left_s))
 
     async def _in_turns(
         self, those: Iterable[Container], grace_s: float | None, end: Callable[[str, float], Awaitable[None]]
     ) -> None:
-        """Sidecars when all others have ended, the last one first, in what is left of the time, which is LEAST_S or more."""
+        """Ends sidecars after all others, the last one first, in what is left of the time, which is LEAST_S or more."""
         loop = asyncio.get_running_loop()
         began_s = loop.time()
 

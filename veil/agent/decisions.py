@@ -1,4 +1,4 @@
-"""What to do next for one Instance, given what is desired, what the runtime has, what is remembered, and the time. Pure.
+"""Decides what to do next for one Instance, from what is desired, what the runtime has, what is remembered, and the time. Pure.
 
 The agent carries the actions out in order and then asks again, until there is nothing left to do now. Every action may be
 repeated: after a crash between two of them the next agent sees what is there and goes on.
@@ -27,7 +27,7 @@ class Verb(StrEnum):
     START = "start"
     """The first start of a container."""
     RESTART = "restart"
-    """A further one: counted."""
+    """A later start of a container, which counts as a restart."""
 
 
 _STARTS = (Verb.START, Verb.RESTART)
@@ -35,7 +35,7 @@ _STARTS = (Verb.START, Verb.RESTART)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Action:
-    """``container`` is its name in the template (empty for one that the template does not know)."""
+    """One step for one container. ``container`` is its name in the template (empty if the template does not know it)."""
 
     verb: Verb
     id: str
@@ -49,7 +49,7 @@ class Action:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Decision:
-    """``wake_s``: look again at that time (Unix seconds) even if nothing happens; None = no need."""
+    """What to do now, and when to look again even if nothing happens: ``wake_s``, in Unix seconds; None = no need."""
 
     actions: tuple[Action, ...] = ()
     wake_s: float | None = None
@@ -102,7 +102,10 @@ def decide(plan: InstancePlan, actual: Collection[Container], seen: Observation)
 
 
 def before_start(plan: InstancePlan, actual: Collection[Container], now_s: float) -> Decision:
-    """The same for an Instance that must not run yet: all but the start. What has run was another binding's, and goes."""
+    """Returns the actions for an Instance that must not run yet: all but the start.
+
+    What has run was another binding's, and goes.
+    """
     ready = [container for container in actual if container.state is ContainerState.CREATED]
     old = [_remove(container) for container in actual if container not in ready]
     first = decide(plan, ready, Observation(now_s=now_s))
@@ -116,8 +119,10 @@ def is_running(container: Container | None) -> bool:
 def next_containers(
     plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
 ) -> tuple[Planned, ...]:
-    """Those whose turn it is: the first init container that has not succeeded, or, after the last, all that stay. The sidecars
-    before it run beside it, and each has started before the next is made.
+    """Returns the containers whose turn it is: the first init container that has not succeeded, or, after the last, all that
+    stay.
+
+    The sidecars before it run beside it, and each has started before the next is made.
 
     Once any of the others has been made, the init containers are over for good, whatever has become of their records.
     """
@@ -146,7 +151,7 @@ def _has_succeeded(container: Container | None) -> bool:
 def has_ended(
     plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
 ) -> bool:
-    """Whether all that it was for has ended for good, so that its sidecars may end."""
+    """True if all containers but the sidecars have ended for good, so that the sidecars may end."""
     rest = [one for one in next_containers(plan, there, histories, healths) if not one.sidecar]
     return bool(rest) and all(
         final(plan, one, there.get(one.spec.id), histories.get(one.name, History()), healths.get(one.name, ContainerHealth()))
@@ -155,14 +160,17 @@ def has_ended(
 
 
 def policy_of(plan: InstancePlan, planned: Planned) -> RestartPolicy:
-    """An init container is to succeed once: Always means for it that it is tried until it does. A sidecar is always restarted."""
+    """Returns the restart policy of one container.
+
+    An init container is to succeed once, so Always means for it that it is tried until it does. A sidecar is always restarted.
+    """
     if planned.sidecar:
         return RestartPolicy.ALWAYS
     return RestartPolicy.ON_FAILURE if planned.init and plan.policy is RestartPolicy.ALWAYS else plan.policy
 
 
 def final(plan: InstancePlan, planned: Planned, container: Container | None, history: History, health: ContainerHealth) -> bool:
-    """Has this container ended for good? One that was started and is no longer there has ended, nobody knows how."""
+    """True if the container has ended for good. One that was started and is no longer there has ended, in an unknown way."""
     policy = policy_of(plan, planned)
     if policy is RestartPolicy.ALWAYS or not (history.started if container is None else container.state in ENDED):
         return False
@@ -172,18 +180,18 @@ def final(plan: InstancePlan, planned: Planned, container: Container | None, his
 
 
 def verdict_on(plan: InstancePlan, planned: Planned, container: Container | None) -> Says:
-    """What its podFailurePolicy says of how it ended. Nobody knows how one did that is gone."""
+    """Returns what the podFailurePolicy says of how a container ended. The end of one that is gone is unknown, and counts."""
     code = container.exit_code if container is not None else None
     return verdict(plan.failure_rules, planned.name, code) if code else Says.COUNT
 
 
 def may_try_again(plan: InstancePlan, planned: Planned, history: History) -> bool:
-    """Whether a container begins once more after its node has ended it."""
+    """True if a container starts once more after its node has ended it."""
     return _has_tries(plan, planned, history) or forgives_nodes(plan.failure_rules)
 
 
 def _has_tries(plan: InstancePlan, planned: Planned, history: History) -> bool:
-    """Whether a container that has failed is started once more."""
+    """True if a container that has failed is started once more."""
     if planned.sidecar:
         return True
     if plan.policy is RestartPolicy.ALWAYS or plan.restarts_max is None:
@@ -200,7 +208,7 @@ def is_late(
     began_s: float,
     now_s: float,
 ) -> bool:
-    """Whether its time was over before it had ended by itself. What ended in time stays as it ended."""
+    """True if the Instance's deadline passed before it had ended by itself. What ended in time stays as it ended."""
     end_s = began_s + plan.deadline_s
     if not plan.deadline_s or not began_s or now_s < end_s:
         return False
@@ -237,7 +245,10 @@ def _container(
 def _restart(
     planned: Planned, container: Container | None, history: History, now_s: float, *, fresh: bool, ignored: bool
 ) -> list[Action] | float:
-    """``fresh``: not with what the last try left in the container's own files. ``ignored``: that one does not count."""
+    """Returns the actions of a restart, or when it is due.
+
+    ``fresh``: without the files that the last try left in the container. ``ignored``: that try does not count.
+    """
     ended_s = container.finished_s if container is not None else 0.0
     due = due_s(history, ended_s=ended_s, now_s=now_s)
     if due > now_s:

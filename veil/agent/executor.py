@@ -1,4 +1,4 @@
-"""What was decided for an Instance, done: containers made and started with all they need, or the trouble that prevents it.
+"""Carries out the decisions for an Instance: makes and starts containers with all they need, or notes what prevents it.
 
 Nothing is decided here (:mod:`veil.agent.decisions`). What fails is remembered as its container's trouble, and a later look
 goes on.
@@ -45,14 +45,14 @@ from veil.types import Clock, ReplicaKey
 log = logging.getLogger(__name__)
 
 STARTS_AT_ONCE = 8
-"""Creations and starts in the runtime at a time: more only makes each slower (facts: 16 a second on two cores, 8 wide)."""
+"""How many creations and starts run at a time: more only makes each slower (facts: 16 a second on two cores, 8 wide)."""
 
 DISK_NEEDED_BYTES = 1 << 20
-"""Free, for what a runtime writes to start a container; below it a failed start is the disk's fault."""
+"""How much free disk a runtime needs to start a container; below it a failed start is the disk's fault."""
 
 
 WHOLE = ""
-"""Among the containers' restarts, what is remembered of the Instance itself. No container has that name."""
+"""The Instance's own row has this name among its containers' restarts. No container has that name."""
 
 
 class RestartTable(Protocol):
@@ -97,7 +97,7 @@ class Executor:
         self._starts = asyncio.Semaphore(STARTS_AT_ONCE)
 
     async def carry_out(self, key: ReplicaKey, plan: InstancePlan, decision: Decision) -> bool:
-        """Act in order. False when something could not be done now: a later look goes on with it."""
+        """Carries the actions out in order. False when something could not be done now: a later look goes on with it."""
         stuck: set[str] = set()
         for action in decision.actions:
             if action.container in stuck:
@@ -113,7 +113,7 @@ class Executor:
         return not stuck
 
     async def make_ready(self, key: ReplicaKey, plan: InstancePlan) -> None:
-        """All but the start, for an Instance that must not run yet. What cannot be done is left for when it may.
+        """Does all but the start for an Instance that must not run yet. What cannot be done is left for when it may.
 
         Images are fetched: a promise is kept but for rare failures, and on a chain that takes minutes to be final the download
         is over by then. A network is not made: its neighbours would see it, and its ports be taken.
@@ -172,7 +172,7 @@ class Executor:
         return True
 
     async def _is_prepared(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
-        """Whether it may have, and has, what it needs beside its image."""
+        """True if the container may have, and has, what it needs beside its image."""
         if plan.missing_class:
             self._troubles.refused(key, container, RUNTIME_CLASS_UNAVAILABLE, not_offered(plan.missing_class))
             return False
@@ -198,12 +198,12 @@ class Executor:
         return Addresses(machines, machines)
 
     async def _has_other_addresses(self, spec: ContainerSpec) -> bool:
-        """Whether the container was made with other addresses than it is to have now."""
+        """True if the container was made with other addresses than it is to have now."""
         made = await self._runtime.state(spec.id)
         return made.labels.get(addresses.LABEL) != spec.labels[addresses.LABEL]
 
     def _wait_for_image(self, key: ReplicaKey, planned: Planned, image: ImageRequest) -> bool:
-        """Until it is here, and allowed."""
+        """Notes why the image is not here or not allowed, if that is known. Returns False: the container waits."""
         if (trouble := self._images.trouble(image)) is not None:
             self._troubles.set(key, planned.name, trouble)
         return False
@@ -257,7 +257,7 @@ class Executor:
             raise
 
     def _remember_start(self, key: ReplicaKey, action: Action) -> None:
-        """Before the start: a crash in between may count one start too many, never one too few."""
+        """Records a start before it happens: a crash in between may count one start too many, never one too few."""
         history, now_s = self.history(key, action.container), self._clock.now_s()
         if action.verb is Verb.RESTART:
             history = restarted(history, ended_s=action.ended_s, now_s=now_s)
@@ -266,13 +266,14 @@ class Executor:
         self._restarts.put(key.text, action.container, RestartRow(history.count, history.last_s, history.backoff_s))
 
     def _put_log_aside(self, key: ReplicaKey, action: Action) -> None:
-        """Once for each run: a start that is tried again because it failed, or because nobody knows of it, has no output yet."""
+        """Puts the last run's log aside, once: a start that is repeated because it failed or went unseen has no output yet."""
         started_s = self.history(key, action.container).last_s
         if action.verb is Verb.RESTART and not started_s >= action.ended_s > 0:
             self._logs.put_aside(key.text, action.container)
 
     def began_s(self, key: ReplicaKey) -> float:
-        """Since when the time of an Instance with a deadline counts: from the first call on, over restarts of the node."""
+        """Returns since when the time of an Instance with a deadline counts: from the first call on, over restarts of the
+        node."""
         row = self._restarts.get(key.text, WHOLE)
         if not row.last_s:
             row = RestartRow(last_s=self._clock.now_s())
@@ -280,7 +281,10 @@ class Executor:
         return row.last_s
 
     def forget_runs(self, key: ReplicaKey, plan: InstancePlan) -> None:
-        """Forget what has run of it. Where tries are counted this was one, unless its podFailurePolicy says otherwise."""
+        """Forgets what has run of an Instance.
+
+        Where tries are counted this was one, unless its podFailurePolicy says otherwise.
+        """
         tried = 0 if forgives_nodes(plan.failure_rules) else 1
         counts = {planned.name: self.history(key, planned.name).count + tried for planned in plan.everything}
         self._restarts.forget(key.text)

@@ -1,4 +1,4 @@
-"""How long what is ended here may take, whatever its Workload asks for: the word of who operates the node."""
+"""The node's operator limits how long a container may take to end, whatever its Workload asks for."""
 
 from dataclasses import dataclass
 
@@ -8,11 +8,11 @@ from veil.types import ReplicaKey
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Grace:
-    """``most_s``: between a container's stop signal and SIGKILL. ``at_once``: those that get no time at all."""
+    """How long stops may take: ``most_s`` between the stop signal and SIGKILL, and no time for the Instances ``at_once``."""
 
     most_s: float = GRACE_MAX_S
     at_once: frozenset[ReplicaKey] = frozenset()
 
     def of(self, key: ReplicaKey | None, asked_s: float) -> float:
-        """What an Instance is given of the time that it asks for."""
+        """Returns how much an Instance gets of the time that it asks for."""
         return 0.0 if key in self.at_once else min(asked_s, self.most_s)

@@ -1,4 +1,4 @@
-"""The plan of each desired Instance, made once: a look at everything is not to read every template again."""
+"""Makes the plan of each desired Instance once, so that a look at everything does not read every template again."""
 
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.keys import DesiredInstance
@@ -9,7 +9,7 @@ from veil.types import ReplicaKey
 
 
 class Plans:
-    """Plans of one node."""
+    """Keeps the plans of one node's Instances."""
 
     def __init__(
         self,
@@ -27,14 +27,14 @@ class Plans:
         self._made: dict[ReplicaKey, tuple[DesiredInstance, InstancePlan]] = {}
 
     def of(self, desired: DesiredInstance) -> InstancePlan:
-        """Raises InvalidInput for a template that cannot be run."""
+        """Returns the Instance's plan. Raises InvalidInput for a template that cannot be run."""
         made = self._made.get(desired.key)
         if made is None or made[0] != desired:
             made = self._made[desired.key] = (desired, self._make(desired))
         return made[1]
 
     def made(self) -> dict[ReplicaKey, InstancePlan]:
-        """Those of now."""
+        """Returns the present plans, by Instance."""
         return {key: plan for key, (_, plan) in self._made.items()}
 
     def forget(self, key: ReplicaKey) -> None:

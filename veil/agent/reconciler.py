@@ -1,4 +1,4 @@
-"""One Instance, brought closer to what is desired of it: run, evicted, begun anew, or ended and forgotten.
+"""Brings one Instance closer to what is desired: runs, evicts or restarts it, or ends and forgets it.
 
 Each method may be called again at any time, also by another agent after a crash in the middle: it follows from what there is.
 """
@@ -101,7 +101,7 @@ class InstanceReconciler:
         return 0.0
 
     async def _waits(self, desired: DesiredInstance, plan: InstancePlan) -> bool:
-        """Whether nothing of it runs, or may run, until it may be started."""
+        """True if nothing of the Instance runs, or may run, until it may be started."""
         actual = await self._containers.of(desired.key, [planned.spec.id for planned in plan.everything])
         running = [container for container in actual if container.state is ContainerState.RUNNING]
         if (running and desired.runs) or (desired.starts and self._has_ended(desired.key, plan, actual)):
@@ -116,7 +116,7 @@ class InstanceReconciler:
         return True
 
     def _has_ended(self, key: ReplicaKey, plan: InstancePlan, actual: list[Container]) -> bool:
-        """Whether nothing of it would be started in any case."""
+        """True if nothing of it would be started in any case."""
         there = {container.id: container for container in actual}
         return has_ended(
             plan, there, {planned.name: self._executor.history(key, planned.name) for planned in plan.everything}, {}
@@ -142,7 +142,7 @@ class InstanceReconciler:
             self._troubles.set(key, planned.name, pause)
 
     async def _restart(self, key: ReplicaKey, plan: InstancePlan, grace_s: float) -> None:
-        """Its restarts are forgotten first: a crash in between must not leave them to what comes."""
+        """Ends the Instance for a restart. It forgets the restart counts first: a crash must not leave them to the new run."""
         self._prober.forget(key)
         self._restarts.forget(key.text)
         self._troubles.forget(key)
@@ -157,7 +157,7 @@ class InstanceReconciler:
         return None if decision.wake_s is None else max(0.0, decision.wake_s - self._clock.now_s())
 
     async def _decide(self, key: ReplicaKey, plan: InstancePlan) -> Decision:
-        """What is to be done now; the status is what can be seen on the way."""
+        """Returns what to do now, and publishes the status on the way."""
         actual = await self._containers.of(key, [planned.spec.id for planned in plan.everything])
         seen = Observation(
             histories={planned.name: self._executor.history(key, planned.name) for planned in plan.everything},

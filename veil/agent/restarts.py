@@ -1,4 +1,4 @@
-"""Instances that somebody wants to begin anew, and those who wait until nothing of the old ones runs."""
+"""Keeps the restarts that users have asked for, and lets them wait until nothing of the old Instance runs."""
 
 import asyncio
 
@@ -6,7 +6,7 @@ from veil.types import ReplicaKey
 
 
 class RestartSession:
-    """Implements ExecSession: says nothing, and has ended with 0 once nothing of the old Instance runs.
+    """An ExecSession without output, which ends with 0 once nothing of the old Instance runs.
 
     ``grace_s``: the most that its containers are given to end; None for what their template says.
     """
@@ -16,35 +16,35 @@ class RestartSession:
         self._over = asyncio.Event()
 
     def allows(self, template_s: float) -> float:
-        """The grace period, in place of the template's."""
+        """Returns the grace period to use in place of the template's."""
         return template_s if self.grace_s is None else min(self.grace_s, template_s)
 
     def end(self) -> None:
         self._over.set()
 
     async def write(self, data: bytes) -> None:
-        """There is nobody to read it."""
+        """Drops the input: a restart reads none."""
 
     async def end_input(self) -> None:
-        """It has none."""
+        """Does nothing: a restart has no input."""
 
     async def read(self) -> tuple[int, bytes] | None:
         await self._over.wait()
         return None
 
     async def resize(self, columns: int, rows: int) -> None:
-        """It has no terminal."""
+        """Does nothing: a restart has no terminal."""
 
     async def wait(self) -> int:
         await self._over.wait()
         return 0
 
     async def close(self) -> None:
-        """What was begun goes on."""
+        """Does nothing: a restart that has begun goes on."""
 
 
 class RestartRequests:
-    """Who asks for one that is ending already waits with the others."""
+    """Keeps one session for each Instance that is to restart; a second request waits with the first."""
 
     def __init__(self) -> None:
         self._sessions: dict[ReplicaKey, RestartSession] = {}
@@ -56,6 +56,6 @@ class RestartRequests:
         return self._sessions.get(key)
 
     def done(self, key: ReplicaKey) -> None:
-        """Nothing of the old one runs any more."""
+        """Ends the Instance's session, because nothing of the old Instance runs any more."""
         if (session := self._sessions.pop(key, None)) is not None:
             session.end()

@@ -1,4 +1,4 @@
-"""What people ask of an Instance that runs here: its output, a command, a connection, a new beginning."""
+"""Serves what users ask of an Instance that runs here: its output, a command, a connection, a restart."""
 
 import contextlib
 from collections.abc import AsyncIterator, Callable, Sequence
@@ -16,7 +16,7 @@ from veil.types import LogOptions, ReplicaKey
 
 
 class InstanceSessions:
-    """Those of one agent. ``wake`` is called with an Instance that is to begin anew."""
+    """Opens sessions with the Instances of one agent. It calls ``wake`` with an Instance that is to restart."""
 
     def __init__(
         self,
@@ -34,8 +34,10 @@ class InstanceSessions:
         self._wake = wake
 
     async def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
-        """What a container of the Instance said: see :meth:`Logs.read`. Its name may be left out when there is one (init
-        containers aside). Raises NotFound, InvalidInput."""
+        """Yields what a container of the Instance wrote: see :meth:`Logs.read`.
+
+        Its name may be left out when there is one (init containers aside). Raises NotFound, InvalidInput.
+        """
         name = self._logs.choose(key.text, options.container or _only_container(self._assignments.get(key)))
         pieces = self._logs.read(key.text, replace(options, container=name), alive=lambda: self._assignments.goes_on(key))
         async with contextlib.aclosing(pieces):
@@ -43,7 +45,7 @@ class InstanceSessions:
                 yield piece
 
     async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
-        """A command in a container of the Instance; its name may be left out when there is one beside sidecars.
+        """Starts a command in a container of the Instance; its name may be left out when there is one beside sidecars.
 
         Raises NotFound, InvalidInput, ContainerFailed.
         """
@@ -54,7 +56,7 @@ class InstanceSessions:
         return await self._runtime.open_exec(container_id(key, chosen), command, tty=tty)
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
-        """End the Instance, and begin it anew: init containers first, with the data of its claims alone.
+        """Ends the Instance and starts it again: init containers first, with the data of its claims alone.
 
         What is given back ends when the old one has. Raises NotFound.
         """
@@ -63,7 +65,7 @@ class InstanceSessions:
         return self._restart_requests.want(key, grace_s)
 
     async def open_port(self, key: ReplicaKey, port: int) -> ExecSession:
-        """A connection to a TCP port of the Instance. Raises NotFound, Forbidden, ContainerFailed."""
+        """Returns a connection to a TCP port of the Instance. Raises NotFound, Forbidden, ContainerFailed."""
         desired = self._assignments.find(key)
         if desired.spec.get("hostNetwork"):
             raise Forbidden(
@@ -73,12 +75,12 @@ class InstanceSessions:
 
 
 def _names(desired: DesiredInstance) -> list[str]:
-    """Of the containers, and then of the sidecars."""
+    """Returns the names of the containers, and then of the sidecars."""
     listed = desired.spec.get("containers")
     return [str(one.get("name", "")) for one in lasting(desired.spec)] if isinstance(listed, list) else []
 
 
 def _only_container(desired: DesiredInstance | None) -> str:
-    """Its name if the template has one besides init containers, or empty."""
+    """Returns the container's name if the template has only one besides init containers; else empty."""
     is_one = desired is not None and isinstance(listed := desired.spec.get("containers"), list) and len(listed) == 1
     return _names(desired)[0] if is_one and desired is not None else ""

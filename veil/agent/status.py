@@ -1,4 +1,4 @@
-"""What is said of an Instance: phase, stable reason, words without figures. Pure.
+"""Derives an Instance's status: phase, stable reason, and a message without figures. Pure.
 
 Running means that every container runs; whether it is ready is said beside it. An Instance whose container waits for its next
 try is Creating (Pending until something of it has run), so that a phase alone never looks better than it is.
@@ -84,7 +84,7 @@ PLAIN_WORDS = {
     PORT_TAKEN: "another instance on its node has a port that it publishes",
     INVALID_TEMPLATE: "the template cannot be run; apply the manifest again",
 }
-"""What is said of a template that not everybody may read."""
+"""These messages stand for the full ones where a template is not public."""
 
 Phase = Literal["Pending", "Creating", "Running", "Succeeded", "Failed", "Terminating"]
 
@@ -133,13 +133,13 @@ def instance_status(
 
 
 def terminating(before: InstanceStatus | None, now_s: float) -> InstanceStatus:
-    """While its containers are being stopped."""
+    """Returns the status of an Instance whose containers are being stopped."""
     restarts = before.restarts if before is not None else 0
     return InstanceStatus(phase="Terminating", restarts=restarts, observed_s=int(now_s))
 
 
 def runtime_unavailable(before: InstanceStatus | None, now_s: float) -> InstanceStatus:
-    """The runtime does not answer: containers go on, so what was true of phase and readiness is still shown."""
+    """Returns the status while the runtime does not answer: containers go on, so phase and readiness stay as they were."""
     phase: Phase = before.phase if before is not None else "Pending"
     return InstanceStatus(
         phase=phase,
@@ -154,7 +154,7 @@ def runtime_unavailable(before: InstanceStatus | None, now_s: float) -> Instance
 
 
 def waiting_for_coordinator(before: InstanceStatus | None, now_s: float) -> InstanceStatus:
-    """Nothing of it runs, and nothing is started on old knowledge."""
+    """Returns the status of an Instance that does not run, because nothing is started on old knowledge."""
     return InstanceStatus(
         phase="Pending",
         reason=WAITING_FOR_COORDINATOR,
@@ -165,19 +165,22 @@ def waiting_for_coordinator(before: InstanceStatus | None, now_s: float) -> Inst
 
 
 def waiting_for_claim(now_s: float) -> InstanceStatus:
-    """Nothing of it runs, because another node may have its data."""
+    """Returns the status of an Instance that does not run, because another node may have its data."""
     return InstanceStatus(
         phase="Creating", reason=WAITING_FOR_CLAIM, message=PLAIN_WORDS[WAITING_FOR_CLAIM], observed_s=int(now_s)
     )
 
 
 def object_missing(now_s: float) -> InstanceStatus:
-    """Its template names what nobody had when it was sealed. Another template comes once that is there."""
+    """Returns the status of an Instance whose template names an object that was missing when it was sealed.
+
+    Another template comes once that is there.
+    """
     return InstanceStatus(phase="Pending", reason=OBJECT_MISSING, message=PLAIN_WORDS[OBJECT_MISSING], observed_s=int(now_s))
 
 
 def invalid_template(now_s: float) -> InstanceStatus:
-    """Nothing can be run from this template."""
+    """Returns the status of an Instance whose template cannot be run."""
     return InstanceStatus(
         phase="Failed",
         reason=INVALID_TEMPLATE,
@@ -187,17 +190,17 @@ def invalid_template(now_s: float) -> InstanceStatus:
 
 
 def evicted(message: str, now_s: float) -> InstanceStatus:
-    """Ended for the disk's sake, and not to be started again."""
+    """Returns the status of an Instance that was ended for the disk's sake, and is not started again."""
     return InstanceStatus(phase="Failed", reason=EVICTED, message=message[:REASON_MAX_CHARS], observed_s=int(now_s))
 
 
 def without_names(status: InstanceStatus) -> InstanceStatus:
-    """The same status, saying nothing that is in the template."""
+    """Returns the status with a message that says nothing of the template."""
     return msgspec.structs.replace(status, message=PLAIN_WORDS.get(status.reason, ""))
 
 
 def in_full(status: InstanceStatus, said: str) -> str:
-    """Its message, and what the runtime ``said``: of that the end, where the cause is."""
+    """Returns the status message with what the runtime ``said``, cut to its end, where the cause is."""
     if not said:
         return status.message
     room = max(0, REASON_MAX_CHARS - len(status.message) - len(": "))
@@ -207,7 +210,7 @@ def in_full(status: InstanceStatus, said: str) -> str:
 
 
 def same(one: InstanceStatus | None, other: InstanceStatus) -> bool:
-    """Equal but for when it was looked at."""
+    """True if two statuses differ at most in when they were observed."""
     return one is not None and msgspec.structs.replace(one, observed_s=0) == msgspec.structs.replace(other, observed_s=0)
 
 

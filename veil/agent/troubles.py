@@ -1,4 +1,4 @@
-"""What went wrong with which container, until it goes right."""
+"""Remembers what went wrong with which container, until it goes right."""
 
 import errno
 import logging
@@ -13,14 +13,14 @@ log = logging.getLogger(__name__)
 
 
 def _disk_is_full(error: VeilError | OSError) -> bool:
-    """containerd has no code of its own for it."""
+    """True if the error says that the disk is full. containerd has no code of its own for it."""
     if isinstance(error, OSError):
         return error.errno == errno.ENOSPC
     return os.strerror(errno.ENOSPC).lower() in error.message.lower()
 
 
 class Troubles:
-    """Failures of attempts, by Instance and container; each further one makes the pause longer."""
+    """Keeps failed attempts by Instance and container; each further one makes the pause longer."""
 
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
@@ -33,7 +33,7 @@ class Troubles:
         self._by_key.setdefault(key, {})[container] = trouble
 
     def failed(self, key: ReplicaKey, container: str, error: VeilError | OSError, *, disk_full: bool = False) -> None:
-        """One more attempt failed (``disk_full``: on a full disk, whatever it says).
+        """Notes one more failed attempt (``disk_full``: on a full disk, whatever the error says).
 
         The runtime's words are for the log and for the owner; the status has words of its own.
         """
@@ -53,13 +53,13 @@ class Troubles:
         self.set(key, container, again(before, reason=shown, message=message, now_s=self._clock.now_s(), said=words))
 
     def refused(self, key: ReplicaKey, container: str, reason: str, error: VeilError) -> None:
-        """Its node does not have something that it asks for, and may have it soon."""
+        """Notes that the node lacks something that the container asks for, and may have it soon."""
         before, now_s = self._by_key.get(key, {}).get(container), self._clock.now_s()
         trouble = again(before, reason=reason, message=error.message, now_s=now_s, first_s=REFUSED_FIRST_S, most_s=REFUSED_MAX_S)
         self.set(key, container, trouble)
 
     def over(self, key: ReplicaKey, container: str) -> None:
-        """It went right."""
+        """Forgets a container's trouble, because an attempt has succeeded."""
         self._by_key.get(key, {}).pop(container, None)
 
     def forget(self, key: ReplicaKey) -> None:

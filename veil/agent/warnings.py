@@ -1,4 +1,4 @@
-"""What this node's operator has to know of the Instances here: which go on with what they would not be given now."""
+"""Tells the node's operator which Instances go on with something that they would not be given now."""
 
 from collections.abc import Callable
 
@@ -14,7 +14,7 @@ from veil.types import ReplicaKey
 
 
 class InstanceWarnings:
-    """Of one agent. Whoever is named goes on until it is started anew."""
+    """Names the Instances of one agent that its operator has to know of. Each goes on until it is restarted."""
 
     def __init__(
         self,
@@ -30,14 +30,14 @@ class InstanceWarnings:
         self._consent = consent
         self._volumes = volumes
         self.networks = networks
-        """None where containers have whatever network the runtime gives them."""
+        """The node's networks; None where containers have whatever network the runtime gives them."""
 
     def forbidden(self) -> list[str]:
-        """Those with more of the network than they would get."""
+        """Returns the Instances that have more of the network than they would get now."""
         return self._would_wait(self._consent.is_given)
 
     def without_place(self) -> list[str]:
-        """Those whose ``hostPath`` or runtime class the node does not have any more, or that see more of it than they would."""
+        """Returns the Instances whose ``hostPath`` or runtime class the node no longer has, or that see too much of it."""
 
         def has_place(plan: InstancePlan) -> bool:
             return self._volumes.are_allowed(plan.volumes) and not plan.missing_class and self._consent.shows_processes(plan)
@@ -45,7 +45,7 @@ class InstanceWarnings:
         return self._would_wait(has_place)
 
     def others_images(self) -> dict[ImageReference, list[str]]:
-        """Images that Instances of other operators' namespaces fetched without a login of their own, each with their names."""
+        """Returns the images that other operators' Instances fetched without a login of their own, with their names."""
         found: dict[ImageReference, list[str]] = {}
         for key, plan in self.plans().items():
             references = {parse_reference(planned.spec.image) for planned in plan.everything} if not plan.own else set()
@@ -55,7 +55,7 @@ class InstanceWarnings:
         return found
 
     def not_apart(self) -> list[str]:
-        """Those that share a bridge with others."""
+        """Returns the Instances that share a bridge with others."""
 
         def is_apart(plan: InstancePlan) -> bool:
             return self.networks is None or plan.network is None or not self.networks.is_shared(plan.network.home.name)
@@ -63,11 +63,11 @@ class InstanceWarnings:
         return self._would_wait(is_apart)
 
     def plans(self) -> dict[ReplicaKey, InstancePlan]:
-        """Of all that have not ended for good."""
+        """Returns the plans of all Instances that have not ended for good."""
         return {key: plan for key, plan in self._plans.made().items() if self._assignments.goes_on(key)}
 
     def claims(self) -> set[str]:
-        """The directories with data that Instances here have, whatever has become of what names them."""
+        """Returns the directories with data that Instances here have, whatever has become of what names them."""
         volumes = [volume for plan in self._plans.made().values() for volume in plan.volumes]
         return {volume.source.parent.name for volume in volumes if volume.kind is VolumeKind.CLAIM}
 

@@ -183,7 +183,7 @@ class Duties:
         kinds = (WORKLOAD, KINDS["PersistentVolumeClaim"])
         rows = [(row, envelope_of(row)) for kind in kinds for row in parts.state.projection.objects(kind)]
         present = {claims_name(row.object_id, envelope.uid.hex()) for row, envelope in rows if envelope is not None}
-        await asyncio.to_thread(parts.upkeep.claims_on_disk.sync, present | parts.work.agent.standing.claims())
+        await asyncio.to_thread(parts.upkeep.claims_on_disk.sync, present | parts.work.agent.warnings.claims())
 
     async def _complete_demands(self) -> None:
         keeper = self._parts.keys.epochs

@@ -21,8 +21,8 @@ class ImagesGiven:
     The operator's logins and the registries in its private networks are for its own namespaces, unless it shares them.
     """
 
-    def __init__(self, standing: InstanceWarnings, registries: Registries, clock: Clock) -> None:
-        self._standing = standing
+    def __init__(self, warnings: InstanceWarnings, registries: Registries, clock: Clock) -> None:
+        self._warnings = warnings
         self._registries = registries
         self._clock = clock
         self._found: str | ConditionVerdict = ""
@@ -30,7 +30,7 @@ class ImagesGiven:
 
     async def check(self) -> str | ConditionVerdict:
         if self._clock.monotonic_s() >= self._again_s:
-            images = self._standing.others_images()
+            images = self._warnings.others_images()
             self._found = await asyncio.to_thread(self._judge, images) if images else ""
             self._again_s = self._clock.monotonic_s() + LOOK_S
         return self._found

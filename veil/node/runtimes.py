@@ -20,7 +20,7 @@ from veil.runtime.ports import Runtime
 from veil.runtime.process import ProcessRuntime
 from veil.services.policies import FREE
 from veil.services.state import ServedInstance
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.types import Figures
 
 PIDS_GIVEN_PERCENT = 75
@@ -134,7 +134,7 @@ def make_image_store(settings: NodeSettings) -> Runtime:
     return DockerRuntime(settings.docker_socket, docker_files(settings.directory), namespace=f"veil-{settings.name}-images")
 
 
-def make_services(settings: NodeSettings, on_told: Callable[[], None]) -> Running | None:
+def make_services(settings: NodeSettings, on_served: Callable[[], None]) -> CarrierSupervisor | None:
     """Returns what serves Instances; None where they are not on links of the node's.
 
     It lives below their cgroup, and ends with them.
@@ -142,10 +142,12 @@ def make_services(settings: NodeSettings, on_told: Callable[[], None]) -> Runnin
     if settings.runtime != "containerd":
         return None
     address, cgroup = str(gateway_of(settings.network_subnet)), f"{settings.cgroup_parent}/services"
-    return Running(settings.directory, address=address, listen=settings.services_listen, cgroup=cgroup, on_told=on_told)
+    return CarrierSupervisor(
+        settings.directory, address=address, listen=settings.services_listen, cgroup=cgroup, on_served=on_served
+    )
 
 
-def make_networks(settings: NodeSettings, services: Running | None = None) -> Networks | RuntimeNetworks | None:
+def make_networks(settings: NodeSettings, services: CarrierSupervisor | None = None) -> Networks | RuntimeNetworks | None:
     """Returns what gives containers their networks; None for a runtime whose containers have the machine's.
 
     The Docker API takes no namespace: it makes its own.

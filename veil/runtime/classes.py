@@ -1,4 +1,4 @@
-"""Runtime classes: what runs a container, by the name under which workloads ask for it.
+"""A runtime class says what runs a container, under the name by which workloads ask for it.
 
 runc is one. Another program with runc's commands takes its place in containerd's shim: crun, or gVisor's runsc. Virtual machines
 have a shim of their own, as Kata's. Containers that have a kernel of their own (gVisor's, a virtual machine's) get no user
@@ -24,8 +24,8 @@ MACHINE_OVERHEAD_BYTES = 160 << 20
 
 _RUNSC = "runsc"
 _RUNSC_FLAGS = ("--network=host", "--overlay2=none")
-"""Its sockets are those of the container's own network namespace, as runc's are: probes and published ports lead there. What a
-container writes to its root is there after a restart, and counts as its disk."""
+"""With these flags runsc uses the sockets of the container's own network namespace, as runc does: probes and published ports lead
+there. What a container writes to its root is there after a restart, and counts as its disk."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -36,10 +36,10 @@ class RuntimeClass:
     shim: str = RUNC_SHIM
     program: str = ""
     overhead_bytes: int = 0
-    """Of memory, for each container, beside what its programs use."""
+    """How much memory each container takes beside what its programs use."""
     own_kernel: bool = False
     is_gvisor: bool = False
-    """Then limits of a running container cannot be changed, and its own network is to be set up for it."""
+    """True for gVisor, which cannot change a running container's limits, and needs its own network set up for it."""
 
     @property
     def is_runc(self) -> bool:
@@ -50,7 +50,9 @@ PLAIN = RuntimeClass()
 
 
 def offered_classes(named: Iterable[tuple[str, str]], least: str, launchers: Path) -> tuple[RuntimeClass, ...]:
-    """Those of the settings VEIL_RUNTIMES and VEIL_RUNTIME_LEAST. ``launchers`` is a directory for programs that need one.
+    """Returns the classes of the settings VEIL_RUNTIMES and VEIL_RUNTIME_LEAST.
+
+    ``launchers`` is a directory for programs that need one.
 
     Raises ConfigInvalid for a program that is not there, or a floor that is none of them.
     """

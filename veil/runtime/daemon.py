@@ -1,7 +1,7 @@
-"""A containerd of one's own: for development clusters and tests, many on a machine, each gone without a trace.
+"""Runs a private containerd for development clusters and tests: many on a machine, each gone without a trace.
 
 Everything it needs is below one directory: content, state, socket, runc's state. It runs detached, so that containers and
-daemon outlive whoever started it; starting again on the same directory adopts the running one. ``stop`` removes what is
+daemon outlive the process that started it; starting again on the same directory adopts the running one. ``stop`` removes what is
 outside the directory too: containers, shims and their sockets, mounts, cgroups. The directory itself is its owner's.
 """
 
@@ -37,7 +37,7 @@ _CAP_SYS_ADMIN = 21
 _PROGRAMS = ("containerd", "containerd-shim-runc-v2", "runc")
 _SBIN = "/usr/local/sbin:/usr/sbin:/sbin"
 _STATES = Path("/run/veil")
-"""Where the roots of running containers are: who is nobody on the machine has to get there, and homes are closed to others."""
+"""The roots of running containers are here: their unprivileged users have to get there, and homes are closed to others."""
 _TASKS = "io.containerd.runtime.v2.task"
 _PLUGINS_OFF = (
     "io.containerd.grpc.v1.cri",
@@ -47,11 +47,12 @@ _PLUGINS_OFF = (
     "io.containerd.snapshotter.v1.devmapper",
     "io.containerd.snapshotter.v1.zfs",
 )
-"""Not the v1 Linux runtime: without it containerd 1.6 kills tasks. The restart monitor would fight whoever reconciles."""
+"""These plugins are off, but not the v1 Linux runtime: without it containerd 1.6 kills tasks. The restart monitor would fight
+the agent."""
 
 
 def available() -> str | None:
-    """Why containerd cannot run here, in words for a person; None if it can."""
+    """Returns why containerd cannot run here, in words for a person; None if it can."""
     if os.geteuid() != 0:
         return "containerd needs root"
     missing = [program for program in _PROGRAMS if shutil.which(program, path=search_path()) is None]
@@ -65,12 +66,12 @@ def available() -> str | None:
 
 
 def cgroup_of(directory: Path) -> str:
-    """The control group below which everything runs that belongs to ``directory``, an absolute path."""
+    """Returns the control group below which everything runs that belongs to ``directory``, an absolute path."""
     return "/veil-" + hashlib.sha256(bytes(directory)).hexdigest()[:16]
 
 
 class PrivateContainerd:
-    """One daemon in ``directory``, logging to ``log_file``. All attributes are known before it runs."""
+    """Runs one daemon in ``directory``, which logs to ``log_file``. All attributes are known before it runs."""
 
     def __init__(self, directory: Path, log_file: Path) -> None:
         self.directory = directory.absolute()
@@ -83,7 +84,7 @@ class PrivateContainerd:
 
     @property
     def snapshotter(self) -> str:
-        """``overlayfs``, or ``native`` where overlay mounts are impossible. Decided at the first start."""
+        """The snapshotter is ``overlayfs``, or ``native`` where overlay mounts are impossible. Decided at the first start."""
         return (self.directory / "snapshotter").read_text()
 
     @property
@@ -93,11 +94,11 @@ class PrivateContainerd:
         return process if process is not None and process.alive() else None
 
     def has_containers(self) -> bool:
-        """Whether containers of it run, or have ended and are remembered; also when the daemon itself does not live."""
+        """True if containers of the daemon run, or have ended and are remembered; also when the daemon itself does not live."""
         return bool(self._shims())
 
     async def start(self) -> int:
-        """Start it if it does not run; gives its pid once it accepts connections. Raises RuntimeUnavailable."""
+        """Starts the daemon if it does not run, and returns its pid once it accepts connections. Raises RuntimeUnavailable."""
         if (reason := available()) is not None:
             raise RuntimeUnavailable(f"containerd cannot run here: {reason}", hint="use the process runtime instead")
         process = self.process
@@ -115,7 +116,7 @@ class PrivateContainerd:
         return process.pid
 
     async def stop(self) -> None:
-        """Stop it and all it runs, and remove their mounts, cgroups and sockets. Not running = the same."""
+        """Stops the daemon and all it runs, and removes their mounts, cgroups and sockets, also if it was not running."""
         sockets: list[Path] = []
         if self.process is not None:
             with contextlib.suppress(RuntimeUnavailable):
@@ -132,7 +133,7 @@ class PrivateContainerd:
 
     @property
     def _open_state(self) -> Path:
-        """Where it leads."""
+        """The directory to which the link ``state`` leads."""
         return _STATES / self.cgroup_parent.lstrip("/")
 
     def _prepare(self) -> None:
@@ -225,7 +226,7 @@ def _toml(path: Path) -> str:
 
 
 def search_path() -> str:
-    """A user's PATH often lacks the directories where runc is."""
+    """Returns PATH with the directories where runc is, which a user's often lacks."""
     return os.environ.get("PATH", os.defpath) + os.pathsep + _SBIN
 
 

@@ -1,4 +1,4 @@
-"""Container ids: one rule for every driver, because an id becomes a directory, a cgroup and a record's key."""
+"""Checks container ids by one rule for every driver, because an id becomes a directory, a cgroup and a record's key."""
 
 import re
 
@@ -11,7 +11,7 @@ _ID = re.compile(r"[A-Za-z0-9]+([._-][A-Za-z0-9]+)*")
 
 
 def check_id(id: str) -> str:
-    """Give ``id`` back if it can name a container. Raises LimitExceeded."""
+    """Returns ``id`` if it can name a container. Raises LimitExceeded."""
     if len(id) > MAX_ID_CHARS or not _ID.fullmatch(id):
         raise LimitExceeded(
             f"container id {id!r} is not valid",

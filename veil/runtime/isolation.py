@@ -1,4 +1,4 @@
-"""What every container may do by default, whatever runs it: few capabilities, a bound on its processes, shares of the CPU."""
+"""Says what every container gets by default, whatever runs it: few capabilities, a bound on its processes, shares of the CPU."""
 
 import os
 
@@ -19,8 +19,8 @@ CAPABILITIES = (
 MAX_HOSTNAME_CHARS = 63
 
 OOM_SCORE = 1000
-"""Of a container that names no memory. The kernel adds so many thousandths of the machine's memory to what each uses, and ends
-who has most: containers before anything that is the machine's own."""
+"""A container that names no memory has this score. The kernel adds so many thousandths of the machine's memory to what each
+process uses, and ends the one with most: containers before anything that is the machine's own."""
 
 OOM_SCORE_LEAST = 100
 
@@ -31,25 +31,28 @@ PIDS_DEFAULT = 1024
 """The limit on processes of a container that asks for none: a fork bomb stays in its container."""
 
 UNNAMED_CPU_MILLI = 10
-"""What a container that names no CPU weighs as much as: it has what others leave. Without a weight it would be a whole core's."""
+"""A container that names no CPU weighs as much as one that names this: it has what others leave. Without a weight it would be a
+whole core's."""
 
 CPU_PERIOD_US = 100_000
 MIN_CPU_QUOTA_US = 1000
-"""The kernel refuses less."""
+"""The kernel refuses a smaller quota."""
 MIN_CPU_SHARES = 2
 
 
 def cpu_quota_us(cpu_milli: int) -> int:
-    """Of each CPU_PERIOD_US."""
+    """Returns how much of each CPU_PERIOD_US a container may use."""
     return max(MIN_CPU_QUOTA_US, cpu_milli * CPU_PERIOD_US // 1000)
 
 
 def cpu_shares(cpu_milli: int) -> int:
-    """The weight beside others; 0 for a container that names none."""
+    """Returns a container's weight beside others; ``cpu_milli`` is 0 for one that names none."""
     return max(MIN_CPU_SHARES, (cpu_milli or UNNAMED_CPU_MILLI) * 1024 // 1000)
 
 
 def oom_score(memory_bytes: int) -> int:
-    """Less by what the container was given: so whoever stays within that is ended after those who were given nothing."""
+    """Returns a score that is lower by the container's memory: one that stays within it is ended after those that were given
+    none.
+    """
     machine_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return max(OOM_SCORE_LEAST, OOM_SCORE - -(-OOM_SCORE * memory_bytes // machine_bytes))

@@ -1,11 +1,11 @@
-"""One lock for each container: operations on one id take turns, those on different ids do not wait for each other."""
+"""Gives each container a lock: operations on one id take turns, those on different ids do not wait for each other."""
 
 import asyncio
 import weakref
 
 
 class Locks:
-    """``async with locks[id]:``. A lock that nobody holds or waits for is forgotten."""
+    """Keeps a lock for each id: ``async with locks[id]:``. It forgets a lock that no task holds or waits for."""
 
     def __init__(self) -> None:
         self._locks: weakref.WeakValueDictionary[str, asyncio.Lock] = weakref.WeakValueDictionary()

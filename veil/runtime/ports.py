@@ -1,4 +1,6 @@
-"""What a container runtime must do, whatever drives it. Knows nothing of Veil: only containers, images, bytes and exit codes.
+"""Says what a container runtime must do, whatever drives it.
+
+Knows nothing of Veil: only containers, images, bytes and exit codes.
 
 Every driver passes the one conformance suite (``tests/integration/runtime``). Ids are chosen by the caller and unique within
 the driver's own namespace; all operations may be repeated with the same id and then change nothing (idempotent), unless said
@@ -33,9 +35,9 @@ class Mount:
     destination: str
     read_only: bool = False
     follows: bool = False
-    """Whether the container sees what the machine mounts below it later."""
+    """True if the container sees what the machine mounts below it later."""
     image_files: bool = False
-    """Whether an empty directory begins with what the image has at ``destination``. Only containerd's driver does that."""
+    """True if an empty directory begins with what the image has at ``destination``. Only containerd's driver does that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -71,19 +73,19 @@ class ContainerSpec:
     network: str = "none"
     """``none`` (loopback only), ``host``, a network namespace's path, or BRIDGE (ContainerFailed where a driver has none)."""
     ports: Sequence[PortMapping] = ()
-    """Published by the runtime, with BRIDGE only."""
+    """The runtime publishes these ports, with BRIDGE only."""
     host_pid: bool = False
-    """Whether it sees the machine's processes, and the machine's own figures."""
+    """True if it sees the machine's processes, and the machine's own figures."""
     host_ipc: bool = False
-    """Whether it shares the machine's memory segments, semaphores and queues."""
+    """True if it shares the machine's memory segments, semaphores and queues."""
     user: str = ""
     """Whom it runs as, by number: ``uid`` or ``uid:gid``; the image's own user when empty."""
     groups: Sequence[int] = ()
-    """Further ones that its user is in."""
+    """The container's user is also in these groups."""
     not_root: bool = False
-    """Whether to refuse (ContainerFailed) what would run as root."""
+    """True if the driver is to refuse (ContainerFailed) what would run as root."""
     capabilities: Sequence[str] | None = None
-    """Those of CAPABILITIES that it keeps; None for all."""
+    """The container keeps these of CAPABILITIES; None for all."""
     read_only_root: bool = False
     mounts: Sequence[Mount] = ()
     runtime_class: str = ""
@@ -94,7 +96,7 @@ class ContainerSpec:
     stderr: Path
     """Regular files that the driver appends to (O_APPEND), created if missing."""
     labels: Mapping[str, str] = field(default_factory=dict)
-    """Stored by the runtime and given back by list: how containers are adopted after a restart."""
+    """The runtime stores these and returns them in its list: that is how containers are adopted after a restart."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -105,13 +107,13 @@ class Container:
     state: ContainerState
     pid: int = 0
     exit_code: int | None = None
-    """Set once EXITED; None when the end was not seen."""
+    """The code is set once the container is EXITED; None when the end was not seen."""
     started_s: float = 0.0
     finished_s: float = 0.0
     image: str = ""
-    """As its specification named it."""
+    """The image, as the container's specification named it."""
     manifest: str = ""
-    """Digest of the one that it was made from, whatever the name stands for by now; empty where that is not known."""
+    """The digest of the manifest that the container was made from, whatever the name stands for by now; empty if unknown."""
     labels: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -120,7 +122,7 @@ class Image:
     """One name of an image that is here. ``pulled``: it can be fetched again."""
 
     name: str
-    """The full one: registry/repository:tag."""
+    """The image's full name: registry/repository:tag."""
     pulled: bool
 
 
@@ -169,27 +171,27 @@ class ExecSession(Protocol):
     """A command that runs inside a container, with its input and its output as they come."""
 
     async def write(self, data: bytes) -> None:
-        """Input; waits while the command does not read. What comes after its end is dropped."""
+        """Writes input, and waits while the command does not read. What comes after its end is dropped."""
         ...
 
     async def end_input(self) -> None:
-        """No more input."""
+        """Tells the command that no more input comes."""
         ...
 
     async def read(self) -> tuple[int, bytes] | None:
-        """Some output and its stream, 1 for stdout (and for all that a terminal shows), 2 for stderr; None at the end."""
+        """Returns some output and its stream, 1 for stdout (and for all that a terminal shows), 2 for stderr; None at the end."""
         ...
 
     async def resize(self, columns: int, rows: int) -> None:
-        """Of its terminal. Without one, and after its end, nothing happens."""
+        """Resizes the command's terminal. Without one, and after its end, nothing happens."""
         ...
 
     async def wait(self) -> int:
-        """Its exit code, once it has ended and its output was read or dropped."""
+        """Returns the command's exit code, once it has ended and its output was read or dropped."""
         ...
 
     async def close(self) -> None:
-        """Kill it if it runs, and forget it."""
+        """Kills the command if it runs, and forgets it."""
         ...
 
 
@@ -197,7 +199,7 @@ class Runtime(Protocol):
     """One container runtime. Raises RuntimeUnavailable when it does not answer, ImageUnavailable, ContainerFailed, NotFound."""
 
     name: str
-    """``containerd``, ``docker``, ``process`` or ``fake``."""
+    """The driver's name is ``containerd``, ``docker``, ``process`` or ``fake``."""
 
     async def start_driver(self) -> None:
         """Connect; wait until the runtime answers. Called once before anything else."""
@@ -212,7 +214,7 @@ class Runtime(Protocol):
     async def pull(
         self, image: str, login: RegistryLogin | None = None, policy: PullPolicy | None = None, *, trusted: bool = True
     ) -> str:
-        """Make ``image`` present; gives back its manifest digest (``sha256:…``). ``policy`` says whether the registry is asked
+        """Make ``image`` present; returns its manifest digest (``sha256:…``). ``policy`` says whether the registry is asked
         for one that is here. What it has now takes the name; containers of the one before go on, also after a stop.
 
         ``login`` is the caller's own and goes before the driver's. An image that was fetched with one is *guarded*: being
@@ -225,19 +227,20 @@ class Runtime(Protocol):
         ...
 
     async def import_image(self, name: str, archive: Path) -> str:
-        """Load an OCI image layout tar under ``name``; gives back its manifest digest."""
+        """Load an OCI image layout tar under ``name``; returns its manifest digest."""
         ...
 
     async def images(self) -> "list[Image]":
-        """Every name of an image here."""
+        """Returns every name of an image here."""
         ...
 
     async def image_bytes(self, name: str) -> int:
-        """What it takes of the disk, unpacked, with the layers that it shares with others; 0 when it is not here."""
+        """Returns what an image takes of the disk, unpacked, with the layers that it shares with others; 0 when it is not
+        here."""
         ...
 
     async def remove_image(self, name: str) -> None:
-        """Forget it and free what nothing else needs, before this returns. Not there = done. Containers of it go on."""
+        """Forgets an image and frees what nothing else needs, before it returns. Not there = done. Containers of it go on."""
         ...
 
     async def disk(self) -> DiskSpace: ...
@@ -249,7 +252,7 @@ class Runtime(Protocol):
         ...
 
     async def stop(self, id: str, *, grace_s: float = 30.0) -> Container:
-        """SIGTERM, then SIGKILL after ``grace_s``. Returns once the process is gone."""
+        """Sends SIGTERM, then SIGKILL after ``grace_s``. Returns once the process is gone."""
         ...
 
     async def delete(self, id: str) -> None:
@@ -259,19 +262,25 @@ class Runtime(Protocol):
     async def exec(
         self, id: str, command: Sequence[str], *, timeout_s: float = 60.0, max_output_bytes: int = 1 << 20
     ) -> ExecResult:
-        """Raises ContainerFailed when the container does not run, DeadlineExceeded (the command is killed then)."""
+        """Runs a command in a container to its end.
+
+        Raises ContainerFailed when the container does not run, DeadlineExceeded (the command is killed then).
+        """
         ...
 
     async def open_exec(self, id: str, command: Sequence[str], *, tty: bool = False) -> ExecSession:
-        """Begin a command that people speak with. Raises ContainerFailed, also where the driver has no such thing; NotFound."""
+        """Starts an interactive command. Raises ContainerFailed, also where the driver has no such thing; NotFound."""
         ...
 
     async def open_socket(self, id: str) -> socket.socket:
-        """A TCP socket (IPv4, non-blocking, not connected) in the container's network. Raises ContainerFailed, NotFound."""
+        """Returns a TCP socket (IPv4, non-blocking, not connected) in the container's network.
+
+        Raises ContainerFailed, NotFound.
+        """
         ...
 
     async def state(self, id: str) -> Container:
-        """Raises NotFound."""
+        """Returns what the runtime says of a container now. Raises NotFound."""
         ...
 
     async def list(self) -> list[Container]: ...
@@ -279,11 +288,11 @@ class Runtime(Protocol):
     async def stats(self, id: str) -> Stats: ...
 
     async def written(self, id: str) -> int:
-        """Bytes of disk that what the container wrote to its own root takes; 0 where it never started. Raises NotFound."""
+        """Returns the bytes of disk that the container has written to its own root; 0 where it never started. Raises NotFound."""
         ...
 
     def events(self) -> AsyncIterator[RuntimeEvent]:
-        """Every start and exit from now on; never ends by itself. Begins with, and has after every gap, a RESYNC."""
+        """Yields every start and exit from now on, and never ends by itself. Begins with, and has after every gap, a RESYNC."""
         ...
 
     async def update(self, id: str, *, cpu_milli: int = 0, memory_bytes: int = 0, pids: int = 0) -> None:

@@ -1,4 +1,4 @@
-"""Plain processes of this machine as containers. NOTHING IS ISOLATED: for machines without root, by explicit choice only.
+"""Runs containers as plain processes of this machine. NOTHING IS ISOLATED: for machines without root, by explicit choice only.
 
 The image is ignored, the command must be given, limits and network are not enforced. Everything else is as in a real runtime:
 each container is a detached session that survives the node, its exit code is caught, its logs are appended to files, and any
@@ -58,7 +58,7 @@ kill -KILL 0
 
 
 class ProcessRuntime:
-    """Containers as processes under ``root``, a directory that this driver owns."""
+    """Runs containers as processes under ``root``, a directory that this driver owns."""
 
     name = "process"
 
@@ -101,7 +101,7 @@ class ProcessRuntime:
         return 0
 
     async def remove_image(self, name: str) -> None:
-        """There are none."""
+        """Does nothing: plain processes have no images."""
 
     async def disk(self) -> DiskSpace:
         usage = await asyncio.to_thread(psutil.disk_usage, str(self._root))
@@ -205,11 +205,11 @@ class ProcessRuntime:
                 await process.wait()
 
     async def open_exec(self, id: str, command: Sequence[str], *, tty: bool = False) -> ExecSession:
-        """There are none: a command is run by :meth:`exec`."""
+        """Raises ContainerFailed: plain processes have no interactive commands, only :meth:`exec`."""
         raise ContainerFailed("plain processes have no commands to speak with", hint="run the node with containerd for that")
 
     async def open_socket(self, id: str) -> socket.socket:
-        """Plain processes have the machine's network."""
+        """Returns a socket in the machine's network, which plain processes have."""
         if _view(self._existing(id)).state is not ContainerState.RUNNING:
             raise ContainerFailed(f"container {id} is not running", hint="start it first")
         return tcp_socket()
@@ -232,7 +232,7 @@ class ProcessRuntime:
         return await asyncio.to_thread(_usage, main.pid)
 
     async def written(self, id: str) -> int:
-        """A process writes wherever it may: this is what is in its own directory."""
+        """Returns the bytes in the process's own directory, although it writes wherever it may."""
         return await asyncio.to_thread(tree_bytes, self._existing(id))
 
     async def events(self) -> AsyncIterator[RuntimeEvent]:

@@ -1,4 +1,4 @@
-"""The signal by which an image wants to be asked to end."""
+"""Reads the signal by which an image wants to be asked to end."""
 
 import re
 import signal
@@ -7,7 +7,9 @@ _NAME = re.compile(r"(?:SIG)?(RTMIN|RTMAX|[A-Z0-9]+?)([+-]\d+)?")
 
 
 def stop_signal(text: str) -> int:
-    """``SIGINT``, ``int``, ``2``, ``SIGRTMIN+3``: a number. SIGTERM for none, and for what this machine does not know."""
+    """Returns the number of ``SIGINT``, ``int``, ``2`` or ``SIGRTMIN+3``; SIGTERM for none, and for what this machine does not
+    know.
+    """
     if text.isascii() and text.isdecimal():
         number = int(text)
     else:

@@ -1,4 +1,4 @@
-"""The socket of a runtime: who listens there, and what is said of one that cannot be reached."""
+"""Finds out which process listens at a runtime's socket, and explains why a socket cannot be reached."""
 
 import os
 import socket as sockets
@@ -11,7 +11,7 @@ CONNECT_TIMEOUT_S = 1.0
 
 
 def listener(path: Path) -> int | None:
-    """Who listens on a Unix socket (unix(7), SO_PEERCRED); None for nobody, and for one that a service manager opened."""
+    """Returns the pid that listens on a Unix socket (unix(7), SO_PEERCRED); None if none does, or a service manager opened it."""
     with sockets.socket(sockets.AF_UNIX, sockets.SOCK_STREAM) as asking:
         asking.settimeout(CONNECT_TIMEOUT_S)
         try:
@@ -24,7 +24,10 @@ def listener(path: Path) -> int | None:
 
 
 def away(socket: Path, whose: str, setting: str, why: str = "") -> RuntimeUnavailable:
-    """``whose`` socket it is, ``setting`` names it; ``why``: what was seen where this machine has nothing against it."""
+    """Returns the error for a socket that does not answer.
+
+    ``whose`` socket it is, ``setting`` names it; ``why``: what was seen where this machine has nothing against it.
+    """
     name = f"{whose} at {socket}"
     try:
         found = socket.stat()

@@ -1,4 +1,6 @@
-"""The addresses by which one node's Instances know services. They never leave the node, so no two nodes have to agree on any.
+"""Assigns the addresses by which one node's Instances know services.
+
+They never leave the node, so no two nodes have to agree on any.
 
 They are of the range that is kept for benchmarks of networks, which nobody has at home, at work or in a VPN (RFC 2544). A service
 keeps its address while it exists: many programs ask for a name once and never again.
@@ -11,14 +13,18 @@ from ipaddress import IPv4Address
 from veil.manifest.network.service_addresses import POOL as POOL
 
 NAMES_PORT = 7953
-"""At the node's end of each link: whoever asks its port 53 for names is led here. That port may be another program's."""
+"""The firewall leads questions for names from port 53 of the node's end of each link to this port: 53 may be another
+program's."""
 
 SERVICES_PORT = 7954
-"""There as well: whoever connects to an address of POOL is led here."""
+"""The firewall leads connections to an address of POOL to this port of the node's end of each link."""
 
 
 def assign(services: Iterable[str], before: Mapping[str, str]) -> dict[str, str]:
-    """One for each; those of ``before`` stay. Raises ValueError when there are more services than addresses."""
+    """Returns an address for each service; those of ``before`` stay.
+
+    Raises ValueError when there are more services than addresses.
+    """
     wanted = sorted(set(services))
     if len(wanted) > POOL.num_addresses - 2:
         raise ValueError(f"{len(wanted)} services on one node")
@@ -32,12 +38,12 @@ def assign(services: Iterable[str], before: Mapping[str, str]) -> dict[str, str]
 
 
 def usual(service: str) -> str:
-    """The address that a node gives ``service`` (``namespace/name``), unless another service has it there already."""
+    """Returns the address that a node gives ``service`` (``namespace/name``), unless another service has it there already."""
     return _free(service, set())
 
 
 def _free(service: str, taken: set[str]) -> str:
-    """From a place of its own on, so that it is mostly the same one after everything was lost."""
+    """Returns a free address from the service's own place on, so that it is mostly the same one after everything was lost."""
     start = int.from_bytes(hashlib.sha256(service.encode()).digest()[:8])
     while (address := str(_at(start))) in taken:
         start += 1
@@ -45,5 +51,5 @@ def _free(service: str, taken: set[str]) -> str:
 
 
 def _at(number: int) -> IPv4Address:
-    """Neither the network's own address nor the broadcast one."""
+    """Returns an address of POOL that is neither the network's own nor the broadcast one."""
     return POOL[1 + number % (POOL.num_addresses - 2)]

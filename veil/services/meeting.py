@@ -1,6 +1,6 @@
-"""A door at which two nodes meet that cannot dial each other, or one that this node cannot dial itself.
+"""Lets two nodes meet at this node's port if they cannot dial each other, and lets a node wait there that this one cannot dial.
 
-Whoever cannot be dialled keeps some connections waiting here. When the other one comes, bytes are passed on from then: what they
+A node that cannot be dialled keeps some connections waiting here. When the other one comes, their bytes are passed on: what they
 say is TLS from end to end, and this node learns who talks with whom, when and how much. Both show a token that this node has
 made, which tells nobody else anything.
 """
@@ -28,35 +28,35 @@ WAITS, COMES = b"w", b"c"
 """The first byte of a connection that leads to a meeting; one of TLS begins with 0x16."""
 
 TOKEN_S = 7200
-"""How long one holds; it is asked for anew after half of it."""
+"""How long a token holds; a node asks for a new one after half of that."""
 
 WAIT_S = 60.0
 """How long a connection waits before another takes its place: many routers forget one that says nothing for some minutes."""
 
 WAITING_MAX = 256
-"""Connections that one member keeps waiting here, for all others together."""
+"""How many connections one member may keep waiting here, for all others together."""
 
 RELAYED_MAX = 256
-"""Connections of one member that are passed on at a time."""
+"""How many connections of one member are passed on at a time."""
 
 RELAYED_BYTES_PER_S = 32 << 20
-"""Of one member; more than most lines take that nobody can dial."""
+"""How fast one member's bytes are passed on: more than most lines behind NAT carry."""
 
 MEMBERS_MAX = 4096
 
 Pair = tuple[PeerId, PeerId]
-"""Who comes, and who waits."""
+"""The node that comes to a meeting, and the node that waits."""
 
 
 def make_token(identity: Identity, cluster: ClusterId, pair: Pair, now_s: float) -> bytes:
-    """For both of ``pair``, at the door of ``identity``."""
+    """Returns the token that lets both of ``pair`` meet at the node ``identity``."""
     seeker, waiter = pair
     meeting = ServiceMeeting(seeker=seeker, waiter=waiter, until_s=int(now_s) + TOKEN_S)
     return seal(identity.peer_id, encode(sign(identity, cluster, meeting)))
 
 
 def read_token(identity: Identity, cluster: ClusterId, token: bytes, now_s: float) -> Pair:
-    """Raises Forbidden, SignatureInvalid, Untrusted, WireInvalid."""
+    """Returns the pair that a token is for. Raises Forbidden, SignatureInvalid, Untrusted, WireInvalid."""
     signed = decode(identity.open(token), Signed, max_bytes=TOKEN_MAX_BYTES)
     meeting = open_signed(signed, cluster, ServiceMeeting, by=identity.peer_id)
     if meeting.until_s < now_s:
@@ -65,12 +65,12 @@ def read_token(identity: Identity, cluster: ClusterId, token: bytes, now_s: floa
 
 
 def greeting(how: bytes, token: bytes) -> bytes:
-    """What is said first to the node at whose door they meet."""
+    """Returns the first bytes that a node sends to the node at which the meeting is."""
     return how + len(token).to_bytes(2) + token
 
 
 class Meetings:
-    """At the door of one node. ``cluster`` gives the cluster as it is known now."""
+    """Holds the meetings at one node. ``cluster`` gives the cluster as it is known now."""
 
     def __init__(self, identity: Identity, cluster: Callable[[], ClusterId]) -> None:
         self._identity = identity
@@ -82,11 +82,11 @@ class Meetings:
 
     @property
     def count(self) -> int:
-        """Connections that are passed on."""
+        """How many connections are being passed on."""
         return self._open.total() // 2
 
     async def serve(self, connection: socket.socket, on_identified: Callable[[PeerId], None]) -> None:
-        """One that begins with a greeting. ``on_identified`` is told whose it is."""
+        """Serves a connection that begins with a greeting, and calls ``on_identified`` with the member that it comes from."""
         try:
             async with asyncio.timeout(CONNECT_S):
                 how, token = await _read_greeting(connection)
@@ -101,11 +101,11 @@ class Meetings:
             connection.close()
 
     async def take(self, waiter: PeerId) -> socket.socket:
-        """A connection that ``waiter`` keeps for this node itself. Raises TimeoutError, ConnectionError."""
+        """Returns a connection that ``waiter`` keeps for this node itself. Raises TimeoutError, ConnectionError."""
         return await self._next((self._identity.peer_id, waiter))
 
     def close(self) -> None:
-        """Those who wait go elsewhere; what is passed on goes on."""
+        """Closes the waiting connections, whose nodes go elsewhere; what is passed on goes on."""
         for waiting in self._waiting.values():
             for connection in waiting:
                 connection.close()
@@ -171,7 +171,7 @@ async def _read_greeting(connection: socket.socket) -> tuple[bytes, bytes]:
 
 
 async def _read(connection: socket.socket, size: int) -> bytes:
-    """Exactly so much, and nothing of what follows."""
+    """Reads exactly ``size`` bytes, and nothing of what follows."""
     loop, said = asyncio.get_running_loop(), b""
     while len(said) < size:
         more = await loop.sock_recv(connection, size - len(said))

@@ -1,6 +1,6 @@
-"""Whether the NetworkPolicies of a namespace let somebody through. Pure.
+"""Decides whether the NetworkPolicies of a namespace let a connection through. Pure.
 
-Whoever connects is judged where it is, by what leaves; and where it wants to go, by what enters. On one node the firewall asks
+A connection is judged at its source, by what leaves; and at its destination, by what enters. On one node the firewall asks
 the same of these rules as the process that carries connections (:mod:`veil.agent.network.policy_rules`,
 :mod:`veil.services.carrier.lookups`).
 """
@@ -21,11 +21,11 @@ log = logging.getLogger(__name__)
 SPACES_REMEMBERED = 256
 
 SOMEWHERE = "0.0.0.0"  # noqa: S104 - nobody listens there
-"""The address of a client from outside that nobody has told. Only a rule for every address is for it."""
+"""This address stands for a client from outside whose own is unknown. Only a rule for every address is for it."""
 
 
 class Policies:
-    """Those of one namespace."""
+    """The NetworkPolicies of one namespace."""
 
     def __init__(self, said: NamespacePolicies | None) -> None:
         """``said`` is None for none."""
@@ -33,19 +33,19 @@ class Policies:
         self._peers = {one.name: frozenset(map(PeerId, one.peers)) for one in said.workloads} if said is not None else {}
 
     def __bool__(self) -> bool:
-        """Whether there are any."""
+        """True if the namespace has any policies."""
         return bool(self._policies)
 
     def entering(self, workload: str) -> Rules:
-        """Who may connect to it; None for everybody."""
+        """Returns the rules for who may connect to a workload; None if all may."""
         return self._rules(workload, [(one, one.ingress) for one in self._policies])
 
     def leaving(self, workload: str) -> Rules:
-        """To whom it may connect; None for everybody."""
+        """Returns the rules for where a workload may connect; None for everywhere."""
         return self._rules(workload, [(one, one.egress) for one in self._policies])
 
     def runs(self, peer: PeerId, workload: str) -> bool:
-        """Whether a home node says so."""
+        """True if a home node says that ``peer`` runs the workload."""
         return peer in self._peers.get(workload, ())
 
     def _rules(self, workload: str, said: Iterable[tuple[ReadPolicy, Rules]]) -> Rules:
@@ -60,15 +60,17 @@ class Policies:
 
 FREE = Policies(None)
 SHUT = Policies(CLOSED)
-"""They let nobody through."""
+"""These policies let no connection through."""
 
 _EVERYWHERE = IPv4Network("0.0.0.0/0")
 
 
 @lru_cache(maxsize=SPACES_REMEMBERED)
 def policies_of(said: bytes) -> Policies:
-    """Returns those that a :class:`veil.services.state.Space` has. Ones that cannot be read let nobody through: a node of an
-    earlier version may have written them."""
+    """Returns the policies that a :class:`veil.services.state.Space` has.
+
+    Unreadable ones, which a node of an earlier version may have written, let nothing through.
+    """
     try:
         return Policies(decode(said, NamespacePolicies) if said else None)
     except WireInvalid as error:
@@ -77,14 +79,14 @@ def policies_of(said: bytes) -> Policies:
 
 
 class ConnectionSource(NamedTuple):
-    """Who connects: an Instance of a workload, or a client from outside. Of nobody known, only rules for everybody hold."""
+    """Who connects: an Instance of a workload, or a client from outside. For an unknown source only rules for all hold."""
 
     workload: str = ""
     client: str = ""
 
     @property
     def end(self) -> "End":
-        """As rules have it."""
+        """The source as rules name it: an address or a workload."""
         return ip_address(self.client) if self.client else self.workload
 
 
@@ -93,12 +95,12 @@ End = str | IPv4Address | IPv6Address
 
 
 def passes(rules: Rules, other: End, protocol: Protocol, port: int) -> bool:
-    """Whether one of them allows the other end, at a port of whoever is connected to."""
+    """True if one of the rules allows the other end, at this port of the connection's destination."""
     return rules is None or any(_is_allowed(rule, other) and _is_open(rule, protocol, port) for rule in rules)
 
 
 def resolves(rules: Rules) -> bool:
-    """Whether names may be asked for that are not the namespace's own."""
+    """True if names may be asked for that are not the namespace's own."""
     return rules is None or any(rule.resolves for rule in rules)
 
 

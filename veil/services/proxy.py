@@ -1,4 +1,4 @@
-"""The process that serves the sites of a machine, as the node and those that carry connections know it."""
+"""Controls the haproxy that serves a machine's sites, for the node and for the processes that carry connections."""
 
 import asyncio
 import contextlib
@@ -14,7 +14,7 @@ from veil.runtime.machine.detached import ProcessId, children_of, kill_session, 
 from veil.services.state import Certificate, Site
 
 RECORD = "proxy.pid"
-"""Beside the state file: names the process (:mod:`veil.runtime.machine.detached`)."""
+"""This file beside the state file names the process (:mod:`veil.runtime.machine.detached`)."""
 
 ASKED_MAX, ENDS_S = 5, 1.0
 """haproxy does not hear a signal while it begins anew, so it is asked again."""
@@ -22,7 +22,7 @@ ASKED_MAX, ENDS_S = 5, 1.0
 LOOK_S = 0.05
 
 STATUS = "services.sites"
-"""There as well: a :class:`ProxyStatus`, as JSON."""
+"""This file beside the state file holds a :class:`ProxyStatus`, as JSON."""
 
 
 class ProxyStatus(msgspec.Struct, frozen=True):
@@ -38,12 +38,12 @@ class ProxyStatus(msgspec.Struct, frozen=True):
 
 
 def mark(sites: Sequence[Site], certificates: Sequence[Certificate]) -> str:
-    """The same for the same."""
+    """Returns a digest that is equal for equal sites and certificates."""
     return hashlib.sha256(msgspec.json.encode((sites, certificates))).hexdigest()[:16]
 
 
 def read_status(beside: Path) -> ProxyStatus:
-    """Nothing is said before there was a site."""
+    """Returns the status that was written last; an empty one before there was a site."""
     with contextlib.suppress(OSError, msgspec.DecodeError):
         return msgspec.json.decode((beside / STATUS).read_bytes(), type=ProxyStatus)
     return ProxyStatus()
@@ -59,7 +59,7 @@ def running(beside: Path) -> ProcessId | None:
 
 
 async def renew(process: ProcessId) -> None:
-    """Have it take the configuration that is there now: it then has another worker. Raises ContainerFailed."""
+    """Makes haproxy read its configuration again: it then has another worker. Raises ContainerFailed."""
     before = children_of(process)
     for _ in range(ASKED_MAX):
         process.send(signal.SIGUSR2)
@@ -73,7 +73,7 @@ async def renew(process: ProcessId) -> None:
 
 
 def stop(beside: Path) -> None:
-    """With its connections. Blocks until it is gone. None there = done."""
+    """Ends haproxy with its connections. Blocks until it is gone. None there = done."""
     process = running(beside)
     for number in (*(signal.SIGTERM,) * ASKED_MAX, signal.SIGKILL):
         if process is None or not process.send(number) or process.wait_gone_sync(ENDS_S):

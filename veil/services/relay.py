@@ -1,4 +1,4 @@
-"""Bytes between two connections, as they come.
+"""Passes bytes between two connections, as they come.
 
 Between two nodes they travel in frames: four bytes that say how many follow, none for the end of one direction. So each direction
 ends by itself, as in TCP and unlike in TLS, and the connection can be used again when both have.
@@ -17,7 +17,7 @@ from typing import NamedTuple, cast
 
 HEAD_BYTES = 4
 RECORD_BYTES = 1 << 14
-"""The largest of TLS."""
+"""No record of TLS is larger than this."""
 
 CHUNK_BYTES = 16 * RECORD_BYTES - HEAD_BYTES
 """What is read at a time: with its head it fills records."""
@@ -27,7 +27,7 @@ LIMIT_BYTES = 1 << 16
 """What a stream holds before its sender has to wait."""
 
 FULL_MAX = 256
-"""Connections with slow receivers, for whom a chunk waits. While there are more, all read a record at a time."""
+"""How many connections with slow receivers may each have a chunk waiting. While there are more, all read a record at a time."""
 
 _NOT_AT_ALL = struct.pack("ii", 1, 0)
 """How long the kernel goes on with what was not sent (socket(7))."""
@@ -43,7 +43,10 @@ class Stream(NamedTuple):
     writer: asyncio.StreamWriter
 
     def abort(self) -> None:
-        """At once, by a reset: the other end notices that it was no orderly end. Nothing for one that has ended."""
+        """Ends the connection at once by a reset, so that the other end notices that it was no orderly end.
+
+        Does nothing if it has ended.
+        """
         connection = self.writer.get_extra_info("socket")
         if connection is None or connection.fileno() < 0:
             return  # asyncio fails if it has just closed one itself
@@ -58,7 +61,7 @@ class Stream(NamedTuple):
             return
 
     def held(self) -> bytes:
-        """What has come and was not read yet."""
+        """Returns what has come and was not read yet."""
         reading = self.reader.read(LIMIT_BYTES)
         try:
             reading.send(None)
@@ -69,10 +72,10 @@ class Stream(NamedTuple):
 
 
 class RelayOutcome(Enum):
-    """How it went."""
+    """How the passing of bytes between two connections ended."""
 
     ENDED = auto()
-    """Both directions, in order."""
+    """Both directions ended in order."""
 
     BROKEN = auto()
     """Both connections are gone."""
@@ -82,7 +85,10 @@ class RelayOutcome(Enum):
 
 
 async def relay(program: Stream, shared: Stream) -> bool:
-    """Between a program's plain connection and one between two nodes. Whether that can be used again; else both are gone."""
+    """Passes bytes between a program's plain connection and one between two nodes.
+
+    True if the latter can be used again; else both are gone.
+    """
     outcome = await carry(program, shared)
     if outcome is RelayOutcome.UNUSED:
         program.abort()
@@ -90,7 +96,7 @@ async def relay(program: Stream, shared: Stream) -> bool:
 
 
 async def carry(program: Stream, shared: Stream) -> RelayOutcome:
-    """The same for a program that can be led elsewhere."""
+    """Passes bytes as :func:`relay` does, for a program that can be led elsewhere if the far connection was unused."""
     outcome = await _run(_Program(program), _Shared(shared))
     if outcome is RelayOutcome.ENDED:
         await program.close()
@@ -98,7 +104,7 @@ async def carry(program: Stream, shared: Stream) -> RelayOutcome:
 
 
 async def join(program: Stream, far: Stream, pace: Callable[[int], float] | None = None) -> RelayOutcome:
-    """Between two plain connections, which end with it. ``pace`` is told of bytes, and says how long none may follow."""
+    """Passes bytes between two plain connections, and ends both. ``pace`` is told of bytes, and says how long none may follow."""
     outcome = await _run(_Program(program, pace), _Program(far, pace))
     if outcome is RelayOutcome.ENDED:
         await program.close()
@@ -124,7 +130,7 @@ class _Room:
 _ROOM = _Room()
 
 _IS_KEPT = sys.version_info >= (3, 12)
-"""Whether a transport keeps the very memory that it could not send at once, and no copy of it."""
+"""True if a transport keeps the very memory that it could not send at once, and no copy of it."""
 
 
 class _End(asyncio.BufferedProtocol):
@@ -179,14 +185,14 @@ class _End(asyncio.BufferedProtocol):
             self.transport.resume_reading()
 
     def count(self, size: int) -> None:
-        """So much was written on."""
+        """Notes that ``size`` bytes were written on, and pauses if the pace says so."""
         self.has_spoken = True
         if self._pace is not None and (wait_s := self._pace(size)) > 0:
             self.hold()
             asyncio.get_running_loop().call_later(wait_s, self.go_on)
 
     def look(self) -> None:
-        """Whether it is done: then everything was given to the kernel, or nearly so."""
+        """Sets ``done`` once a connection is lost, or everything was given to the kernel, or nearly so."""
         is_through = all(end.has_ended and not end.is_full for end in (self, self.other))
         if (self.is_lost or is_through) and not self.done.done():
             self.done.set_result(None)
@@ -264,7 +270,7 @@ class _Program(_End):
 
 
 class _Shared(_End):
-    """In frames."""
+    """The end that leads to another node, and speaks in frames."""
 
     def __init__(self, stream: Stream) -> None:
         super().__init__(stream)
@@ -306,7 +312,7 @@ class _Shared(_End):
             self.is_over()
 
     def _keep(self, data: memoryview) -> None:
-        """For whoever uses the connection next; before both directions have ended nobody does."""
+        """Keeps bytes for the connection's next use, which begins only after both directions have ended."""
         self._next += data
         if len(self._next) > CHUNK_BYTES:
             self.break_off()
@@ -328,7 +334,7 @@ class _Shared(_End):
 
 
 async def _run(near: _End, far: _End) -> RelayOutcome:
-    """Until both directions have ended, or one connection has."""
+    """Passes bytes until both directions have ended, or one connection has."""
     ends = near, far
     near.other, far.other = far, near
     near.done = far.done = asyncio.get_running_loop().create_future()

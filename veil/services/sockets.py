@@ -1,4 +1,4 @@
-"""TCP connections before anything was said on them: made, looked at, and made a stream."""
+"""Makes TCP connections, looks at them before anything was said, and turns them into streams."""
 
 import asyncio
 import socket
@@ -9,16 +9,16 @@ from collections.abc import Iterable
 from veil.services.relay import LIMIT_BYTES, Stream
 
 CONNECT_S = 2.0
-"""For each step until a connection is of use."""
+"""How long each step may take until a connection is of use."""
 
 SILENT_S = 90.0
-"""After it a machine that has vanished counts as gone, also where nothing is said for hours."""
+"""A machine that has vanished counts as gone after this time, also on a connection that is silent for hours."""
 
 _ASKED_S = 15
 
 
 async def dial_any(hosts: Iterable[str], port: int) -> socket.socket:
-    """To the first address of ``hosts`` that takes it, within CONNECT_S for each. Raises OSError, TimeoutError."""
+    """Connects to the first of ``hosts`` that accepts, within CONNECT_S for each. Raises OSError, TimeoutError."""
     error: Exception = ConnectionError("it has no address")
     for host in hosts:
         try:
@@ -29,7 +29,7 @@ async def dial_any(hosts: Iterable[str], port: int) -> socket.socket:
 
 
 async def dial(host: str, port: int) -> socket.socket:
-    """The same for one name or address."""
+    """Connects to one name or address, within CONNECT_S for each of its addresses. Raises OSError, TimeoutError."""
     loop = asyncio.get_running_loop()
     error: Exception = ConnectionError(f"{host} has no address")
     for family, kind, protocol, _, address in await loop.getaddrinfo(host, port, type=socket.SOCK_STREAM):
@@ -49,7 +49,7 @@ async def dial(host: str, port: int) -> socket.socket:
 
 
 def notice_silence(connection: socket.socket) -> None:
-    """The kernel asks the other machine now and then whether it is still there."""
+    """Makes the kernel ask the other machine now and then whether it is still there."""
     for option, value in (
         (socket.TCP_KEEPIDLE, _ASKED_S),
         (socket.TCP_KEEPINTVL, _ASKED_S),
@@ -60,7 +60,7 @@ def notice_silence(connection: socket.socket) -> None:
 
 
 def is_silent(connection: socket.socket) -> bool:
-    """Whether it is open, and nothing has come that nobody has read."""
+    """True if the connection is open and has no unread bytes."""
     try:
         connection.recv(1, socket.MSG_PEEK | socket.MSG_DONTWAIT)
     except BlockingIOError:
@@ -71,7 +71,7 @@ def is_silent(connection: socket.socket) -> bool:
 
 
 async def first_byte(connection: socket.socket) -> int:
-    """What the other end says first, which stays to be read. Raises OSError, EOFError."""
+    """Returns the first byte that the other end sends, and leaves it to be read. Raises OSError, EOFError."""
     loop = asyncio.get_running_loop()
     while is_silent(connection):
         there = loop.create_future()
@@ -91,7 +91,10 @@ def _arrived(there: asyncio.Future[None]) -> None:
 
 
 async def stream(connection: socket.socket, tls: ssl.SSLContext | None = None) -> Stream:
-    """On ``connection``, which is closed if that fails. With ``tls`` this end begins. Raises OSError, TimeoutError."""
+    """Returns a stream on ``connection``, which is closed if that fails.
+
+    With ``tls`` this end begins. Raises OSError, TimeoutError.
+    """
     async with asyncio.timeout(CONNECT_S):
         name = "" if tls else None  # nobody on the wire reads a host's name
         made = Stream(*await asyncio.open_connection(sock=connection, ssl=tls, server_hostname=name, limit=LIMIT_BYTES))
@@ -100,7 +103,7 @@ async def stream(connection: socket.socket, tls: ssl.SSLContext | None = None) -
 
 
 async def accepted(connection: socket.socket, tls: ssl.SSLContext, wait_s: float) -> Stream:
-    """The same with TLS that the other end begins, within ``wait_s``."""
+    """Returns a stream on ``connection`` with TLS that the other end begins, within ``wait_s``."""
     loop = asyncio.get_running_loop()
     reader = asyncio.StreamReader(limit=LIMIT_BYTES, loop=loop)
     protocol = asyncio.StreamReaderProtocol(reader, loop=loop)

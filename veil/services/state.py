@@ -1,4 +1,4 @@
-"""What the node tells the process that serves its Instances: one file, replaced as a whole."""
+"""The node tells the process that serves its Instances all that it needs in one file, which it replaces as a whole."""
 
 from pathlib import Path
 
@@ -7,14 +7,14 @@ import msgspec
 from veil.wire.network_policies import Protocol
 
 RECORDS = "services-*.pid"
-"""Beside the state file: each names a process that reads it (:mod:`veil.runtime.machine.detached`)."""
+"""Each of these files beside the state file names a process that reads it (:mod:`veil.runtime.machine.detached`)."""
 
 LOG = "services.log"
 PORT = "services.port"
-"""There as well: the port at which other nodes connect, where any may be taken."""
+"""This file beside the state file holds the port at which other nodes connect, where any port may be taken."""
 
 HOST_PORTS = "services.entrances"
-"""There as well: the ports at which clients from outside are let in now, as JSON."""
+"""This file beside the state file lists the ports at which clients from outside are let in now, as JSON."""
 
 
 class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
@@ -23,27 +23,27 @@ class ServedInstance(msgspec.Struct, frozen=True, kw_only=True):
     address: str
     namespace: str
     names: tuple[str, ...]
-    """Its own and its workload's."""
+    """The Instance's own name and its workload's."""
     own: bool
-    """Whether its namespace is one of the node's operator."""
+    """True if its namespace is one of the node's operator."""
     instance: str = ""
     """How the agent calls it (:class:`veil.types.ReplicaKey`)."""
     ports: tuple[int, ...] = ()
-    """At which others may connect to it, by TCP. Where it has none for UDP either, they may at any."""
+    """Others may connect to these TCP ports of the Instance. Where it has none for UDP either, they may at any."""
     udp_ports: tuple[int, ...] = ()
 
     @property
     def workload(self) -> str:
-        """Its name."""
+        """The name of the Instance's workload."""
         return self.names[1] if self.names[1:] else ""
 
     def hears(self, protocol: Protocol, port: int) -> bool:
-        """Whether others may connect to it there."""
+        """True if others may connect to the Instance at this port."""
         return _hears(self, protocol, port)
 
 
 class Replica(msgspec.Struct, frozen=True):
-    """One that is ready, wherever it runs."""
+    """A replica that is ready, wherever it runs."""
 
     peer: bytes
     generation: int
@@ -56,7 +56,7 @@ class ServiceBackend(msgspec.Struct, frozen=True, kw_only=True):
     name: str
     object_id: bytes
     targets: tuple[int, ...]
-    """Its port behind each of the service's, in their order."""
+    """The workload's port behind each of the service's, in their order."""
     udp_targets: tuple[int, ...] = ()
     ready: tuple[Replica, ...] = ()
 
@@ -67,18 +67,19 @@ class Service(msgspec.Struct, frozen=True, kw_only=True):
     namespace: str
     name: str
     ports: tuple[int, ...]
-    """For TCP. Where there are none for UDP either, it is any, which is then the workload's own as well."""
+    """The service has these TCP ports. Where there are none for UDP either, it is any, which is then the workload's own as
+    well."""
     udp_ports: tuple[int, ...] = ()
     called: tuple[tuple[str, Protocol, int], ...] = ()
-    """Names of ports."""
+    """The names of the service's ports, each with protocol and number."""
     workloads: tuple[ServiceBackend, ...] = ()
     entrance: bool = False
-    """Whether clients from outside reach it at its ports of this machine."""
+    """True if clients from outside reach it at its ports of this machine."""
     node_ports: tuple[tuple[int, int], ...] = ()
-    """Other ports of this machine at which they do, each with the service's own."""
+    """Clients from outside also reach the service at these ports of this machine, each given with the service's own."""
 
     def hears(self, protocol: Protocol, port: int) -> bool:
-        """Whether it is reached there."""
+        """True if the service is reached at this port."""
         return _hears(self, protocol, port)
 
 
@@ -92,14 +93,14 @@ class Space(msgspec.Struct, frozen=True, kw_only=True):
 
     name: str
     id: bytes
-    """16 bytes, as the registry has it."""
+    """The namespace's id has 16 bytes, as in the registry."""
     homes: tuple[bytes, ...] = ()
     ticket: bytes = b""
     """A Signed ServiceTicket for this node; empty before the first one."""
     policies: bytes = b""
     """NamespacePolicies; empty for none."""
     open: bool = False
-    """Whether its Instances reach each other at ports that they do not list."""
+    """True if its Instances reach each other at ports that they do not list."""
 
 
 class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):
@@ -107,10 +108,10 @@ class ServiceAddress(msgspec.Struct, frozen=True, kw_only=True):
 
     peer: bytes
     hosts: tuple[str, ...]
-    """None with a token: it waits at this node's own door."""
+    """The node's addresses; none, with a token, if it waits at this node's own port."""
     port: int
     token: bytes = b""
-    """Where it takes none: what leads to a connection that it keeps waiting there (:mod:`veil.services.meeting`)."""
+    """If the node accepts no connections, this leads to one that it keeps waiting there (:mod:`veil.services.meeting`)."""
 
 
 class Meeting(msgspec.Struct, frozen=True, kw_only=True):
@@ -127,35 +128,38 @@ class SiteRoute(msgspec.Struct, frozen=True):
 
     path: str
     exact: bool
-    """Whether what is below it is not meant."""
+    """True if paths below this one are not meant."""
     service: str
-    """``namespace/name``."""
+    """The service that gets the requests, as ``namespace/name``."""
     port: int
-    """The service's; 0 where it has no such port."""
+    """The service's port; 0 where it has no such port."""
 
 
 class Site(msgspec.Struct, frozen=True, kw_only=True):
     """A host name under which clients from outside reach services by HTTP."""
 
     host: str
-    """``*.example.org`` for all with one more part; empty for all that are nobody's."""
+    """The host name; ``*.example.org`` stands for all with one more part, and empty for all that no other site has."""
     namespace: str
     ways: tuple[SiteRoute, ...]
     redirect: bool = False
-    """Whether clients are sent from HTTP to HTTPS."""
+    """True if clients are sent from HTTP to HTTPS."""
     thumbprint: str = ""
-    """Of the account for which an issuer of certificates asks here (RFC 8555, 8.1)."""
+    """The thumbprint of the account for which an issuer of certificates asks here (RFC 8555, 8.1)."""
 
 
 class Certificate(msgspec.Struct, frozen=True):
-    """With its chain and its key."""
+    """A site's certificate, with its chain and its key."""
 
     hosts: tuple[str, ...]
     pem: str
 
 
 class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
-    """Everything. Fields that are added have defaults: a process of another version may read it."""
+    """All that the node tells the process that carries connections.
+
+    Fields that are added have defaults: a process of another version may read it.
+    """
 
     served: tuple[ServedInstance, ...] = ()
     node: tuple[int, int] = (0, 0)
@@ -169,14 +173,14 @@ class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     sites: tuple[Site, ...] = ()
     certificates: tuple[Certificate, ...] = ()
     site_ports: tuple[int, int] = (80, 443)
-    """At which this machine serves them: by HTTP, by HTTPS."""
+    """This machine serves the sites at these ports: by HTTP, by HTTPS."""
     addresses: dict[str, str] = {}
-    """Of services, by ``namespace/name``, and of each of their replicas, by ``namespace/name/workload-replica``
+    """The addresses of services, by ``namespace/name``, and of each of their replicas, by ``namespace/name/workload-replica``
     (:mod:`veil.services.addresses`)."""
 
 
 class StateFile:
-    """Written by one process and read by another."""
+    """The file that the node writes and the process that carries connections reads."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
@@ -184,14 +188,14 @@ class StateFile:
         self._state = CarrierState()
 
     def write(self, state: CarrierState) -> None:
-        """For its owner alone. Raises OSError."""
+        """Replaces the file, which only its owner may read. Raises OSError."""
         new = self._path.with_name(f".{self._path.name}.new")
         new.touch(mode=0o600)
         new.write_bytes(msgspec.json.encode(state))
         new.replace(self._path)
 
     def read(self) -> CarrierState:
-        """The newest one; costs next to nothing while it is the same file. Raises OSError where there is none."""
+        """Returns the newest state; that costs next to nothing while it is the same file. Raises OSError where there is none."""
         there = self._path.stat()
         if (seen := (there.st_ino, there.st_mtime_ns)) != self._seen:
             self._state = msgspec.json.decode(self._path.read_bytes(), type=CarrierState)

@@ -1,4 +1,4 @@
-"""The node's side of the process that serves its Instances: there is one, it runs this version, and it knows who is here."""
+"""The node sees to it that one process serves its Instances, runs this version, and knows which Instances are here."""
 
 import asyncio
 import contextlib
@@ -45,41 +45,44 @@ from veil.wire.network_policies import CLOSED
 log = logging.getLogger(__name__)
 
 PERIOD_S = 2.0
-"""How soon it is noticed that it has ended."""
+"""How soon the node notices that the process has ended."""
 
 STATE = "services.json"
 
 END_S = 10.0
 
 LIMITS = {"memory.max": 512 << 20, "memory.limit_in_bytes": 512 << 20, "pids.max": 256}
-"""It works for strangers; some 40 MiB are its own. The files of cgroup v2 and v1."""
+"""The process has these limits, in the files of cgroup v2 and v1, because it works for strangers; some 40 MiB are its own."""
 
 
-class Running:
-    """``cgroup`` is where it lives, apart from the node: a service manager that ends the node ends all that is with it."""
+class CarrierSupervisor:
+    """Starts the process that serves Instances, and writes its state.
+
+    The process lives in ``cgroup``, apart from the node: a service manager that ends the node ends all that is with it.
+    """
 
     def __init__(
-        self, directory: Path, *, address: str, listen: str, cgroup: str, on_told: Callable[[], None] = lambda: None
+        self, directory: Path, *, address: str, listen: str, cgroup: str, on_served: Callable[[], None] = lambda: None
     ) -> None:
         """``address`` is the node's end of each link, ``listen`` where other nodes connect.
 
-        ``on_told`` is called, in whatever thread, when other Instances are here than before.
+        ``on_served`` is called, in whatever thread, when other Instances are here than before.
         """
         self._directory = directory
         self._file = StateFile(directory / STATE)
         self._arguments = [str(directory / STATE), str(directory / "peer.key"), address, listen]
         self._cgroup = cgroup
-        self._on_told = on_told
+        self._on_served = on_served
         self._record = directory / RECORDS.replace("*", _version())
         self._state = self._last()
         self._lock = threading.Lock()
-        self._told = self._started = False
+        self._is_written = self._started = False
         self.problem = "it has not started yet"
-        """Why nobody is served."""
+        """Why no Instance is served."""
         self.is_narrowed: Callable[[str], bool] = lambda namespace: False
-        """Whether the chain has NetworkPolicies of a namespace."""
+        """True if the chain has NetworkPolicies of a namespace."""
         self.narrow: Callable[[], None] = lambda: None
-        """Called when they come to something else than before."""
+        """The node calls this when a namespace's NetworkPolicies come to something else than before."""
 
     @property
     def served(self) -> tuple[ServedInstance, ...]:
@@ -87,12 +90,12 @@ class Running:
 
     @property
     def services(self) -> tuple[Service, ...]:
-        """What was told last, also by a node before this one."""
+        """The services that the process was told last, also by a node before this one."""
         return self._state.services
 
     @property
     def addresses(self) -> dict[str, str]:
-        """By which Instances here know services."""
+        """The addresses by which Instances here know services."""
         return self._state.addresses
 
     @property
@@ -100,12 +103,14 @@ class Running:
         return self._state.spaces
 
     def policies(self, namespace: str) -> Policies:
-        """As they are known now."""
+        """Returns a namespace's NetworkPolicies as they are known now."""
         return policies_of(self.said(namespace))
 
     def said(self, namespace: str) -> bytes:
-        """NamespacePolicies, as a home node has said last; empty for none. Nothing is allowed where the chain has some and nobody
-        has said what they come to."""
+        """Returns the NamespacePolicies that a home node has sent last; empty for none.
+
+        Nothing is allowed where the chain has some and no home node has said what they come to.
+        """
         known = next((space for space in self._state.spaces if space.name == namespace), None)
         if known is not None and (known.ticket or known.policies):
             return known.policies
@@ -117,13 +122,13 @@ class Running:
 
     @property
     def port(self) -> int:
-        """At which other nodes connect; 0 while it is not known."""
+        """The port at which other nodes connect; 0 while it is not known."""
         with contextlib.suppress(OSError, ValueError):
             return int((self._directory / PORT).read_text())
         return 0
 
     @property
-    def entrances(self) -> set[int]:
+    def host_ports(self) -> set[int]:
         """The ports at which clients from outside are let in."""
         with contextlib.suppress(OSError, ValueError):
             return set(json.loads((self._directory / HOST_PORTS).read_text()))
@@ -131,23 +136,23 @@ class Running:
 
     @property
     def sites(self) -> tuple[Site, ...]:
-        """What was opened last."""
+        """The sites that were opened last."""
         return self._state.sites
 
     @property
-    def told(self) -> proxy.ProxyStatus:
+    def proxy_status(self) -> proxy.ProxyStatus:
         """How the sites fare."""
         return proxy.read_status(self._directory)
 
     def open(self, sites: Iterable[Site], certificates: Iterable[Certificate], ports: tuple[int, int]) -> None:
-        """Exactly these host names are served to clients from outside. Blocks. Raises OSError."""
+        """Serves exactly these host names to clients from outside. Blocks. Raises OSError."""
         self._write(sites=tuple(sites), certificates=tuple(certificates), site_ports=ports)
 
     def tell(self, served: Iterable[ServedInstance]) -> None:
-        """Exactly these are here. Blocks. Raises OSError."""
+        """Tells the process that exactly these Instances are here. Blocks. Raises OSError."""
         self._write(served=tuple(served))
-        self._told = True
-        self._on_told()
+        self._is_written = True
+        self._on_served()
 
     def learn(
         self,
@@ -158,7 +163,7 @@ class Running:
         services: Iterable[Service],
         doors: Iterable[ServiceAddress],
     ) -> None:
-        """This is how others are reached from now on. Blocks. Raises OSError."""
+        """Tells the process how other nodes and services are reached from now on. Blocks. Raises OSError."""
         self._write(
             cluster=cluster,
             members=tuple(sorted(members)),
@@ -177,7 +182,7 @@ class Running:
         with self._lock:
             state = structs.replace(self._state, node=(node.pid, node.start_ticks), **changed)
             state = structs.replace(state, addresses=assign(_called(state), state.addresses))
-            if state != self._state or not self._told:
+            if state != self._state or not self._is_written:
                 self._file.write(state)
                 self._state = state
 
@@ -192,8 +197,8 @@ class Running:
             return CarrierState()
 
     async def sync(self) -> None:
-        """Level-triggered: start it where it does not run, once there is something to tell."""
-        if not self._told:
+        """Starts the process where it does not run, once there is something to tell it. Level-triggered."""
+        if not self._is_written:
             return
         process = read_record(self._record)
         if process is not None and process.alive():
@@ -210,7 +215,7 @@ class Running:
         _move(process, self._cgroup)
 
     async def close(self) -> None:
-        """It goes on while there is anybody to serve."""
+        """Ends the process, unless it still has Instances to serve."""
         if not self.served:
             await asyncio.to_thread(end, self._directory)
 
@@ -221,7 +226,7 @@ class Running:
 
 
 def end(directory: Path) -> None:
-    """Whatever serves the Instances of the node in ``directory``. Blocks until it is gone. None there = done."""
+    """Ends all processes that serve the Instances of the node in ``directory``. Blocks until it is gone. None there = done."""
     for record in directory.glob(RECORDS):
         process = read_record(record)
         if process is not None and process.send(signal.SIGKILL):
@@ -240,13 +245,13 @@ def _called(state: CarrierState) -> Iterator[str]:
 
 
 def _version() -> str:
-    """Of what it runs: another one is another process."""
+    """Returns a digest of the code that the process runs: another digest is another process."""
     sources = sorted(Path(__file__).parent.rglob("*.py"))
     return hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()[:16]
 
 
 def _move(process: ProcessId, cgroup: str) -> None:
-    """Into a cgroup of its own, in each hierarchy that takes it."""
+    """Moves the process into a cgroup of its own, in each hierarchy that takes it."""
     for root in cgroup_roots():
         place = root / cgroup.lstrip("/")
         try:

@@ -1,4 +1,4 @@
-"""Who may connect to whom: what a home node gives its word for, and how the other end looks at it. Pure."""
+"""Makes and checks the tickets by which a home node says who may connect to whom. Pure."""
 
 from collections.abc import Callable, Collection
 
@@ -10,17 +10,17 @@ from veil.wire.peers.services import OPEN_MAX_BYTES, ServiceOpen, ServiceTicket
 from veil.wire.signed import Signed, open_signed, sign
 
 TICKET_S = 3600
-"""How long it holds at least: Instances reach each other for so long without any home node."""
+"""How long a ticket holds at least: Instances reach each other for so long without any home node."""
 
 STEP_S = 1800
-"""All that are given within it are the same."""
+"""All tickets that are given within this time are the same."""
 
 CLOCKS_S = 120
 """How far the clocks of two nodes may be apart."""
 
 
 def give(home: Identity, cluster: ClusterId, namespace: bytes, peer: PeerId, now_s: float) -> Signed:
-    """To ``peer``, which runs an Instance of ``namespace`` (16 bytes)."""
+    """Returns a ticket for ``peer``, which runs an Instance of ``namespace`` (16 bytes)."""
     until_s = (int(now_s) // STEP_S + 1) * STEP_S + TICKET_S
     return sign(home, cluster, ServiceTicket(namespace=namespace, peer=peer, until_s=until_s))
 
@@ -34,7 +34,9 @@ def check(
     members: Collection[PeerId],
     homes: Callable[[bytes], Collection[PeerId]],
 ) -> tuple[PeerId, ServiceOpen]:
-    """Who asks, a member with a ticket of its own, and for what. Raises Forbidden, SignatureInvalid, WireInvalid.
+    """Returns the member that asks, which has a ticket of its own, and what it asks for.
+
+    Raises Forbidden, SignatureInvalid, WireInvalid.
 
     ``homes`` gives the home nodes of a namespace, as this node's own reading of the chain has them.
     """

@@ -5,7 +5,7 @@ import asyncio
 import sys
 from pathlib import Path
 
-from veil.agent.agent import Agent
+from veil.agent.agent import Agent, AgentSetup
 from veil.agent.plan.keys import DesiredInstance
 from veil.runtime.process import ProcessRuntime
 from veil.store.journal import Journal
@@ -28,7 +28,12 @@ async def run(directory: Path, count: int) -> None:
     runtime = ProcessRuntime(directory / "containers")
     await runtime.start_driver()
     agent = Agent(
-        runtime, Journal(directory / "journal.db"), SystemClock(), directory / "logs", lambda key, status: None, node="n1"
+        runtime,
+        Journal(directory / "journal.db"),
+        SystemClock(),
+        directory / "logs",
+        lambda key, status: None,
+        setup=AgentSetup(node="n1"),
     )
     await agent.start()
     wanted = [desired(number, "echo here; exec sleep 1000") for number in range(count)]

@@ -9,7 +9,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
-from veil.agent.agent import Agent
+from veil.agent.agent import Agent, AgentSetup
 from veil.agent.machine.consent import Consent
 from veil.agent.network.networks import Networks, networks_in
 from veil.agent.plan.keys import DesiredInstance
@@ -74,10 +74,12 @@ class Machine:
             SystemClock(),
             self.directory / "logs",
             lambda key, status: None,
-            node=self.node,
-            consent=Consent(ports=(range(1, 65536),)),
-            volumes=Volumes(self.directory / "volumes", host_paths=[self.directory / "shared"]),
-            networks=self.networks,
+            setup=AgentSetup(
+                node=self.node,
+                consent=Consent(ports=(range(1, 65536),)),
+                volumes=Volumes(self.directory / "volumes", host_paths=[self.directory / "shared"]),
+                networks=self.networks,
+            ),
         )
 
     async def pids(self) -> dict[str, int]:

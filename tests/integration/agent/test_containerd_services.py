@@ -14,7 +14,7 @@ from veil.agent.network.networks import networks_in
 from veil.identity import Identity
 from veil.services.addresses import POOL
 from veil.services.state import Replica, ServedInstance, Service, ServiceBackend, Space
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
 from veil.types import ClusterId
 from veil.wire.codec import encode
@@ -29,11 +29,11 @@ pytestmark = [
 
 
 @pytest.fixture
-async def services(machine: Machine) -> AsyncIterator[Running]:
+async def services(machine: Machine) -> AsyncIterator[CarrierSupervisor]:
     """Of the machine's agent, which is begun anew with it."""
     Identity.generate().save(machine.directory / "peer.key")
     address = str(gateway_of(machine.subnet))
-    running = Running(
+    running = CarrierSupervisor(
         machine.directory, address=address, listen="127.0.0.1:0", cgroup=f"{machine.private.cgroup_parent}/services"
     )
 
@@ -59,7 +59,7 @@ async def services(machine: Machine) -> AsyncIterator[Running]:
     await running.close()
 
 
-async def test_a_container_finds_a_workload_by_its_name(machine: Machine, services: Running) -> None:
+async def test_a_container_finds_a_workload_by_its_name(machine: Machine, services: CarrierSupervisor) -> None:
     wanted = serving(1) | serving(2)
     first, second = wanted
     machine.agent.set_desired(wanted)

@@ -14,7 +14,7 @@ import psutil
 import pytest
 
 from tests.integration.agent import agent_process
-from veil.agent.agent import Agent
+from veil.agent.agent import Agent, AgentSetup
 from veil.runtime.ports import Container, ContainerState
 from veil.runtime.process import ProcessRuntime
 from veil.store.journal import Journal
@@ -41,7 +41,7 @@ class Machine:
             SystemClock(),
             self.directory / "logs",
             lambda key, status: self.statuses.append(status),
-            node="n1",
+            setup=AgentSetup(node="n1"),
         )
         await self.agent.start()
         return self.agent

@@ -20,7 +20,7 @@ from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
 from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import STATE, Running
+from veil.services.supervisor import STATE, CarrierSupervisor
 from veil.services.tickets import give
 from veil.types import ClusterId, Generation, ReplicaKey, Secret
 from veil.wire.codec import encode
@@ -47,12 +47,12 @@ class Node:
         self.directory, self.wire = directory, wire
         self.identity = Identity.generate()
         self.identity.save(directory / "peer.key")
-        self.told = Running(directory, address=GATEWAY, listen="", cgroup="")
+        self.supervisor = CarrierSupervisor(directory, address=GATEWAY, listen="", cgroup="")
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
         self.processes: list[subprocess.Popen[bytes]] = []
 
     def _tell(self, attached: "list[Attached]") -> None:
-        self.told.tell(
+        self.supervisor.tell(
             ServedInstance(
                 address=str(one.address),
                 namespace=one.namespace,
@@ -103,7 +103,7 @@ class Node:
         db = Service(namespace="team-a", name="db", ports=(PORT, ECHO), udp_ports=(ASKED,), workloads=(behind,), entrance=True)
         read = encode(policies) if policies is not None else b""
         ticket = encode(give(homes, CLUSTER, DB[:16], self.identity.peer_id, time.time()))
-        self.told.learn(
+        self.supervisor.learn(
             cluster=CLUSTER,
             members=[node.identity.peer_id for node in members or nodes],
             spaces=[Space(name="team-a", id=DB[:16], homes=(HOME.peer_id,), ticket=ticket, policies=read)],

@@ -47,7 +47,7 @@ class Three:
         token = make_token(at.identity, CLUSTER, (peer, waiter), time.time())
         hosts = () if at is seeker else (at.wire.address,)
         self.tell(seeker, ServiceAddress(peer=waiter, hosts=hosts, port=DOOR, token=token))
-        self.home.told.meet([Meeting(peer=peer, hosts=(at.wire.address,), port=DOOR, token=token)])
+        self.home.supervisor.meet([Meeting(peer=peer, hosts=(at.wire.address,), port=DOOR, token=token)])
 
 
 @pytest.fixture

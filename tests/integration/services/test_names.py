@@ -27,7 +27,7 @@ from veil.services.addresses import NAMES_PORT
 from veil.services.carrier.process import CurrentLookups
 from veil.services.carrier.resolver import NameResolver
 from veil.services.state import RECORDS, ServedInstance, StateFile
-from veil.services.supervisor import STATE, Running
+from veil.services.supervisor import STATE, CarrierSupervisor
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET, GATEWAY = IPv4Network("10.88.0.0/24"), "10.88.0.1"
@@ -52,7 +52,7 @@ class Node:
         self.directory = directory
         if not (directory / "peer.key").exists():
             Identity.generate().save(directory / "peer.key")
-        self.running = Running(directory, address=GATEWAY, listen="0.0.0.0:0", cgroup=cgroup_of(directory))
+        self.running = CarrierSupervisor(directory, address=GATEWAY, listen="0.0.0.0:0", cgroup=cgroup_of(directory))
         self.networks = networks_in(directory / "networks", subnet=SUBNET, plugins=PLUGINS, tell=self._tell)
 
     def _tell(self, attached: "list[Attached]") -> None:

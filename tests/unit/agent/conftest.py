@@ -12,7 +12,7 @@ import pytest
 
 from tests.doubles.clocks import LoopClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
-from veil.agent.agent import Agent
+from veil.agent.agent import Agent, AgentSetup
 from veil.agent.grace import Grace
 from veil.agent.machine.consent import Consent
 from veil.agent.network.firewall import Attached
@@ -204,30 +204,32 @@ class Host:
             self.clock,
             self.log_dir,
             lambda key, status: self.heard.append((key, status)),
-            node=node,
-            on_gone=self.gone.append,
-            volumes=Volumes(
-                self.log_dir.with_name("volumes"),
-                host_paths=[self.log_dir.with_name("shared")],
-                make_memory=lambda point, size: self.in_memory.append((point, size)),
-                unmake_memory=lambda home: self.unmounted.append(home),
-                bind=lambda opened, point: self.bound.append(point),
-            ),
-            networks=Networks(
-                self.log_dir.with_name("networks"),
-                Ways(
-                    links=cast(Plugins, self.links),
-                    bridge=cast(Plugins, self.bridge),
-                    isolation=cast(Isolation, self.isolation),
-                    name="veil0",
-                    gateway=IPv4Address("10.0.0.1"),
+            setup=AgentSetup(
+                node=node,
+                volumes=Volumes(
+                    self.log_dir.with_name("volumes"),
+                    host_paths=[self.log_dir.with_name("shared")],
+                    make_memory=lambda point, size: self.in_memory.append((point, size)),
+                    unmake_memory=lambda home: self.unmounted.append(home),
+                    bind=lambda opened, point: self.bound.append(point),
                 ),
-                make_namespace=Path.touch,
-                is_made=Path.exists,
-                unmake_below=lambda home: None,
+                networks=Networks(
+                    self.log_dir.with_name("networks"),
+                    Ways(
+                        links=cast(Plugins, self.links),
+                        bridge=cast(Plugins, self.bridge),
+                        isolation=cast(Isolation, self.isolation),
+                        name="veil0",
+                        gateway=IPv4Address("10.0.0.1"),
+                    ),
+                    make_namespace=Path.touch,
+                    is_made=Path.exists,
+                    unmake_below=lambda home: None,
+                ),
+                consent=self.consent,
+                classes=self.classes,
             ),
-            consent=self.consent,
-            classes=self.classes,
+            on_gone=self.gone.append,
             random=SeededRandom(),
         )
 

@@ -1,4 +1,4 @@
-"""Containers' log files: written by the runtime, kept, rotated and read here.
+"""Keeps, rotates and reads the log files that the runtime writes for containers.
 
 The runtime appends each stream to its own plain file, without timestamps and without anything of ours in between, so logs go on
 while the node is away; the times are noted beside it (:mod:`veil.agent.logs.index`). A file that has grown is copied and cut (its
@@ -26,7 +26,8 @@ STREAMS = ("stdout", "stderr")
 LOG_MAX_BYTES = 10 * 1024 * 1024
 
 KEPT_MAX_BYTES = 2 * LOG_MAX_BYTES
-"""Of one file that is put aside: a program can write some hundred MB between two looks, of which the last count."""
+"""How much is kept of a file that is put aside: a program can write some hundred MB between two looks, of which the last
+count."""
 
 LINE_MAX_BYTES = 64 * 1024
 """What is kept of such a file begins with a line, unless lines are longer."""
@@ -38,7 +39,7 @@ POLL_S = 0.05
 
 
 class Logs:
-    """The log files below one directory."""
+    """Keeps the log files below one directory."""
 
     def __init__(self, root: Path, clock: Clock) -> None:
         self.paths = LogPaths(root)
@@ -56,7 +57,7 @@ class Logs:
                 self._know(self.paths.stream(instance, container, stream))
 
     def put_aside(self, instance: str, container: str) -> None:
-        """Before a container is started again: what it said becomes what ``previous`` reads. Who follows reads it to its end."""
+        """Makes a container's output what ``previous`` reads, before it is started again. A follower reads it to its end."""
         with self._lock:
             for path in (self.paths.stream(instance, container, stream) for stream in STREAMS):
                 index = self._know(path)
@@ -78,7 +79,7 @@ class Logs:
             shutil.rmtree(home, ignore_errors=True)
 
     def instances(self) -> set[str]:
-        """Those that have logs here."""
+        """Returns the Instances that have logs here."""
         return {path.name for path in self.paths.root.iterdir()} if self.paths.root.is_dir() else set()
 
     def adopt(self) -> None:
@@ -95,12 +96,12 @@ class Logs:
                 index.observe(now_s)
 
     def containers(self, instance: str) -> list[str]:
-        """The containers of an Instance that have logs here."""
+        """Returns the containers of an Instance that have logs here."""
         home = self.paths.instance(instance)
         return sorted(path.name for path in home.iterdir()) if home.is_dir() else []
 
     def choose(self, instance: str, container: str) -> str:
-        """The container meant: a name that has logs here, or the only one. Raises NotFound, InvalidInput."""
+        """Returns the container meant: a name that has logs here, or the only one. Raises NotFound, InvalidInput."""
         names = self.containers(instance)
         if container in names:
             return container
@@ -114,7 +115,7 @@ class Logs:
         return names[0]
 
     def tend(self, now_s: float) -> int:
-        """Note what has come, and copy and cut every file that is over LOG_MAX_BYTES; gives back how many.
+        """Note what has come, and copy and cut every file that is over LOG_MAX_BYTES; returns how many.
 
         Blocks: not for the event loop.
         """
@@ -135,8 +136,9 @@ class Logs:
     async def read(
         self, instance: str, options: LogOptions, *, alive: Callable[[], bool] = lambda: True
     ) -> AsyncGenerator[bytes, None]:
-        """What the container's last run said, as far as files are kept, stdout then stderr (each in its own order), then, with
-        ``follow``, what it goes on saying, also after it was started again.
+        """Yields what the container's last run wrote, as far as files are kept: stdout, then stderr, each in its own order.
+
+        With ``follow`` it goes on with what the container writes next, also after a restart.
 
         The options name the container. Following ends once ``alive`` says no and everything is read. Raises NotFound when
         ``previous`` is asked for and there was no run before.
@@ -174,7 +176,7 @@ class Logs:
 
 
 def _move(log: Path, to: Path) -> None:
-    """With its index; what was there is gone, also when there is nothing to move."""
+    """Moves a log with its index; what was at the target is gone, also when there is nothing to move."""
     for file, target in ((log, to), (index_path(log), index_path(to))):
         target.unlink(missing_ok=True)
         if file.exists():
@@ -182,7 +184,7 @@ def _move(log: Path, to: Path) -> None:
 
 
 def _copy(log: Path, to: Path) -> None:
-    """Whole, or of a file that is far too large its last lines, at the same offsets: the hole before them takes no disk."""
+    """Copies a log, or the last lines of one that is far too large at the same offsets: the hole before them takes no disk."""
     with log.open("rb") as source, to.open("wb") as target:
         if (begin := os.fstat(source.fileno()).st_size - KEPT_MAX_BYTES) > 0:
             source.seek(begin)
@@ -195,7 +197,7 @@ def _copy(log: Path, to: Path) -> None:
 
 
 def rotate(path: Path, now_s: float) -> None:
-    """``log`` → ``log.1`` → … , the oldest dropped, and the file that the container writes to is cut to nothing.
+    """Moves ``log`` → ``log.1`` → … , drops the oldest, and cuts the file that the container writes to to nothing.
 
     Its index is left to its writer; what comes between its last look and the copy arrived at ``now_s``.
     """

@@ -1,21 +1,21 @@
-"""The files of one log: the one that is written to, those that it was rotated to, and the same of the run before."""
+"""Names the files of one log: the one that is written to, its rotated predecessors, and those of the run before."""
 
 from pathlib import Path
 
 LOG_FILES_MAX = 5
-"""The file written to and its four predecessors: the kubelet's figures."""
+"""A log has the file that is written to and four predecessors, as with the kubelet."""
 
 
 def rotated(log: Path, number: int) -> Path:
-    """Its ``number``-th predecessor; 1 is the newest."""
+    """Returns the path of a log's ``number``-th predecessor; 1 is the newest."""
     return log.with_name(f"{log.name}.{number}")
 
 
 def predecessors(log: Path) -> list[Path]:
-    """Those that are there, the oldest first."""
+    """Returns the rotated files of a log that exist, the oldest first."""
     return [path for number in range(LOG_FILES_MAX - 1, 0, -1) if (path := rotated(log, number)).exists()]
 
 
 def previous_of(log: Path) -> Path:
-    """The same of the run before."""
+    """Returns the path of the same log for the run before."""
     return log.with_name(f"{log.stem}.previous{log.suffix}")

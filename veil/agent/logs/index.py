@@ -1,4 +1,4 @@
-"""When what is in a log file arrived: an index of offset and time beside the file.
+"""Notes when the parts of a log file arrived, in an index of offset and time beside the file.
 
 The runtime writes the log itself and knows no times. The agent looks at the file's size again and again, and notes how far it
 went at which time. So a line's time is right to within the pause between two looks; what was written while no agent ran has the
@@ -31,7 +31,7 @@ def index_path(log: Path) -> Path:
 
 
 class LogIndex:
-    """The writer's side, for one log file."""
+    """Writes the index of one log file."""
 
     def __init__(self, log: Path) -> None:
         self._log = log
@@ -55,14 +55,14 @@ class LogIndex:
             self.end = size
 
     def cut(self) -> None:
-        """The log was cut to nothing."""
+        """Empties the index, because the log was cut to nothing."""
         with contextlib.suppress(FileNotFoundError):
             os.truncate(self._index, 0)
         self.end = 0
 
 
 def load(log: Path) -> list[Arrival]:
-    """What is noted of a log file, in its order."""
+    """Returns the arrivals that are noted for a log file, in their order."""
     try:
         data = index_path(log).read_bytes()
     except FileNotFoundError:
@@ -72,13 +72,13 @@ def load(log: Path) -> list[Arrival]:
 
 
 def arrived_s(arrivals: list[Arrival], offset: int, otherwise_s: float) -> float:
-    """When the byte at ``offset`` arrived; ``otherwise_s`` for one that nothing is noted of."""
+    """Returns when the byte at ``offset`` arrived; ``otherwise_s`` if nothing is noted of it."""
     position = bisect_right(arrivals, offset, key=lambda arrival: arrival.end)
     return arrivals[position].time_s if position < len(arrivals) else otherwise_s
 
 
 def offset_since(arrivals: list[Arrival], oldest_s: float, otherwise: int) -> int:
-    """Where the first begins that arrived at ``oldest_s`` or later; ``otherwise`` when there is none.
+    """Returns where the first part begins that arrived at ``oldest_s`` or later; ``otherwise`` when there is none.
 
     The clock may have been set back in between: the first such one counts, so that nothing new is left out.
     """

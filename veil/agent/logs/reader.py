@@ -1,4 +1,4 @@
-"""One reader in one log: where it begins, what comes next, and the time before each line."""
+"""Reads one log for one client: finds where to begin and what comes next, and puts the time before each line."""
 
 import os
 from collections.abc import Callable, Iterator, Sequence
@@ -55,7 +55,9 @@ class LogReader:
         self._parts[0].offset = max(offset, self._parts[0].start)
 
     def take(self, *, whole_lines: bool, now_s: float) -> bytes:
-        """The next bytes, empty when there are none (``whole_lines``: up to the last newline, so that streams do not mix)."""
+        """Returns the next bytes, empty when there are none (``whole_lines``: up to the last newline, so that streams do not
+        mix).
+        """
         self._keep_up()
         while self._parts:
             part, growing = self._parts[0], len(self._parts) == 1
@@ -96,7 +98,7 @@ class LogReader:
                 self._parts.append(_Part(self._path))
 
     def _replaced(self) -> bool:
-        """By the file of a run that began since."""
+        """True if the file of a run that began since has replaced the one that is being read."""
         try:
             return os.stat(self._path).st_ino != os.fstat(self._parts[-1].file.fileno()).st_ino
         except FileNotFoundError:
@@ -125,7 +127,7 @@ class _Part:
         self.arrivals = load(path)
 
     def _start(self) -> int:
-        """After the hole, if it begins with one, and what fills its first block up."""
+        """Returns the offset after the hole, if the file begins with one, and after the zeros that fill its first block up."""
         try:
             data = os.lseek(self.file.fileno(), 0, os.SEEK_DATA)
         except OSError:
@@ -142,7 +144,7 @@ class _Part:
 
     def next(self, *, whole_lines: bool) -> bytes:
         if self.size < self.offset:
-            self.offset, self.arrivals = 0, []  # cut by somebody else
+            self.offset, self.arrivals = 0, []  # cut by another program
         chunk = self.read(self.offset, CHUNK_BYTES)
         chunk = chunk[: chunk.rfind(b"\n") + 1] if whole_lines and len(chunk) < CHUNK_BYTES else chunk
         self.offset += len(chunk)

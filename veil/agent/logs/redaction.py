@@ -1,4 +1,4 @@
-"""What must not be read in a log: the exact figures of what runs here, which a runtime's words may quote.
+"""Keeps the exact figures of what runs here out of the node's log, where a runtime's words may quote them.
 
 They are demand, and a log is shown to others. Names, ports, digests and counts stay as they are: only a number that stands by
 itself and is a figure of an Instance is left out.
@@ -23,14 +23,14 @@ _FORMATTER = logging.Formatter()
 
 
 class FigureFilter(logging.Filter):
-    """A filter for the handler that writes the log: texts that are quoted in lines, and tracebacks, lose the figures."""
+    """Removes the figures from quoted texts and tracebacks, as a filter of the handler that writes the log."""
 
     def __init__(self) -> None:
         super().__init__()
         self._figures: dict[str, None] = {}
 
     def learn(self, resources: Iterable[Resources]) -> None:
-        """What these ask for is hidden from now on."""
+        """Hides from now on the figures that these resources ask for."""
         for one in resources:
             for container in one.containers.values():
                 self._figures |= dict.fromkeys(_of_cpu(container.cpu_milli))
@@ -58,12 +58,12 @@ class FigureFilter(logging.Filter):
 
 
 def _of_cpu(milli: int) -> list[str]:
-    """As Kubernetes, people and the kernel (a quota in µs) write it."""
+    """Returns a CPU figure as Kubernetes, people and the kernel (a quota in µs) write it."""
     return [str(milli), f"{milli / 1000:g}", str(milli * 100)] if milli else []
 
 
 def _of_bytes(size_bytes: int) -> list[str]:
-    """In bytes, and in every larger unit that it is a whole number of."""
+    """Returns a size in bytes, and in every larger unit that it is a whole number of."""
     found = [str(size_bytes)] if size_bytes else []
     for unit_bytes in (1 << 10, 1 << 20, 1 << 30):
         if size_bytes and size_bytes % unit_bytes == 0:

@@ -1,4 +1,4 @@
-"""What this machine has, and what of it is promised. The figures never leave the process that measured them.
+"""Measures what this machine has, and keeps what of it is promised. The figures never leave the process that measured them.
 
 Promises are exact and are made by one process, so two rounds can never be promised the same room. A promise made for an offer
 ends by itself; one whose leaf is appended stays until its Instance is gone.
@@ -17,7 +17,7 @@ SYSTEM_RESERVE = Figures(cpu_milli=100, memory_bytes=256 << 20, disk_bytes=1 << 
 """What the machine keeps for itself. The memory of the node's own processes comes on top, as it is measured."""
 
 INSTANCE_BYTES = 3 << 20
-"""The memory that the runtime takes for each, besides what is promised to it: containerd's shim has 2.5 MB."""
+"""The runtime takes this much memory for each Instance, besides what is promised to it: containerd's shim has 2.5 MB."""
 
 NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
@@ -34,13 +34,27 @@ class _Promise:
     """Monotonic; None = confirmed."""
 
 
-class MeasuredCapacity:
-    """This node's capacity: ``share`` of the machine (several nodes on one machine) less ``reserve``, and who was promised what.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class CapacityLimits:
+    """How much of its machine a node may promise."""
 
-    ``most``: what this node has at the most, whatever the share; a figure of 0 says nothing.
+    share: float = 1.0
+    """The node's part of the machine, where several nodes are on one."""
+    most: Figures = NOTHING
+    """What the node has at the most, whatever its share; a figure of 0 says nothing."""
+    reserve: Figures = SYSTEM_RESERVE
+    instances_max: int = 0
+    """How many promises there may be at a time, with those whose Instance still ends; 0 for any number."""
+
+
+WHOLE_MACHINE = CapacityLimits()
+
+
+class MeasuredCapacity:
+    """Keeps this node's capacity, within ``limits``, and what is promised to whom.
+
     ``path`` lies on the disk that containers use. ``measure`` gives what the machine has now. ``closed``: offer nothing.
-    ``disk_taken``: the bytes of the whole disk that are in use and were promised to nobody. ``instances_max``: promises
-    at a time, those among them whose Instance still ends; 0 for any number.
+    ``disk_taken``: the bytes of the whole disk that are in use and not promised.
     """
 
     def __init__(
@@ -48,21 +62,18 @@ class MeasuredCapacity:
         clock: Clock,
         path: Path,
         *,
-        share: float = 1.0,
-        most: Figures = NOTHING,
-        reserve: Figures = SYSTEM_RESERVE,
+        limits: CapacityLimits = WHOLE_MACHINE,
         measure: Callable[[Path], Figures] | None = None,
         closed: Callable[[], bool] = lambda: False,
         disk_taken: Callable[[], int] = lambda: 0,
-        instances_max: int = 0,
     ) -> None:
-        if not 0 < share <= 1:
+        if not 0 < limits.share <= 1:
             raise ValueError("share is over 0 and at most 1")
         self._clock = clock
         self._path = path
-        self._share = share
-        self._most = most
-        self._reserve = reserve
+        self._share = limits.share
+        self._most = limits.most
+        self._reserve = limits.reserve
         self._measure = measure or measure_machine
         self._closed = closed
         self._disk_taken = disk_taken
@@ -70,35 +81,37 @@ class MeasuredCapacity:
         self._promises: dict[Hashable, _Promise] = {}
         self._expired: dict[Hashable, _Promise] = {}
         self.off_duty = False
-        """Closed for another reason: its operator's hours are over."""
-        self._instances_max = instances_max
+        """True while the node is closed because its operator's hours are over."""
+        self._instances_max = limits.instances_max
 
     @property
     def closed(self) -> bool:
-        """Whether nothing new is taken, also of what asks for nothing."""
+        """True if the node accepts nothing new, also no Instance that asks for nothing."""
         return self.off_duty or self._closed()
 
     @property
     def full(self) -> bool:
-        """Whether there are as many promises as there may be."""
+        """True if there are as many promises as there may be."""
         self._expire()
         return 0 < self._instances_max <= len(self._promises)
 
     @property
     def promised_cpu_milli(self) -> int:
-        """To all Instances together."""
+        """How much CPU is promised to all Instances together."""
         return sum(promise.figures.cpu_milli for promise in self._promises.values())
 
     def keep_memory(self, own_bytes: int, each_bytes: int) -> None:
-        """From now on: what the node itself uses, and what each Instance costs it besides what is promised."""
+        """Sets aside what the node itself uses, and what each Instance costs it besides what is promised."""
         self._own_bytes, self._each_bytes = own_bytes, each_bytes
 
     def total(self) -> Figures:
-        """This node's part of the machine."""
+        """Returns this node's part of the machine."""
         return part_of(self._measure(self._path), self._share, self._most)
 
     def free(self) -> Figures:
-        """What one more may have: total − reserve − promised − what else is in use, never below 0; nothing while closed."""
+        """Returns what one more Instance may have: total − reserve − promised − what else is in use, never below 0; nothing while
+        closed.
+        """
         self._expire()
         if self.closed:
             return NOTHING
@@ -141,11 +154,11 @@ class MeasuredCapacity:
             self._promises[key] = promise
 
     def restore(self, key: Hashable, figures: Figures) -> None:
-        """After a restart: what was promised before is so again, until it is released, whether it fits or not."""
+        """Renews a promise of before the node's restart until it is released, whether it fits or not."""
         self._promises[key] = _Promise(figures, None)
 
     def release(self, key: Hashable) -> None:
-        """The room is free again. Unknown keys are fine."""
+        """Frees the room that was promised to ``key``. Unknown keys are fine."""
         self._promises.pop(key, None)
         self._expired.pop(key, None)
 
@@ -159,12 +172,12 @@ class MeasuredCapacity:
 
 
 def part_of(machine: Figures, share: float, most: Figures = NOTHING) -> Figures:
-    """``share`` of it, and no more than ``most``, of which a figure of 0 says nothing. Pure."""
+    """Returns ``share`` of the machine, and no more than ``most``, of which a figure of 0 says nothing. Pure."""
     return _map(lambda name: min(int(getattr(machine, name) * share), getattr(most, name) or getattr(machine, name)))
 
 
 def measure_machine(path: Path, *, gpu_count: int = 0) -> Figures:
-    """What this process may use of the machine: affinity and memory cgroup count, not only the hardware."""
+    """Returns what this process may use of the machine: affinity and memory cgroup count, not only the hardware."""
     return Figures(
         cpu_milli=len(os.sched_getaffinity(0)) * 1000,
         memory_bytes=min([psutil.virtual_memory().total, *_cgroup_limits()]),
@@ -174,7 +187,7 @@ def measure_machine(path: Path, *, gpu_count: int = 0) -> Figures:
 
 
 def disk_in_use_bytes(path: Path) -> int:
-    """What is not free for this process to use: taken, or kept back by the file system."""
+    """Returns how much of the disk this process cannot use: taken, or kept back by the file system."""
     usage = psutil.disk_usage(str(path))
     return usage.total - usage.free
 

@@ -1,7 +1,7 @@
-"""What Instances may have of the machine's own: its network, or some of its ports; its processes; their shared memory.
+"""Decides what Instances may have of the machine's own: its network or some of its ports, its processes, their shared memory.
 
-Whoever operates a node gives them to everybody by its settings, or to nobody. An Instance of a namespace that is the operator's
-own needs no leave. What is given is a label of the node, so that workloads that need it can select it.
+A node's operator gives them to all namespaces by its settings, or to none. An Instance of a namespace that is the operator's
+own needs no permission. What is given is a label of the node, so that workloads that need it can select it.
 """
 
 from collections.abc import Callable, Iterable
@@ -38,7 +38,7 @@ class Consent:
             )
 
     def check_processes(self, plan: InstancePlan) -> None:
-        """The same of what else runs on the machine."""
+        """Raises Forbidden if the Instance wants the machine's processes or shared memory and may not have them here."""
         for wanted, given, whose, label, setting in (
             (plan.host_pid, self.pid, "its processes", PID_LABEL, "VEIL_HOST_PID"),
             (plan.host_ipc, self.ipc, "its processes' shared memory", IPC_LABEL, "VEIL_HOST_IPC"),
@@ -50,11 +50,11 @@ class Consent:
                 )
 
     def is_given(self, plan: InstancePlan) -> bool:
-        """Whether it may have what it wants of the network."""
+        """True if the Instance may have what it wants of the network."""
         return self._passes(self.check, plan)
 
     def shows_processes(self, plan: InstancePlan) -> bool:
-        """Whether it may have what it wants of what else runs here."""
+        """True if the Instance may have what it wants of what else runs here."""
         return self._passes(self.check_processes, plan)
 
     def _passes(self, check: Callable[[InstancePlan], None], plan: InstancePlan) -> bool:
@@ -69,5 +69,5 @@ class Consent:
         return next((port.host_port for port in ports if not self.gives(port.host_port)), 0)
 
     def gives(self, port: int) -> bool:
-        """Whether every workload may publish it."""
+        """True if every workload may publish this port."""
         return any(port in given for given in self.ports)

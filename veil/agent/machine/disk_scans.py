@@ -1,4 +1,4 @@
-"""What Instances hold of the disk, for whoever wants to see it: they are looked at while somebody asks, one after the other.
+"""Measures what Instances hold of the disk, one after the other and only while a client asks.
 
 It may take long to walk through a volume. So an answer has what is known after a moment, and the next one the rest.
 """
@@ -13,38 +13,41 @@ from veil.types import Clock, ReplicaKey
 
 WAIT_S = 0.5
 LOOK_EVERY_S = 30.0
-"""Not sooner at the same one, however often somebody asks."""
+"""An Instance is scanned at most once in this time, however often clients ask."""
 
 FORGOTTEN_S = 600.0
 
 
-class _Look(NamedTuple):
+class _Scan(NamedTuple):
     at_s: float
     held_bytes: int
 
 
-class DiskLooks:
-    """``look`` gives what an Instance that is here holds, in bytes, and raises VeilError or OSError for others."""
+class DiskScans:
+    """Scans Instances' disks on request.
+
+    ``look`` returns the bytes of one that is here, and raises VeilError or OSError for others.
+    """
 
     def __init__(self, look: Callable[[ReplicaKey], Awaitable[int]], clock: Clock) -> None:
         self._look = look
         self._clock = clock
-        self._looks: dict[ReplicaKey, _Look] = {}
+        self._scans: dict[ReplicaKey, _Scan] = {}
         self._due: set[ReplicaKey] = set()
-        self._looking: asyncio.Task[None] | None = None
+        self._scanning: asyncio.Task[None] | None = None
 
     async def held(self, keys: Collection[ReplicaKey]) -> dict[ReplicaKey, int]:
-        """In bytes. Of one that has ended, or that was not looked at yet, there is nothing."""
+        """Returns the bytes that each Instance holds. One that has ended, or was not scanned yet, is left out."""
         now_s = self._clock.monotonic_s()
-        self._looks = {key: look for key, look in self._looks.items() if now_s - look.at_s < FORGOTTEN_S}
-        self._due |= {key for key in keys if key not in self._looks or now_s - self._looks[key].at_s >= LOOK_EVERY_S}
-        if self._due and (self._looking is None or self._looking.done()):
-            self._looking = asyncio.create_task(self._look_at_all(), name="disk use of instances")
-        if self._looking is not None:
-            await asyncio.wait([self._looking], timeout=WAIT_S)
-        return {key: self._looks[key].held_bytes for key in keys if key in self._looks}
+        self._scans = {key: look for key, look in self._scans.items() if now_s - look.at_s < FORGOTTEN_S}
+        self._due |= {key for key in keys if key not in self._scans or now_s - self._scans[key].at_s >= LOOK_EVERY_S}
+        if self._due and (self._scanning is None or self._scanning.done()):
+            self._scanning = asyncio.create_task(self._scan_all(), name="disk use of instances")
+        if self._scanning is not None:
+            await asyncio.wait([self._scanning], timeout=WAIT_S)
+        return {key: self._scans[key].held_bytes for key in keys if key in self._scans}
 
-    async def _look_at_all(self) -> None:
+    async def _scan_all(self) -> None:
         while self._due:
             key = min(self._due)
             try:
@@ -53,6 +56,6 @@ class DiskLooks:
                 held_bytes = UNCOUNTABLE
             self._due.discard(key)
             if held_bytes < UNCOUNTABLE:
-                self._looks[key] = _Look(self._clock.monotonic_s(), held_bytes)
+                self._scans[key] = _Scan(self._clock.monotonic_s(), held_bytes)
             else:
-                self._looks.pop(key, None)
+                self._scans.pop(key, None)

@@ -1,4 +1,4 @@
-"""How much of the node's disk an Instance holds, and whether that is more than it may.
+"""Measures how much of the node's disk an Instance holds, and decides whether that is more than it may.
 
 What a container holds is what it wrote to its own root and its log files, those of runs before among them; a volume holds what
 is in it. The rules are the kubelet's. Figures stay in this process: what is said of an excess names who, not how much.
@@ -17,7 +17,7 @@ from veil.runtime.ports import Runtime
 from veil.types import ReplicaKey
 
 EVICTED_MIN_BYTES = 16 << 20
-"""What an Instance holds over its request at least, to be ended for the sake of the disk: else nothing would be gained."""
+"""An Instance is evicted for the disk's sake only if it holds this much over its request: else nothing would be gained."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -28,7 +28,7 @@ class Held:
     volumes: Mapping[str, int]
     memory: Mapping[str, int]
     claims: Mapping[str, int] = field(default_factory=dict)
-    """Those that stay when it ends: they have room of their own."""
+    """Claims stay when the Instance ends, and have room of their own."""
 
     @property
     def disk_bytes(self) -> int:
@@ -36,23 +36,23 @@ class Held:
 
 
 def is_limited(plan: InstancePlan) -> bool:
-    """Whether there is anything that it could exceed."""
+    """True if the Instance has any limit of disk that it could exceed."""
     return any(planned.disk_bytes for planned in plan.everything) or any(volume.limit_bytes for volume in plan.volumes)
 
 
 def within_requests_bytes(plan: InstancePlan, held: Held) -> int:
-    """What it holds of what was promised to it, its data's room among that."""
+    """Returns how much an Instance holds of what was promised to it, the room of its claims included."""
     claims = sum(min(held.claims.get(volume.name, 0), volume.limit_bytes) for volume in plan.volumes)
     return min(held.disk_bytes, requested_bytes(plan)) + claims
 
 
 def requested_bytes(plan: InstancePlan) -> int:
-    """What was promised to it."""
+    """Returns how much disk was promised to an Instance."""
     return sum(planned.disk_bytes for planned in plan.lasting)
 
 
 def excess(plan: InstancePlan, held: Held) -> str:
-    """What holds more than it may, in words; empty when nothing does. Pure."""
+    """Returns what holds more than it may, in words; empty when nothing does. Pure."""
     for planned in plan.everything:
         if 0 < planned.disk_bytes < held.containers.get(planned.name, 0):
             return f"container {planned.name} held more than its ephemeral-storage"
@@ -65,14 +65,19 @@ def excess(plan: InstancePlan, held: Held) -> str:
 
 
 def most_over(held: Iterable[tuple[ReplicaKey, InstancePlan, Held]], images: Mapping[ReplicaKey, int]) -> ReplicaKey | None:
-    """Who holds most over what it asked for, and enough to matter, with its images. Who named none asked for nothing. Pure."""
+    """Returns the Instance that holds most over its request, with its images, if that is enough to matter.
+
+    One that names no figure has requested nothing. Pure.
+    """
     over = {key: one.disk_bytes + images.get(key, 0) - requested_bytes(plan) for key, plan, one in held}
     worst = max(over, key=lambda key: (over[key], key), default=None)
     return worst if worst is not None and over[worst] >= EVICTED_MIN_BYTES else None
 
 
 async def image_shares(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan]) -> dict[ReplicaKey, int]:
-    """What each one's images take, in bytes, divided among all that use them. What was loaded by hand is the operator's own.
+    """Returns the bytes of each Instance's images, divided among all that use them.
+
+    What was loaded by hand is the operator's own.
 
     Raises VeilError.
     """
@@ -86,7 +91,7 @@ async def image_shares(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan
 
 
 async def measure(runtime: Runtime, plan: InstancePlan, logs: LogPaths, instance: str) -> Held:
-    """Look. Takes a thread for as long as the volumes take to walk through. Raises VeilError."""
+    """Measures what an Instance holds. Takes a thread for as long as the volumes take to walk through. Raises VeilError."""
     containers = {}
     for planned in plan.everything:
         try:

@@ -32,24 +32,28 @@ from veil.types import Clock, ReplicaKey
 log = logging.getLogger(__name__)
 
 PERIOD_S = 10.0
-"""The kubelet's figure."""
+"""How often the node looks for Instances to evict: the kubelet's figure."""
 
 GRACE_S = 1
-"""Between SIGTERM and SIGKILL: what is written meanwhile is what there is no room for. The kubelet's figure."""
+"""How long an evicted container has between SIGTERM and SIGKILL: there is no room for what it writes meanwhile. The kubelet's
+figure."""
 
 EVICTED_MIN_PIDS = 64
 """An Instance with fewer process ids than this is not why they run out."""
 
 
 class Eviction(NamedTuple):
-    """``for_the_node``: it did nothing that it may not, but the node runs out of something."""
+    """Why an Instance is evicted. ``for_the_node``: it did nothing that it may not, but the node runs out of something."""
 
     message: str
     for_the_node: bool
 
 
 class Evictions:
-    """``plans`` are the Instances that run here; ``free`` removes what nobody needs; ``wake`` is called with who has to go."""
+    """Finds and remembers the Instances to evict.
+
+    ``plans`` returns those that run here, ``free`` removes what is unused, and ``wake`` is called with each that has to go.
+    """
 
     def __init__(
         self,
@@ -72,7 +76,7 @@ class Evictions:
         self._pending: dict[ReplicaKey, Eviction] = {}
         self._pauses: dict[ReplicaKey, Trouble] = {}
         self._for_the_node: set[ReplicaKey] = set()
-        """Those that were ended last because the node ran out of something."""
+        """These Instances were last ended because the node ran out of something."""
         self._marked: dict[str, str] = {}
         self.within_requests_bytes = 0
         """What Instances held of the disk that was promised to them, when it was last looked at."""
@@ -89,7 +93,7 @@ class Evictions:
                 log.warning("disk use cannot be measured: %s", error)
 
     async def look(self) -> None:
-        """Once. Raises VeilError, OSError."""
+        """Looks once for Instances to evict. Raises VeilError, OSError."""
         await self._look_at_disk()
         scarce = pressures(read_machine(await self._runtime.disk())) - {Pressure.DISK}
         for short in sorted(scarce):
@@ -121,7 +125,10 @@ class Evictions:
                 self._evict(worst, Eviction(f"{why}, with its image" if images[worst] else why, for_the_node=True))
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
-        """What an Instance holds, with what stays when it ends. Raises NotFound for one that is not here, VeilError, OSError."""
+        """Returns what an Instance holds, with what stays when it ends.
+
+        Raises NotFound for one that is not here, VeilError, OSError.
+        """
         plan = self._plans().get(key)
         if plan is None:
             raise NotFound(f"{key.text} is not here")
@@ -129,11 +136,13 @@ class Evictions:
         return held.disk_bytes + sum(held.claims.values())
 
     def pending(self, key: ReplicaKey) -> Eviction | None:
-        """Why it has to go now."""
+        """Returns why an Instance has to go now; None if it may stay."""
         return self._pending.get(key)
 
     def done(self, key: ReplicaKey, eviction: Eviction) -> Trouble:
-        """It is gone. Gives back when it may begin anew: longer each time, unless it went well for long in between."""
+        """Notes that an Instance was evicted, and returns when it may restart: later each time, unless it went well for long in
+        between.
+        """
         self._pending.pop(key, None)
         now_s, before = self._clock.now_s(), self._pauses.get(key)
         if before is not None and now_s - before.until_s > BACKOFF_RESET_S:
@@ -152,23 +161,23 @@ class Evictions:
             self._marked = {path.name: path.read_text() for path in self._marks.iterdir()}
 
     def mark(self, key: ReplicaKey, eviction: Eviction) -> None:
-        """It is not to be started again. Blocks. Raises OSError."""
+        """Marks an Instance in a file as not to be started again. Blocks. Raises OSError."""
         self._marks.mkdir(parents=True, exist_ok=True, mode=0o700)
         (self._marks / key.text).write_text(eviction.message)
         self._marked[key.text] = eviction.message
 
     def rests(self, key: ReplicaKey) -> bool:
-        """Whether it waits for its next beginning. Meanwhile nobody needs its images."""
+        """True if an evicted Instance waits for its restart. Meanwhile nobody needs its images."""
         pause = self._pauses.get(key)
         return pause is not None and pause.holds(self._clock.now_s())
 
     @property
     def given_up(self) -> frozenset[ReplicaKey]:
-        """Those that wait here only because the node ran out of something: another one may have them."""
+        """The Instances that wait here only because the node ran out of something: another node may take them."""
         return frozenset(key for key in self._for_the_node if self.rests(key))
 
     def marked(self, key: ReplicaKey) -> str:
-        """Why it is not started again; empty for one that was not evicted for good."""
+        """Returns why an Instance is not started again; empty for one that was not evicted for good."""
         return self._marked.get(key.text, "")
 
     def forget(self, key: ReplicaKey) -> None:
@@ -177,12 +186,12 @@ class Evictions:
         self._for_the_node.discard(key)
 
     def remove(self, instance: str) -> None:
-        """Its mark. None there = done."""
+        """Removes an Instance's mark. None there = done."""
         self._marked.pop(instance, None)
         (self._marks / instance).unlink(missing_ok=True)
 
     def instances(self) -> set[str]:
-        """Those that have a mark here."""
+        """Returns the Instances that have a mark here."""
         return set(self._marked)
 
     def _evict(self, key: ReplicaKey, eviction: Eviction) -> None:

@@ -1,8 +1,8 @@
-"""The GPUs of this machine as NVIDIA's management library (NVML) sees them, and which container has which.
+"""Finds this machine's GPUs through NVIDIA's management library (NVML), and knows which container has which.
 
 The library belongs to the driver and is loaded when the node looks, so that a driver that comes later is found. Without it there
 are no GPUs here: that is said, and is no error. A GPU goes to one container as a whole; which ones a container has stands in its
-labels, so a later agent finds them where they are. One that a process of somebody else's uses is offered to nobody.
+labels, so a later agent finds them where they are. One that a process outside of Veil uses is not offered.
 Source: the NVML API reference, r535.
 """
 
@@ -23,10 +23,10 @@ log = logging.getLogger(__name__)
 PERIOD_S = 10.0
 LIBRARY = "libnvidia-ml.so.1"
 LABEL_GPUS = "veil.dev/gpus"
-"""On a container: the UUIDs of its GPUs, with commas."""
+"""This label of a container lists the UUIDs of its GPUs, with commas."""
 
 CONTROL_DEVICES = ("nvidiactl", "nvidia-uvm", "nvidia-uvm-tools", "nvidia-modeset")
-"""Beside a GPU's own: what CUDA opens, as far as the driver has made them."""
+"""CUDA opens these beside a GPU's own device, as far as the driver has made them."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -43,7 +43,10 @@ class Gpu:
 
 
 class Gpus:
-    """What was seen at the last :meth:`sync`, which is level-triggered. ``devices`` is where device nodes are."""
+    """Gives containers the GPUs that were seen at the last :meth:`sync`, which is level-triggered.
+
+    ``devices`` is where device nodes are.
+    """
 
     def __init__(self, runtime: Runtime, *, devices: Path = Path("/dev"), read: Callable[[], list[Gpu]] | None = None) -> None:
         self._runtime = runtime
@@ -56,7 +59,10 @@ class Gpus:
         """Why no GPU is offered although there are some; empty when there are none, or all is well."""
 
     async def sync(self) -> None:
-        """Look. Raises VeilError when the runtime does not say who has which."""
+        """Looks at the GPUs, and at which of them containers have.
+
+        Raises VeilError when the runtime does not say who has which.
+        """
         await asyncio.to_thread(self._look)
         if self._seen:
             self._ours = await self._assigned()
@@ -74,11 +80,11 @@ class Gpus:
 
     @property
     def usable_count(self) -> int:
-        """Those that are ours to give, given or not."""
+        """How many GPUs are this node's to give, given or not."""
         return sum(1 for gpu in self._seen if gpu.uuid in self._ours or not _is_others(gpu))
 
     async def give(self, spec: ContainerSpec, count: int, create: Callable[[ContainerSpec], Awaitable[None]]) -> None:
-        """``create`` the container with ``count`` GPUs of its own.
+        """Calls ``create`` for the container with ``count`` GPUs of its own.
 
         Raises NotFound where there are none at all, Conflict where too few are left, and what ``create`` raises.
         """
@@ -119,7 +125,7 @@ class NvmlAway(Exception):
 
 
 def read_nvml() -> list[Gpu]:
-    """Every GPU. Raises NvmlAway. Blocks for some milliseconds."""
+    """Returns every GPU. Raises NvmlAway. Blocks for some milliseconds."""
     nvml = _binding()
     try:
         nvml.nvmlInit()
@@ -154,7 +160,7 @@ def _read_one(handle: Any) -> Gpu | None:
 
 
 def _pids(handle: Any) -> tuple[int, ...]:
-    """Of what computes on it. Older drivers have the question in its second version alone."""
+    """Returns the processes that compute on a GPU. Older drivers have the question in its second version alone."""
     nvml = _binding()
     try:
         found = nvml.nvmlDeviceGetComputeRunningProcesses_v3(handle)
@@ -184,5 +190,5 @@ def _text(value: str | bytes) -> str:
 
 
 def _is_others(gpu: Gpu) -> bool:
-    """Whether a process uses it: asked of those only that none of our containers has."""
+    """True if a process uses the GPU; asked only of GPUs that none of our containers has."""
     return any(psutil.pid_exists(pid) for pid in gpu.pids)

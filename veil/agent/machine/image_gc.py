@@ -1,4 +1,4 @@
-"""Removing images that nobody uses when the runtime's disk fills up. The figures are the kubelet's.
+"""Removes unused images when the runtime's disk fills up. The figures are the kubelet's.
 
 From 85 % on, the images that were not used for the longest time go, one after the other, until 80 % is reached. Only images that
 were pulled can go: one that was imported from a file could not be fetched again. What has been here for less than two minutes
@@ -23,7 +23,7 @@ PERIOD_S = 300.0
 
 
 class ImageGc:
-    """``wanted``: the images of what is to run here. ``removed`` is called when images went."""
+    """Collects unused images. ``wanted`` returns the images of what is to run here. ``removed`` is called when images went."""
 
     def __init__(self, runtime: Runtime, clock: Clock, wanted: Callable[[], Iterable[str]], removed: Callable[[], None]) -> None:
         self._runtime = runtime
@@ -47,7 +47,7 @@ class ImageGc:
             await asyncio.sleep(PERIOD_S)
 
     async def collect(self) -> int:
-        """Look once, and remove what has to go; gives back how many. Raises VeilError."""
+        """Look once, and remove what has to go; returns how many. Raises VeilError."""
         images = await self._runtime.images()
         used = _full(container.image for container in await self._runtime.list()) | _full(self._wanted())
         now_s = self._clock.monotonic_s()
@@ -69,7 +69,7 @@ class ImageGc:
 
 
 def candidates(images: Iterable[Image], used: Collection[str], used_s: Mapping[str, float]) -> list[Image]:
-    """What may go, the longest unused first. Pure."""
+    """Returns the images that may go, the longest unused first. Pure."""
     unused = [image for image in images if image.pulled and image.name not in used]
     return sorted(unused, key=lambda image: (used_s[image.name], image.name))
 
@@ -79,5 +79,8 @@ def percent(disk: DiskSpace) -> float:
 
 
 def _full(names: Iterable[str]) -> set[str]:
-    """As the runtime names them. What is no image's name is nobody's image."""
+    """Returns the names as the runtime writes them, without what is no image's name.
+
+    What is no image's name is nobody's image.
+    """
     return set(map(full_name, names)) - {""}

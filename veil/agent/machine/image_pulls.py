@@ -1,7 +1,7 @@
-"""Images on their way: one pull for each image however many Instances wait for it, and the pauses after failures.
+"""Pulls each image once, however many Instances wait for it, and pauses after failures.
 
-Nobody waits here: an Instance asks, is told *not yet*, and is looked at again when the pull is over. So an Instance that is
-deleted meanwhile does not hang in somebody else's download.
+No caller waits here: an Instance asks, is told *not yet*, and is looked at again when the pull is over. So an Instance that is
+deleted meanwhile does not hang in another Instance's download.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ from veil.types import Clock, Generation, ObjectId, ReplicaKey
 log = logging.getLogger(__name__)
 
 PRESENT_FOR_S = 60.0
-"""For how long a pull is not repeated. An image that is removed within that time is noticed when a container is created."""
+"""How long a pull is not repeated. An image that is removed within that time is noticed when a container is created."""
 
 PULLS_AT_ONCE = 3
 
@@ -39,20 +39,20 @@ class Refusal(NamedTuple):
 
 
 class ImagePolicy(Protocol):
-    """Which images the cluster allows."""
+    """Says which images the cluster allows."""
 
     @property
     def restricts(self) -> bool:
-        """Whether any image may be refused at all."""
+        """True if any image may be refused at all."""
         ...
 
     def refusal(self, image: str, manifest: str) -> Refusal | None:
-        """None if ``image`` may run; ``manifest`` (``sha256:…``, empty where there are no images) is what it is here."""
+        """Returns why ``image`` may not run, or None; ``manifest`` (``sha256:…``, empty without images) is what it is here."""
         ...
 
 
 class EveryImage:
-    """No restriction."""
+    """An ImagePolicy that allows every image."""
 
     restricts = False
 
@@ -68,15 +68,19 @@ class ImageRequest(NamedTuple):
     """The Instance's own."""
     policy: PullPolicy | None
     template: tuple[ObjectId, Generation] | None
-    """Where a newer image may be fetched: for whose Instances. One that came for another template may be an old one."""
+    """Where a newer image may be fetched, this names the template that it is for. One that came for another template may be an
+    old one."""
     own: bool = True
-    """Whether the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
+    """True if the Instance is of a namespace of this node's operator, whose registries and logins it then has."""
 
 
 def image_request(
     image: str, login: RegistryLogin | None, policy: PullPolicy | None, key: ReplicaKey, *, made_before: bool, own: bool
 ) -> ImageRequest:
-    """``made_before``: its container has run here, and is to go on with what is here. Raises ImageUnavailable for no name."""
+    """Returns what an Instance asks of an image.
+
+    ``made_before``: its container has run here, and goes on with what is here. Raises ImageUnavailable for no name.
+    """
     if made_before and policy is not PullPolicy.NEVER:
         policy = PullPolicy.IF_NOT_PRESENT
     if asks_again(parse_reference(image), policy, pulled=True):
@@ -85,7 +89,7 @@ def image_request(
 
 
 def _will_do(request: ImageRequest, loaded: Collection[str]) -> bool:
-    """Whether it is among the images that were loaded, and its author wants no newer one."""
+    """True if it is among the images that were loaded, and its author wants no newer one."""
     reference = parse_reference(request.image)
     return str(reference) in loaded and not asks_again(reference, request.policy, pulled=False)
 
@@ -97,7 +101,9 @@ class ImageState(StrEnum):
 
 
 class ImagePulls:
-    """Which images are here. ``wake`` is called with every Instance that waited when its pull is over.
+    """Knows which images are here, and pulls the others.
+
+    ``wake`` is called with every Instance that waited when its pull is over.
 
     What is here for one login is not here for another: whether it may have the image, the registry says.
     """
@@ -112,16 +118,17 @@ class ImagePulls:
         self._pulls: dict[ImageRequest, asyncio.Task[None]] = {}
         self._waiting: dict[ImageRequest, set[ReplicaKey]] = {}
         self._away: dict[ReplicaKey, RuntimeUnavailable] = {}
-        """Those for whom the runtime did not answer, until they are told."""
+        """The runtime did not answer for these Instances, and they have not been told yet."""
         self._interrupted: set[ImageRequest] = set()
-        """Those whose last pull ended without an answer of the runtime. Once may be its restart; twice is the image's fault."""
+        """The last pull of these images ended without an answer of the runtime. Once may be its restart; twice is the image's
+        fault."""
         self._troubles: dict[ImageRequest, Trouble] = {}
         self._disappointed: dict[ImageRequest, set[ReplicaKey]] = {}
-        """Those that waited for a pull that failed. Only they keep its pause: the image may be there for the next one."""
+        """These Instances waited for a pull that failed. Only they keep its pause: the image may be there for the next one."""
         self._slots = asyncio.Semaphore(PULLS_AT_ONCE)
 
     def ensure(self, request: ImageRequest, key: ReplicaKey) -> ImageState:
-        """Have it pulled if need be.
+        """Returns the image's state, and starts a pull if need be.
 
         FAILED: :meth:`trouble` says why and until when it is not tried again. What the cluster does not allow is FAILED too,
         once it is here and its manifest known. Raises RuntimeUnavailable when the runtime did not answer while ``key`` waited.
@@ -140,11 +147,11 @@ class ImagePulls:
         return ImageState.PULLING
 
     def _keeps(self, trouble: Trouble, request: ImageRequest, key: ReplicaKey) -> bool:
-        """Whether its pause is that of ``key``, too."""
+        """True if its pause is that of ``key``, too."""
         return trouble.reason != IMAGE_PULL or key in self._disappointed.get(request, ())
 
     async def may_start(self, request: ImageRequest, key: ReplicaKey, id: str) -> bool:
-        """Whether the container ``id``, which is there, may be started; false also while that is not known yet.
+        """True if the container ``id``, which is there, may be started; false also while that is not known yet.
 
         What counts is the manifest that it was made from: its image's name may stand for another by now.
         """
@@ -169,7 +176,7 @@ class ImagePulls:
         return ImageState.FAILED
 
     def trouble(self, request: ImageRequest) -> Trouble | None:
-        """Why it is not here, from the first failure until a pull succeeds; None also while it is on its way."""
+        """Returns why an image is not here, from the first failure until a pull succeeds; None also while it is on its way."""
         return None if request in self._pulls else self._troubles.get(request)
 
     @property
@@ -177,7 +184,7 @@ class ImagePulls:
         return frozenset(request.image for request in self._pulls)
 
     def forget(self, key: ReplicaKey) -> None:
-        """It is not to be run any more."""
+        """Forgets an Instance that is not to run any more."""
         self._away.pop(key, None)
         self._disappointed = {request: left for request, waited in self._disappointed.items() if (left := waited - {key})}
         template = key.object_id, key.generation
@@ -185,11 +192,11 @@ class ImagePulls:
         self._interrupted = {request for request in self._interrupted if request.template != template}
 
     def missing(self, image: str) -> None:
-        """It was thought present and is not."""
+        """Notes that an image that was thought present is not."""
         self._present = {request: what for request, what in self._present.items() if request.image != image}
 
     async def loaded(self) -> set[ReplicaKey]:
-        """Instances whose pause is over because somebody has loaded their image into this node since. Raises VeilError."""
+        """Returns the Instances whose pause is over because their image was loaded into this node since. Raises VeilError."""
         failed = [request for request, trouble in self._troubles.items() if trouble.reason == IMAGE_PULL]
         if not failed:
             return set()
@@ -200,7 +207,7 @@ class ImagePulls:
         return {key for request in found for key in self._disappointed.pop(request, ())}
 
     def some_removed(self) -> None:
-        """Nothing is thought present any more: those that are cost a look each."""
+        """Forgets which images are present, because some were removed: each that is still here costs a look."""
         self._present.clear()
 
     async def close(self) -> None:

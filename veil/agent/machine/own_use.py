@@ -1,4 +1,4 @@
-"""What running containers costs the machine besides the containers: the memory of the node's processes and of its runtime."""
+"""Measures what the machine spends besides the containers: the memory of the node's processes and of its runtime."""
 
 import asyncio
 import contextlib
@@ -18,7 +18,10 @@ _PSS = re.compile(r"^Pss:\s+(\d+) kB$", re.MULTILINE)
 
 
 class OwnUse:
-    """Level-triggered: :meth:`sync` looks. ``runtime`` is the socket of a daemon that is there for this node; None for none."""
+    """Measures the node's own memory at each :meth:`sync`, which is level-triggered.
+
+    ``runtime`` is the socket of a daemon that is there for this node; None for none.
+    """
 
     def __init__(self, runtime: Path | None = None) -> None:
         self._runtime = runtime
@@ -26,7 +29,7 @@ class OwnUse:
         """The most that was seen: an evaluator that rests will want its memory again."""
 
     async def sync(self) -> None:
-        """What has ended meanwhile takes none."""
+        """Measures again; a process that has ended meanwhile takes none."""
         self.memory_bytes = max(self.memory_bytes, await asyncio.to_thread(self._look))
 
     def _look(self) -> int:
@@ -38,7 +41,7 @@ class OwnUse:
 
 
 def memory_of(pid: int) -> int:
-    """Of one process, with its part of what it shares; 0 for one that is gone, or is not ours to look into."""
+    """Returns a process's memory, with its part of what it shares; 0 for one that is gone, or is not ours to look into."""
     with contextlib.suppress(OSError):
         if found := _PSS.search(Path(f"/proc/{pid}/smaps_rollup").read_text()):
             return int(found[1]) * 1024

@@ -1,4 +1,4 @@
-"""Whether this machine runs out of disk, memory or process ids: then it says so, and offers no room to anything new.
+"""Finds out whether this machine runs out of disk, memory or process ids: then the node says so, and offers no room.
 
 What runs goes on, but for Instances that hold more of it than they asked for (:mod:`veil.agent.machine.evictions`). As with the
 kubelet, a pressure is held for five minutes after it was last seen, so that a node at the edge does not come and go.
@@ -23,14 +23,14 @@ HOLD_S = 300.0
 
 DISK_FREE_MIN_PERCENT = 10
 DISK_FREE_MIN_BYTES = 5 << 30
-"""Both: a tenth of a large disk is plenty."""
+"""A disk is short only below both figures: a tenth of a large disk is plenty."""
 
 MEMORY_FREE_MIN_BYTES = 100 << 20
 PIDS_USED_MAX_PERCENT = 90
 
 
 class Pressure(StrEnum):
-    """The values are Kubernetes' words."""
+    """What a machine can run out of; the values are Kubernetes' words."""
 
     DISK = "DiskPressure"
     MEMORY = "MemoryPressure"
@@ -48,7 +48,7 @@ class Headroom:
 
 
 def pressures(headroom: Headroom) -> frozenset[Pressure]:
-    """What is running out. Pure."""
+    """Returns what is running out. Pure."""
     found = set()
     if is_short(headroom.disk):
         found.add(Pressure.DISK)
@@ -60,13 +60,13 @@ def pressures(headroom: Headroom) -> frozenset[Pressure]:
 
 
 def is_short(disk: DiskSpace) -> bool:
-    """Whether a disk runs out. Pure."""
+    """True if a disk runs out. Pure."""
     free_bytes = disk.total_bytes - disk.used_bytes
     return free_bytes < DISK_FREE_MIN_BYTES and free_bytes * 100 < disk.total_bytes * DISK_FREE_MIN_PERCENT
 
 
 class Pressures:
-    """Level-triggered: :meth:`sync` looks, :attr:`active` is what was found in the last HOLD_S."""
+    """Watches the machine: :meth:`sync` looks, level-triggered, and :attr:`active` is what was found in the last HOLD_S."""
 
     def __init__(self, runtime: Runtime, clock: Clock, machine: Callable[[DiskSpace], Headroom] | None = None) -> None:
         self._runtime = runtime
@@ -75,7 +75,7 @@ class Pressures:
         self._seen_s: dict[Pressure, float] = {}
 
     async def sync(self) -> None:
-        """A runtime that does not answer changes nothing."""
+        """Looks at the machine; a runtime that does not answer changes nothing."""
         try:
             disk = await self._runtime.disk()
         except VeilError as error:
@@ -93,7 +93,8 @@ class Pressures:
 
 
 def read_machine(disk: DiskSpace) -> Headroom:
-    """What the kernel says now (proc(5): the fourth figure of loadavg counts threads, which is what the limits are of)."""
+    """Returns what the kernel says now (proc(5): the fourth figure of loadavg counts threads, which is what the limits are
+    of)."""
     threads = int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2])
     limits = [int(Path("/proc/sys/kernel", name).read_text()) for name in ("pid_max", "threads-max")]
     return Headroom(disk=disk, memory_free_bytes=psutil.virtual_memory().available, pids=threads, pids_max=min(limits))

@@ -1,4 +1,4 @@
-"""What containers use of this machine, measured when somebody asks: nobody's question costs nothing."""
+"""Measures what containers use of this machine, only when a client asks."""
 
 import asyncio
 from collections.abc import Collection
@@ -22,7 +22,7 @@ class Used(NamedTuple):
     cpu_milli: int
     memory_bytes: int
     cpu_ms: int
-    """Of processor time since the container was started."""
+    """How much processor time the container has used since its start."""
 
 
 class _Look(NamedTuple):
@@ -31,7 +31,7 @@ class _Look(NamedTuple):
 
 
 class Measuring:
-    """``node``: this node's name, as its containers carry it."""
+    """Measures the use of one node's containers. ``node`` is this node's name, as its containers carry it."""
 
     def __init__(self, runtime: Runtime, clock: Clock, node: str) -> None:
         self._runtime = runtime
@@ -42,7 +42,10 @@ class Measuring:
         self._one_by_one = asyncio.Lock()
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:
-        """By the running containers of these workloads. Takes WINDOW_S unless it was asked lately. Raises RuntimeUnavailable."""
+        """Returns what the running containers of these workloads use.
+
+        Takes WINDOW_S unless it was asked lately. Raises RuntimeUnavailable.
+        """
         async with self._one_by_one:
             found = [(one, key) for one in await self._runtime.list() if (key := self._owner(one)) and key.object_id in objects]
             if any(self._is_old(one.id) for one, _ in found):

@@ -1,4 +1,4 @@
-"""A connection to a port of a container, spoken with as a command is: what is written goes in, what is read comes out.
+"""Connects to a port of a container, as a session like a command's: what is written goes in, what is read comes out.
 
 As probes do, it goes to 127.0.0.1 in the container's own network, so that nothing else of the node can be reached.
 """
@@ -15,7 +15,7 @@ PIECE_BYTES = 32 * 1024
 
 
 class PortSession:
-    """Implements ExecSession. It has ended when the container's side has; then its code is 0."""
+    """An ExecSession over a TCP connection, which ends with code 0 when the container's side has ended."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -38,7 +38,7 @@ class PortSession:
         return (1, data) if data else None
 
     async def resize(self, columns: int, rows: int) -> None:
-        """It has no terminal."""
+        """Does nothing: a connection has no terminal."""
 
     async def wait(self) -> int:
         return 0
@@ -50,7 +50,7 @@ class PortSession:
 
 
 async def connect(runtime: Runtime, id: str, port: int) -> PortSession:
-    """To a TCP port of the container ``id``. Raises ContainerFailed, also when nothing listens there; NotFound."""
+    """Connects to a TCP port of the container ``id``. Raises ContainerFailed, also when nothing listens there; NotFound."""
     made = await runtime.open_socket(id)
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_S):

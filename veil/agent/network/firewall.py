@@ -1,4 +1,4 @@
-"""What Instances reach, as the rules of one nftables table. Pure.
+"""Writes what Instances may reach as the rules of one nftables table. Pure.
 
 Each Instance is at the end of a link of its own, so all that it says to anybody comes by here: by ``forward`` when it is for
 others, by ``input`` when it is for the node. An accept is this table's word alone, and others' tables still count; a refusal is
@@ -37,10 +37,11 @@ CLOSED = tuple(
         ),
     )
 )
-"""What is not the internet. Source: IANA IPv4 Special-Purpose Address Registry, without the documentation's networks."""
+"""These networks are not the internet. Source: IANA IPv4 Special-Purpose Address Registry, without the documentation's
+networks."""
 
 REFUSED = "refused"
-"""The set of who was refused whom: source, destination, protocol and port."""
+"""This set of the table holds refused connections: source, destination, protocol and port."""
 
 LAN_BITS = 8
 """A direct route to more than such a network is a VPN's way to the internet, and no LAN."""
@@ -48,26 +49,26 @@ LAN_BITS = 8
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Attached:
-    """One Instance. ``interface`` is the node's end of its link; empty for one on the shared bridge."""
+    """One Instance as the firewall sees it. ``interface`` is the node's end of its link; empty for one on the shared bridge."""
 
     interface: str
     address: IPv4Address
     namespace: str
     own: bool
-    """Whether it is of a namespace of the node's operator."""
+    """True if the Instance is of a namespace of the node's operator."""
     names: tuple[str, ...] = ()
-    """By which its neighbours know it."""
+    """Its neighbours know the Instance by these names."""
     instance: str = ""
     """How the agent calls it."""
     listens: tuple[int, ...] = ()
-    """Its own TCP ports for them."""
+    """Its neighbours may connect to these TCP ports of it."""
     datagrams: tuple[int, ...] = ()
-    """Those for UDP."""
+    """Its neighbours may send to these UDP ports of it."""
     ports: tuple[PortMapping, ...] = ()
 
     @property
     def workload(self) -> str:
-        """Its name."""
+        """The name of the Instance's workload."""
         return self.names[1] if self.names[1:] else ""
 
 
@@ -171,7 +172,7 @@ def rules(
     policies: Mapping[str, Policies] | None = None,
     on_closed: Callable[[tuple[str, ...]], None] = lambda namespaces: None,
 ) -> str:
-    """The table's text, without its name: the same for the same Instances, in whatever order.
+    """Returns the table's text, without its name: the same for the same Instances, in whatever order.
 
     ``lans`` are networks that the machine is in; they may have public addresses. What is ``allowed`` is open to the operator's
     own namespaces. ``policies`` are those of namespaces, by their names. ``on_closed`` is called with the namespaces that are
@@ -210,7 +211,7 @@ def rules(
 
 
 def gateway_of(subnet: IPv4Network) -> IPv4Address:
-    """The address of the node's end of each link."""
+    """Returns the address of the node's end of each link."""
     return subnet[1]
 
 
@@ -219,7 +220,7 @@ def _set(elements: Iterable[object]) -> str:
 
 
 def _elements(elements: Iterable[object]) -> str:
-    """Of a named set, which may have none."""
+    """Returns the elements clause of a named set; empty for a set without any."""
     listed = list(elements)
     return f"elements = {_set(listed)}" if listed else ""
 

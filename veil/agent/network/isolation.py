@@ -1,4 +1,4 @@
-"""Keeps the machine's firewall as the Instances of one node need it, whoever else changes it."""
+"""Keeps the machine's firewall as the Instances of one node need it, also when other programs change it."""
 
 import asyncio
 import contextlib
@@ -19,15 +19,16 @@ from veil.setting_values import Destination
 log = logging.getLogger(__name__)
 
 LOOK_S = 10.0
-"""How often it is looked at without a reason: what iptables lost, and other networks of the machine, are noticed then."""
+"""How often the node looks at the firewall without a reason: it then notices what iptables lost, and new networks of the
+machine."""
 
 
 OWN_PORTS = (NAMES_PORT, SERVICES_PORT)
-"""The machine's, at which its Instances ask for names and connect to services."""
+"""Instances ask for names and connect to services at these ports of the machine."""
 
 
 class RefusedConnection(NamedTuple):
-    """What somebody was refused lately."""
+    """A connection that the firewall refused lately."""
 
     source: str
     address: str
@@ -36,7 +37,10 @@ class RefusedConnection(NamedTuple):
 
 
 class Isolation:
-    """``name`` is that of the node's bridge; ``allowed`` is what its operator's own namespaces may reach besides."""
+    """Keeps one node's table of rules.
+
+    ``name`` is that of the node's bridge; ``allowed`` is what its operator's own namespaces may reach besides.
+    """
 
     def __init__(self, *, name: str, subnet: IPv4Network, allowed: Iterable[Destination] = ()) -> None:
         self._name = name
@@ -44,13 +48,13 @@ class Isolation:
         self._allowed = tuple(allowed)
         self._table = FirewallTable(name)
         self.works = False
-        """Whether the rules could be had when they were last asked for."""
+        """True if the rules could be had when they were last asked for."""
         self.problem: VeilError | None = None
-        """Why not."""
+        """Why the rules could not be loaded."""
         self._closed: tuple[str, ...] = ()
 
     async def put(self, attached: Iterable[Attached], policies: Mapping[str, Policies] | None = None) -> bool:
-        """Exactly these are attached from now on, with these policies of their namespaces; gives back whether that was new.
+        """Loads the rules for exactly these Instances and their namespaces' policies. True if that changed them.
 
         Raises NotFound without nft, ContainerFailed.
         """
@@ -76,32 +80,32 @@ class Isolation:
         )
 
     def _tell_closed(self, namespaces: tuple[str, ...]) -> None:
-        """Once, and not at each look."""
+        """Logs each namespace that is closed, once and not at each look."""
         for name in sorted({*namespaces} - {*self._closed}):
             log.warning("instances of %s reach nobody: its NetworkPolicies need more rules than this node has room for", name)
         self._closed = namespaces
 
     async def refused(self) -> list[RefusedConnection]:
-        """By everybody attached. Raises ContainerFailed, NotFound."""
+        """Returns the connections that any attached Instance was refused lately. Raises ContainerFailed, NotFound."""
         return [
             RefusedConnection(source, address, protocol, port)
             for source, address, protocol, port in await self._table.elements(REFUSED)
         ]
 
     async def let_pass(self) -> None:
-        """See that nobody else's rules keep back what these let through."""
+        """Sees that no other program's rules keep back what these let through."""
         await let_pass(self._subnet, OWN_PORTS)
         answer_for_others(self._name)  # who is still on the bridge finds neighbours that have a link
 
     async def remove(self) -> None:
-        """All of it. Without nft there is none. Raises ContainerFailed."""
+        """Removes all of the node's rules. Without nft there is none. Raises ContainerFailed."""
         await let_pass_no_more(self._subnet, OWN_PORTS)
         with contextlib.suppress(NotFound):
             await self._table.remove()
 
     @contextlib.contextmanager
     def watched(self) -> Iterator[Callable[[], Awaitable[bool]]]:
-        """Gives a function that returns True as soon as somebody has removed rules, and False after LOOK_S without that."""
+        """Yields a function that returns True as soon as a program has removed rules, and False after LOOK_S without that."""
         try:
             removals = Removals()
         except OSError:

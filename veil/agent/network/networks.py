@@ -1,4 +1,4 @@
-"""Networks of Instances: a namespace for all containers of one, with a link of its own to the node.
+"""Gives each Instance a network: one namespace for all its containers, with a link of its own to the node.
 
 Below the node's directory each Instance that asks for a network has a directory: the namespace (a mounted file, so that it and
 its address outlive restarts of containers), what attaching it gave, and the files that containers find as /etc/hosts and
@@ -44,7 +44,7 @@ log = logging.getLogger(__name__)
 
 RECORD = "network.json"
 LINKED = "linked"
-"""There from before a link is made; plugins take nothing back that others attached."""
+"""This file is there from before a link is made; plugins take nothing back that others attached."""
 
 
 REFUSED_NAMED = 3
@@ -62,7 +62,7 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     own: bool = False
     listens: tuple[int, ...] = ()
     datagrams: bool | tuple[int, ...] = True
-    """Its ports for UDP. Earlier versions wrote down only whether there are some."""
+    """The Instance's ports for UDP. Earlier versions wrote down only whether there are some."""
 
     @property
     def interface(self) -> str:
@@ -78,7 +78,7 @@ class Ways:
     bridge: cni.Plugins
     isolation: Isolation
     name: str
-    """The bridge's."""
+    """The name of the bridge."""
     gateway: IPv4Address
     """The node's address on all links."""
 
@@ -92,7 +92,7 @@ def networks_in(
     tell: Callable[[Sequence[Attached]], None] = lambda attached: None,
     policies: Callable[[str], Policies] = lambda namespace: FREE,
 ) -> "Networks":
-    """Those of one node, with rules of its own: several nodes can be on one machine.
+    """Returns the networks of one node, with rules of its own: several nodes can be on one machine.
 
     ``tell`` hears who is attached, before a new one starts. ``policies`` gives those of a namespace, as they are known now.
     """
@@ -108,12 +108,12 @@ def networks_in(
 
 
 def bridge_name(root: Path) -> str:
-    """Of the interface, and of the table."""
+    """Returns the name of a node's bridge, which is also that of its table."""
     return f"veil{hashlib.sha256(bytes(root.resolve())).hexdigest()[:8]}"
 
 
 def interfaces(root: Path) -> set[str]:
-    """The machine's ends of all links, and the bridge."""
+    """Returns the machine's ends of all links, and the bridge."""
     found = {bridge_name(root)}
     for path in (root / "instances").glob(f"*/{RECORD}"):
         with contextlib.suppress(OSError, msgspec.DecodeError):
@@ -122,17 +122,17 @@ def interfaces(root: Path) -> set[str]:
 
 
 class RuntimeNetworks:
-    """Networks that the runtime makes with its containers: nothing is made here, and an Instance has one container."""
+    """Stands for networks that the runtime makes with its containers: nothing is made here, and an Instance has one container."""
 
     by_runtime = True
     problem: VeilError | None = None
 
     def home(self, instance: str) -> Path:
-        """Nothing is there."""
+        """Returns a path at which nothing is kept."""
         return Path(instance)
 
     async def prepare(self, network: Network) -> None:
-        """Raises ContainerFailed for what the runtime has not: it keeps nobody from the machine's own networks."""
+        """Raises ContainerFailed for what the runtime cannot give: it keeps no container from the machine's own networks."""
         if not network.own:
             raise ContainerFailed(
                 "this node's runtime cannot keep others' instances out of its operator's networks",
@@ -145,33 +145,33 @@ class RuntimeNetworks:
             )
 
     async def remove(self, instance: str) -> None:
-        """It went with its container."""
+        """Does nothing: the network went with its container."""
 
     async def tend(self) -> None:
-        """There is nothing to tend."""
+        """Does nothing: the runtime keeps its own rules."""
 
     def addresses(self, instance: str) -> Addresses:
-        """Raises ContainerFailed: they are there once a container is."""
+        """Raises ContainerFailed: a container has addresses only once it is made."""
         raise ContainerFailed(
             "this node's runtime gives an address to a container that is made, and its programs ask for it before",
             hint="run it on a node with containerd, or without status.podIP and status.hostIP",
         )
 
     def is_shared(self, instance: str) -> bool:
-        """Known to the runtime alone."""
+        """Returns False: only the runtime knows."""
         return False
 
     def refused(self, instance: str) -> str:
-        """Known to nobody."""
+        """Returns nothing: the runtime does not note refused connections."""
         return ""
 
     def instances(self) -> set[str]:
-        """None has anything here."""
+        """Returns no Instances: none has files here."""
         return set()
 
 
 class Networks:
-    """The networks below one directory."""
+    """Keeps the networks below one directory."""
 
     by_runtime = False
 
@@ -194,7 +194,8 @@ class Networks:
         self._is_made = is_made
         self._unmake_below = unmake_below
         self._locks = Locks()
-        """Of Instances. Different ones do not wait for each other: what several start takes is mostly waiting for plugins."""
+        """Each Instance has a lock. Different ones do not wait for each other: what several start takes is mostly waiting for
+        plugins."""
         self._records: dict[str, _Record] = {}
         """What is attached, by Instance."""
         self._taking: dict[str, tuple[PortMapping, ...]] = {}
@@ -209,7 +210,7 @@ class Networks:
         """Whom Instances did not reach lately, by their addresses."""
 
     def home(self, instance: str) -> Path:
-        """Where an Instance's network is."""
+        """Returns the directory of an Instance's network."""
         return self._root / instance
 
     @property
@@ -218,16 +219,16 @@ class Networks:
         return self._ways.isolation.problem
 
     def addresses(self, instance: str) -> Addresses:
-        """Of one that was prepared."""
+        """Returns the addresses of an Instance whose network was prepared."""
         return Addresses(self._records[instance].address, str(self._ways.gateway))
 
     def is_shared(self, instance: str) -> bool:
-        """Whether it is on the bridge, where others reach it."""
+        """True if the Instance is on the bridge, where others reach it."""
         record = self._records.get(instance)
         return record is not None and self._is_on_bridge(record)
 
     def refused(self, instance: str) -> str:
-        """What to say of the connections that an Instance was refused lately; empty when there were none."""
+        """Returns what to say of the connections that an Instance was refused lately; empty when there were none."""
         record = self._records.get(instance)
         whom = self._refused.get(record.address, []) if record is not None else []
         if not whom:
@@ -239,7 +240,10 @@ class Networks:
         return record.interface == self._ways.name
 
     async def prepare(self, network: Network) -> None:
-        """Make what is not there. Raises Conflict for another Instance's port, ContainerFailed, NotFound, OSError."""
+        """Makes what is missing of an Instance's network.
+
+        Raises Conflict for another Instance's port, ContainerFailed, NotFound, OSError.
+        """
         async with self._locks[network.home.name]:
             await self._read()
             record = self._records.get(network.home.name)
@@ -256,7 +260,7 @@ class Networks:
             await self._name(network.namespace)
 
     async def remove(self, instance: str) -> None:
-        """Forget everything. Nothing there = done. Raises ContainerFailed, NotFound."""
+        """Removes an Instance's network. Nothing there = done. Raises ContainerFailed, NotFound."""
         home = self.home(instance)
         if not home.exists():
             return
@@ -271,35 +275,38 @@ class Networks:
                 await self._name(record.namespace)
 
     async def clear(self) -> None:
-        """Forget all of them, the rules and the bridge. Raises ContainerFailed, NotFound."""
+        """Removes all networks, the rules and the bridge. Raises ContainerFailed, NotFound."""
         for instance in self.instances():
             await self.remove(instance)
         await cni.remove_interface(self._ways.name)
         await self._ways.isolation.remove()
 
     async def narrow(self) -> None:
-        """Policies are others than before. What cannot be done now is told by the node's condition, and done by :meth:`tend`."""
+        """Loads the rules again, because NetworkPolicies have changed.
+
+        What cannot be done now is told by the node's condition, and done by :meth:`tend`.
+        """
         await self._read()
         with contextlib.suppress(VeilError):
             await self._isolate(anyway=True)
 
     def narrow_soon(self) -> None:
-        """While other rules are loaded, that waits, and who asks is not to."""
+        """Runs :meth:`narrow` in a task: it waits while other rules are loaded, and the caller must not."""
         self._policy_update = asyncio.create_task(self.narrow())
 
     async def tend(self) -> None:
         """Put back what others remove of the rules."""
         with self._ways.isolation.watched() as removed:
-            somebody_did = False
+            were_removed = False
             while True:
                 await self._read()
                 is_new = False
                 with contextlib.suppress(VeilError):
                     is_new = await self._isolate(anyway=True)
-                if is_new or not somebody_did:  # also without a reason now and then; the node's own changes are none
+                if is_new or not were_removed:  # also without a reason now and then; the node's own changes are none
                     await self._ways.isolation.let_pass()
                 await self._learn_refused()
-                somebody_did = await removed()
+                were_removed = await removed()
 
     async def _learn_refused(self) -> None:
         """Sorted, so that the same ones make the same words."""
@@ -310,7 +317,7 @@ class Networks:
         self._refused = found
 
     def instances(self) -> set[str]:
-        """Those that have something here."""
+        """Returns the Instances that have a network directory here."""
         return {path.name for path in self._root.iterdir() if path.is_dir()} if self._root.is_dir() else set()
 
     def _check(self, network: Network) -> None:
@@ -341,7 +348,7 @@ class Networks:
         return self._ways.links
 
     async def _isolate(self, *, anyway: bool = False) -> bool:
-        """Bring the rules up to date; gives back whether they were not. Who comes while that is done shares the next time.
+        """Brings the rules up to date; True if they were not. Callers that come meanwhile share the next update.
 
         ``anyway``: also when nothing has changed here since.
         """
@@ -359,7 +366,7 @@ class Networks:
             return is_new
 
     def _attached(self, records: Mapping[str, _Record]) -> list[Attached]:
-        """Without those of before the machine's last start."""
+        """Returns the attached Instances, without those of before the machine's last start."""
         return [
             Attached(
                 interface="" if self._is_on_bridge(record) else record.interface,
@@ -414,7 +421,7 @@ class Networks:
         return self._records.pop(instance, None)
 
     async def _give_up(self, home: Path, ports: tuple[PortMapping, ...], way: cni.Plugins) -> None:
-        """Of an attempt that failed; the next one does not begin on what it left."""
+        """Removes what a failed attempt left, so that the next one does not begin on it."""
         try:
             await way.detach(home.name, home / NAMESPACE, ports, None)
         except VeilError as error:
@@ -466,8 +473,11 @@ class Networks:
             await asyncio.to_thread(self._write_hosts, neighbours)
 
     def _write_hosts(self, neighbours: Mapping[str, _Record]) -> None:
-        """Who has a link asks its node for workloads' names, which lead to every node. One of an earlier version that lists ports
-        for UDP is known here, too: nobody remembers which."""
+        """Writes the hosts files.
+
+        An Instance with a link asks its node for workloads' names, which lead to every node. One of an earlier version that lists
+        ports for UDP is known here, too: nobody remembers which.
+        """
         for instance, reader in neighbours.items():
             lines = []
             for one in neighbours.values():

@@ -1,4 +1,4 @@
-"""NetworkPolicies as rules of the firewall, for what Instances of one node say to each other and to the world. Pure.
+"""Turns NetworkPolicies into rules of the firewall, for what Instances of one node say to each other and to the world. Pure.
 
 Connections by a service's address do not come by here: the process that carries them asks the same policies. A rule lets a packet
 go on to where it would have been judged without policies; what none of them lets on is refused.
@@ -15,10 +15,11 @@ from veil.services.policies import SHUT, Policies
 from veil.wire.network_policies import OutsideNetwork, PolicyRule, PortRange, Rules
 
 RULES_MAX = 2048
-"""Of all namespaces of a node. nft needs some four seconds for as many, and the square of it for more; other Instances wait."""
+"""How many rules all namespaces of a node may have together. nft needs some four seconds for as many, and the square of it for
+more; other Instances wait."""
 
 ADDRESSES_A_RULE = 32
-"""A rule with more of them in its sets counts as several: they cost nft as much."""
+"""A rule with more addresses than this in its sets counts as several: they cost nft as much."""
 
 Members = Mapping[str, list[IPv4Address]]
 """The Instances of one namespace, by their workload."""
@@ -114,7 +115,7 @@ def _lines(rules: Rules, side: str, members: Members, subnet: IPv4Network) -> It
 
 
 def _others(rule: PolicyRule, side: str, members: Members, subnet: IPv4Network) -> Iterator[tuple[str, int]]:
-    """Who may be the other end."""
+    """Yields the matches for who may be the other end, each with its count of addresses."""
     if rule.anybody:
         yield "", 0
         return
@@ -148,7 +149,7 @@ def _merged(ranges: Iterable[PortRange]) -> list[str]:
 
 
 def _joined(ranges: Iterable[tuple[int, int]]) -> list[tuple[int, int]]:
-    """The same numbers in ascending ranges: nft takes no set whose parts overlap."""
+    """Returns the same numbers in ascending ranges: nft takes no set whose parts overlap."""
     found: list[tuple[int, int]] = []
     for first, last in sorted(ranges):
         if found and first <= found[-1][1] + 1:

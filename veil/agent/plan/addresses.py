@@ -1,4 +1,4 @@
-"""What programs are told of addresses (``status.podIP``, ``status.hostIP``): known once an Instance has its network.
+"""Tells programs their addresses (``status.podIP``, ``status.hostIP``), which are known once an Instance has its network.
 
 A plan has marks in their places, which are replaced when a container is made. One that was made with other addresses, before the
 machine was restarted, is made anew.
@@ -10,33 +10,33 @@ from typing import NamedTuple
 from veil.runtime.ports import ContainerSpec
 
 LABEL = "veil.dev/addresses"
-"""Of a container that was told: what."""
+"""This label of a container holds the addresses that it was made with."""
 
 _OWN, _NODE = "\0own\0", "\0node\0"
 """No variable and no argument can have such a sign."""
 
 FIELDS = {"status.podIP": _OWN, "status.podIPs": _OWN, "status.hostIP": _NODE, "status.hostIPs": _NODE}
-"""As the downward API calls them. There is one of each."""
+"""The downward API has these names for the addresses. There is one of each."""
 
 
 class Addresses(NamedTuple):
-    """``own`` is the Instance's. ``node`` is the one at which it sees its node, which says nothing of where that is."""
+    """The Instance's ``own`` address, and the one at which it sees its ``node``, which says nothing of where that is."""
 
     own: str
     node: str
 
 
 LOOPBACK = Addresses("127.0.0.1", "127.0.0.1")
-"""Of an Instance that has no other."""
+"""An Instance without a network has these addresses."""
 
 
 def has_marks(spec: ContainerSpec) -> bool:
-    """Whether its programs want to know any."""
+    """True if the container's command, arguments or variables ask for an address."""
     return any(mark in text for text in (*spec.command, *spec.args, *spec.env.values()) for mark in (_OWN, _NODE))
 
 
 def filled_in(spec: ContainerSpec, addresses: Addresses) -> ContainerSpec:
-    """``spec`` with ``addresses`` in their places."""
+    """Returns ``spec`` with ``addresses`` in their places."""
 
     def filled(text: str) -> str:
         return text.replace(_OWN, addresses.own).replace(_NODE, addresses.node)

@@ -1,4 +1,4 @@
-"""Which build of its images a template runs: a tag can be pushed again between the starts of two replicas.
+"""Fixes which build of its images a template runs: a tag can be pushed again between the starts of two replicas.
 
 The node that admits a template asks the registries once what its tags stand for. The digests go beside the template, where nobody
 reads them who does not read that, and each node fetches its images by them.
@@ -30,14 +30,14 @@ from veil.types import Obj, Secret
 log = logging.getLogger(__name__)
 
 ASK_TIMEOUT_S = 3.0
-"""For all images of a template together: whoever applies it waits for so long at most."""
+"""How long registries may take for all images of a template together: the user who applies it waits so long at most."""
 
 PULLING = ("containerd", "docker")
-"""Runtimes that fetch images. With others no registry is asked anything."""
+"""These runtimes fetch images. With others no registry is asked anything."""
 
 
 class Builds:
-    """``registries``: what the node's operator gives of them."""
+    """Asks registries what a template's tags stand for. ``registries``: what the node's operator has set for them."""
 
     def __init__(self, runtime: Runtime, registries: Registries) -> None:
         self._runtime = runtime
@@ -45,7 +45,7 @@ class Builds:
         self._registries = registries
 
     async def of(self, template: Obj, contents: Objects, *, confidential: bool, own: bool) -> dict[str, str]:
-        """Digests (``sha256:…``) by the images that ``template``, a valid one, names. Raises nothing.
+        """Returns digests (``sha256:…``) by the images that ``template``, a valid one, names. Raises nothing.
 
         ``contents``: those of the objects that it names. ``own``: it is of a namespace of this node's operator.
         """
@@ -88,7 +88,10 @@ class Builds:
 
 
 def by_digest(template: Obj, images: Mapping[str, str]) -> Obj:
-    """``template`` with the images that its tags stood for when it was admitted. Raises TypeError for what is no template."""
+    """Returns ``template`` with the images that its tags stood for when it was admitted.
+
+    Raises TypeError for what is no template.
+    """
     new = dict(template)
     for kind in ("containers", "initContainers"):
         if images and kind in template:

@@ -1,4 +1,4 @@
-"""``$(NAME)`` in commands, arguments and variables, as Kubernetes replaces it. Pure."""
+"""Replaces ``$(NAME)`` in commands, arguments and variables, as Kubernetes does. Pure."""
 
 import re
 from collections.abc import Iterable, Mapping
@@ -7,7 +7,9 @@ _REFERENCE = re.compile(r"(\$?)\$\(([^)]*)\)")
 
 
 def expanded(text: str, variables: Mapping[str, str]) -> str:
-    """``text`` with the values of ``variables``. What names none of them stays, as does ``$$(NAME)`` without its first sign.
+    """Returns ``text`` with the values of ``variables``.
+
+    What names none of them stays, as does ``$$(NAME)`` without its first sign.
 
     Elsewhere ``$$`` is the shell's own, and is left alone.
     """
@@ -20,12 +22,12 @@ def expanded(text: str, variables: Mapping[str, str]) -> str:
 
 
 def literal(text: str) -> str:
-    """What :func:`expanded` makes into ``text`` again."""
+    """Returns what :func:`expanded` makes into ``text`` again."""
     return _REFERENCE.sub(lambda found: f"${found[0]}", text)
 
 
 def environment(entries: Iterable[tuple[str, str]], known: Mapping[str, str]) -> dict[str, str]:
-    """Variables in their order: each may name the ones before it, and those that are ``known``."""
+    """Returns variables in their order: each may name the ones before it, and those that are ``known``."""
     found: dict[str, str] = {}
     for name, value in entries:
         found[name] = expanded(value, {**found, **known})

@@ -1,4 +1,4 @@
-"""What the agent is told to run, and how its containers are called so that a later agent recognises them.
+"""Says what the agent is to run, and names its containers so that a later agent recognises them.
 
 A container's id is a function of (object, generation, replica, container) and of nothing else: not of the restart, not of the
 process that made it. So an agent that comes back after ``kill -9`` finds exactly its own containers, and creating twice
@@ -22,7 +22,7 @@ LABEL_CONTAINER = "veil.dev/container"
 LABEL_GRACE = "veil.dev/grace-seconds"
 LABEL_SPEC = "veil.dev/spec"
 LABEL_SIDECAR = "veil.dev/sidecar"
-"""Of a container that ends after the others: its place among those that do, from 1 on, in the order of their start."""
+"""This label of a sidecar holds its place among the sidecars, from 1 on, in the order of their start. They end last."""
 
 CONTAINER_PART_MAX_CHARS = 36
 """What is left of containerd's 76 characters after the longest rest of an id."""
@@ -45,22 +45,26 @@ class DesiredInstance:
     spec: Mapping[str, Any]
     resources: Resources
     uid: str = ""
-    """Of its workload, in hexadecimal: another one of that name has data of its own. Empty while the chain has not been read."""
+    """The workload's uid, in hexadecimal: another workload of that name has data of its own. Empty while the chain has not been
+    read."""
     public: bool = False
     own: bool = False
-    """Whether its namespace belongs to this node's operator, who may have of the machine what others are not given."""
+    """True if its namespace belongs to this node's operator, who may have of the machine what others are not given."""
     reserved: bool = False
-    """Promised and not bound yet: it is made ready, and nothing of it runs."""
+    """True while the Instance is promised and not bound yet: it is made ready, and nothing of it runs."""
     starts: bool = True
-    """Whether anything of it may be started now. Where not, what runs goes on."""
+    """True if anything of it may be started now. Where not, what runs goes on."""
     has_claims: bool = True
-    """Whether the chain says that the PersistentVolumeClaims which it names are here. Until then nothing of it is started."""
+    """True if the chain says that the PersistentVolumeClaims which it names are here. Until then nothing of it is started."""
     runs: bool = True
-    """Whether it may run at all now. Where not it is stopped, and kept for when it may."""
+    """True if it may run at all now. Where not it is stopped, and kept for when it may."""
 
 
 def container_id(key: ReplicaKey, container: str) -> str:
-    """The runtime's id: at most 76 characters, no two signs together. A name that does not fit is cut and given a digest."""
+    """Returns the runtime's id: at most 76 characters, no two signs together.
+
+    A name that does not fit is cut and given a digest.
+    """
     if len(container) > CONTAINER_PART_MAX_CHARS or not _PLAIN.fullmatch(container):
         digest = hashlib.sha256(container.encode()).hexdigest()[:8]
         container = f"{_SIGNS.sub('-', container)[: CONTAINER_PART_MAX_CHARS - 9].strip('-')}-{digest}".lstrip("-")
@@ -70,7 +74,7 @@ def container_id(key: ReplicaKey, container: str) -> str:
 def container_labels(
     key: ReplicaKey, container: str, *, node: str, grace_s: int, spec_digest: str, sidecar: int = 0
 ) -> dict[str, str]:
-    """What the runtime keeps for a later agent: whose container it is and how to end it when its Instance is forgotten."""
+    """Returns the labels that tell a later agent whose container this is, and how to end it when its Instance is forgotten."""
     return {
         LABEL_NODE: node,
         LABEL_OBJECT: key.object_id.hex(),
@@ -84,7 +88,7 @@ def container_labels(
 
 
 def owner_of(labels: Mapping[str, str], node: str) -> ReplicaKey | None:
-    """Whose container has these labels; None when it is not this node's agent's, or the labels are not what we write."""
+    """Returns the Instance that these labels name; None for another node's container, or labels that no agent wrote."""
     if labels.get(LABEL_NODE) != node:
         return None
     try:
@@ -95,12 +99,12 @@ def owner_of(labels: Mapping[str, str], node: str) -> ReplicaKey | None:
 
 
 def grace_of(labels: Mapping[str, str], default_s: int) -> int:
-    """The grace period that the container was created with."""
+    """Returns the grace period that the container was created with."""
     text = labels.get(LABEL_GRACE, "")
     return int(text) if text.isdecimal() else default_s
 
 
 def sidecar_of(labels: Mapping[str, str]) -> int:
-    """Its place among the sidecars; 0 for what is none."""
+    """Returns a container's place among the sidecars; 0 for one that is no sidecar."""
     text = labels.get(LABEL_SIDECAR, "")
     return int(text) if text.isdecimal() else 0

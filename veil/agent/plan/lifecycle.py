@@ -1,4 +1,4 @@
-"""What a container does once it has begun, and before it is told to end: ``lifecycle``, as a template says it. Pure."""
+"""Reads a template's ``lifecycle``: what a container does once it has started, and before it is told to end. Pure."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -9,7 +9,7 @@ from veil.agent.plan.probes import ExecAction, HttpAction, action_of, port_names
 
 
 class Hook(StrEnum):
-    """The values are the template's fields."""
+    """When a hook runs; the values are the template's fields."""
 
     POST_START = "postStart"
     PRE_STOP = "preStop"
@@ -21,7 +21,7 @@ class Hook(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class SleepAction:
-    """Some time in which others learn that it has begun, or is about to end."""
+    """A hook that waits, so that others learn that the container has started, or is about to end."""
 
     seconds: int
 
@@ -30,7 +30,7 @@ HookAction = ExecAction | HttpAction | SleepAction
 
 
 def hook_of(container: Mapping[str, Any], hook: Hook) -> HookAction | None:
-    """Raises KeyError, TypeError, ValueError for what admission would have refused."""
+    """Returns a container's hook, or None. Raises KeyError, TypeError, ValueError for what admission would have refused."""
     given = (container.get("lifecycle") or {}).get(hook.value)
     if not given:
         return None

@@ -1,4 +1,4 @@
-"""What a template asks for of the network. Pure."""
+"""Reads what a template asks of the network. Pure."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from veil.manifest.sidecars import lasting
 from veil.runtime.ports import BRIDGE, Mount, PortMapping
 
 NAMESPACE, HOSTS, RESOLV, ALIASES = "netns", "hosts", "resolv.conf", "aliases"
-"""Files in an Instance's directory."""
+"""These files are in the directory of an Instance's network."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -22,20 +22,20 @@ class Network:
     namespace: str
     names: tuple[str, ...]
     own: bool = False
-    """Whether that is one of the node's operator."""
+    """True if the namespace is one of the node's operator."""
     ports: tuple[PortMapping, ...] = ()
     listens: tuple[int, ...] = ()
-    """At which of its own ports others of its namespace may connect to it, by TCP. Without any for UDP either, at all."""
+    """Others of its namespace may connect to these TCP ports of it; to all ports if it lists none for UDP either."""
     datagrams: tuple[int, ...] = ()
-    """The same for UDP."""
+    """Others of its namespace may send to these UDP ports of it."""
     aliases: str = ""
     """What its template adds to its hosts file: whole lines."""
     wishes: Wishes = NO_WISHES
     """What it wants of how names are resolved."""
     shared: bool = False
-    """Whether it is that of several containers."""
+    """True if several containers share the network."""
     by_runtime: bool = False
-    """Whether the runtime makes it, for each container its own."""
+    """True if the runtime makes it, for each container its own."""
 
     @property
     def asked(self) -> str:
@@ -49,7 +49,7 @@ class Network:
 
     @property
     def mounts(self) -> tuple[Mount, ...]:
-        """How containers resolve names."""
+        """The mounts of the files by which containers resolve names."""
         if self.by_runtime:
             return ()
         return tuple(Mount(source=self.home / name, destination=f"/etc/{name}", read_only=True) for name in (HOSTS, RESOLV))
@@ -64,7 +64,8 @@ def network_of(
     own: bool = False,
     by_runtime: bool = False,
 ) -> Network | None:
-    """What a template asks for; None for the machine's network or loopback alone, or where there are none (``home`` None).
+    """Returns what a template asks for; None for the machine's network or loopback alone, or where there are none (``home``
+    None).
 
     Raises KeyError, TypeError, ValueError.
     """
@@ -98,7 +99,7 @@ def network_of(
 
 
 def aliases_of(template: Mapping[str, Any]) -> str:
-    """``hostAliases`` as lines of a hosts file. Raises KeyError, ValueError."""
+    """Returns ``hostAliases`` as lines of a hosts file. Raises KeyError, ValueError."""
     given = template.get("hostAliases") or ()
     return "".join(host_line(str(one["ip"]), *map(str, one["hostnames"])) for one in given)
 

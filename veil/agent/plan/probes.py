@@ -1,4 +1,4 @@
-"""Probes: what asks a container how it is, and what follows from the answers. Pure; the semantics and figures are the kubelet's.
+"""Reads a container's probes, and decides what follows from their answers. Pure; the semantics and figures are the kubelet's.
 
 A startup probe holds back the other two until it has succeeded once. A container is ready while its readiness probe succeeds (or
 as soon as it has started, when it has none). A container whose startup or liveness probe fails is stopped, and counts as failed
@@ -31,14 +31,14 @@ class Check(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class ExecAction:
-    """Success is exit code 0 of a command in the container."""
+    """A probe that succeeds with exit code 0 of a command in the container."""
 
     command: tuple[str, ...]
 
 
 @dataclass(frozen=True, slots=True)
 class HttpAction:
-    """Success is a status of 200 to 399."""
+    """A probe that succeeds with an HTTP status of 200 to 399."""
 
     port: int
     path: str = "/"
@@ -48,18 +48,18 @@ class HttpAction:
 
 @dataclass(frozen=True, slots=True)
 class TcpAction:
-    """Success is a connection."""
+    """A probe that succeeds when the port accepts a connection."""
 
     port: int
 
 
 @dataclass(frozen=True, slots=True)
 class GrpcAction:
-    """Success is a health service that says SERVING."""
+    """A probe that succeeds when the health service says SERVING."""
 
     port: int
     service: str = ""
-    """Empty: of the server as a whole."""
+    """The service to ask about; empty for the server as a whole."""
 
 
 Action = ExecAction | HttpAction | TcpAction | GrpcAction
@@ -69,14 +69,14 @@ Action = ExecAction | HttpAction | TcpAction | GrpcAction
 class Probe:
     action: Action
     initial_delay_s: int = 0
-    """From the container's start."""
+    """How long after the container's start the probe begins."""
     period_s: int = PERIOD_DEFAULT_S
     timeout_s: int = TIMEOUT_DEFAULT_S
     successes: int = SUCCESSES_DEFAULT
-    """Answers in a row that make a verdict."""
+    """How many answers in a row make a verdict."""
     failures: int = FAILURES_DEFAULT
     grace_s: int | None = None
-    """For the stop that its failure causes; None = the Instance's."""
+    """The grace period of the stop that the probe's failure causes; None = the Instance's."""
 
 
 class StopCause(Protocol):
@@ -91,7 +91,7 @@ class ContainerHealth:
     """What is known of one run of a container. The default is that of one without probes."""
 
     begun: bool = True
-    """Whether it has done what it does at its start (``postStart``)."""
+    """True if it has done what it does at its start (``postStart``)."""
     started: bool = True
     ready: bool = True
     failed: StopCause | None = None
@@ -101,14 +101,14 @@ class ContainerHealth:
 
 @dataclass(slots=True)
 class ProbeTally:
-    """Answers in a row of one probe."""
+    """Counts the equal answers in a row of one probe."""
 
     probe: Probe
     _last: bool | None = None
     _count: int = 0
 
     def add(self, success: bool) -> bool | None:
-        """One more answer. The verdict once there are enough equal ones in a row; None before."""
+        """Counts one more answer. Returns the verdict once there are enough equal ones in a row; None before."""
         self._count = self._count + 1 if success == self._last else 1
         self._last = success
         return success if self._count >= (self.probe.successes if success else self.probe.failures) else None
@@ -116,7 +116,7 @@ class ProbeTally:
 
 @dataclass(frozen=True, slots=True)
 class Probes:
-    """Those of one container."""
+    """The probes of one container."""
 
     by_check: Mapping[Check, Probe] = field(default_factory=dict)
 
@@ -124,19 +124,22 @@ class Probes:
         return bool(self.by_check)
 
     def at_start(self) -> ContainerHealth:
-        """Before anything was asked."""
+        """Returns the container's health before any probe has answered."""
         started = Check.STARTUP not in self.by_check
         return ContainerHealth(started=started, ready=started and Check.READINESS not in self.by_check)
 
 
 def probes_of(container: Mapping[str, Any]) -> Probes:
-    """The probes of a container in a template. Raises KeyError, TypeError, ValueError for what admission would have refused."""
+    """Returns the probes of a container in a template.
+
+    Raises KeyError, TypeError, ValueError for what admission would have refused.
+    """
     ports = port_names(container)
     return Probes({check: _probe(container[check.value], ports) for check in Check if container.get(check.value)})
 
 
 def port_names(container: Mapping[str, Any]) -> dict[str, Any]:
-    """What its ``ports`` are called."""
+    """Returns the numbers of a container's ``ports``, by their names."""
     return {str(port["name"]): port["containerPort"] for port in container.get("ports") or () if port.get("name")}
 
 
@@ -154,7 +157,7 @@ def _probe(given: Mapping[str, Any], ports: Mapping[str, Any]) -> Probe:
 
 
 def action_of(given: Mapping[str, Any], ports: Mapping[str, Any]) -> Action:
-    """What is done, of a probe or of what looks like one. Raises KeyError, TypeError, ValueError."""
+    """Returns what a probe or a hook does. Raises KeyError, TypeError, ValueError."""
     if "exec" in given:
         return ExecAction(tuple(str(word) for word in given["exec"]["command"]))
     if "httpGet" in given:
@@ -167,7 +170,7 @@ def action_of(given: Mapping[str, Any], ports: Mapping[str, Any]) -> Action:
 
 
 def _port(asked: Mapping[str, Any], ports: Mapping[str, Any]) -> int:
-    """By its number or by the name that the container's ``ports`` give it."""
+    """Returns a port by its number, or by the name that the container's ``ports`` give it."""
     port = _whole(ports[asked["port"]] if isinstance(asked["port"], str) else asked["port"], 1)
     if port > 65535:
         raise ValueError("port")

@@ -1,4 +1,4 @@
-"""A template whose ConfigMaps and Secrets stand in their places, as files and variables. Pure.
+"""Puts the ConfigMaps and Secrets that a template names in their places, as files and variables. Pure.
 
 What came sealed was validated by nobody but its author's node: a wrong form raises KeyError, TypeError, ValueError or
 AttributeError, as everything that reads a template does.
@@ -17,7 +17,7 @@ from veil.manifest.validation.rules import LOGIN_FILE
 from veil.types import Obj
 
 MISSING = "missing"
-"""The field of a template that lists what it names and nobody has."""
+"""This field of a template lists the objects that it names and that do not exist."""
 
 _FIELDS = {
     "metadata.name": "$(VEIL_INSTANCE)",
@@ -29,7 +29,7 @@ _FIELDS = {
 
 
 def in_place(template: Obj, objects: Objects) -> Obj:
-    """``template`` without references."""
+    """Returns ``template`` without references."""
     if absent := [str(one) for one in missing(template, objects)]:
         return {**template, MISSING: absent}
     new = {**template, "volumes": [_volume(volume, objects, template) for volume in template.get("volumes") or ()]}
@@ -69,7 +69,7 @@ def _items(source: Mapping[str, Any]) -> list[Obj]:
 
 
 def _own_text(path: str, template: Obj) -> str:
-    """Of one label or annotation its value, of all a line for each, as Kubernetes writes them."""
+    """Returns the value of one label or annotation, or a line for each of them, as Kubernetes writes them."""
     kind, _, name = path.removeprefix("metadata.").partition("['")
     own = (template.get("metadata") or {}).get(kind) or {}
     if name:

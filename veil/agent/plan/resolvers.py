@@ -1,4 +1,5 @@
-"""Whom containers with a network of their own ask for names: their node, or on a shared bridge those that the machine asks.
+"""Writes the resolv.conf of containers with a network of their own: they ask their node, or on a shared bridge the machine's
+servers.
 
 The latter as far as they are reached from there. Source: Docker does the same for its default bridge.
 """
@@ -18,18 +19,18 @@ log = logging.getLogger(__name__)
 
 MACHINE = Path("/etc/resolv.conf")
 BEHIND_SYSTEMD = Path("/run/systemd/resolve/resolv.conf")
-"""Whom systemd-resolved asks, when the machine asks nobody but it."""
+"""This file lists the servers that systemd-resolved asks, for a machine that asks only systemd-resolved."""
 
 SYSTEMD = "127.0.0.53"
 _OPTION = re.compile(r"[a-z0-9-]{1,32}(:[a-z0-9]{0,16})?")
-"""Of resolv.conf(5)."""
+"""An option of resolv.conf(5) has this form."""
 
 PUBLIC = ("8.8.8.8", "8.8.4.4")
-"""For machines that only ask a program of their own, which no container reaches."""
+"""Containers ask these servers where the machine asks only a program of its own, which no container reaches."""
 
 
 SERVERS_MAX = 3
-"""Of more, programs ask none. Source: resolv.conf(5)."""
+"""Programs ask only so many servers. Source: resolv.conf(5)."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -40,10 +41,10 @@ class Wishes:
     searched: tuple[str, ...] = ()
     options: tuple[str, ...] = ()
     alone: bool = False
-    """Whether nothing else is to count (``dnsPolicy: None``)."""
+    """True if nothing else is to count (``dnsPolicy: None``)."""
 
     def applied(self, text: str) -> str:
-        """``text``, a resolv.conf, with them; of an option said twice, the template's."""
+        """Returns ``text``, a resolv.conf, with these wishes; where both set an option, the template's counts."""
         if self == NO_WISHES:
             return text
         lines = [] if self.alone else [line.split() for line in text.splitlines()]
@@ -63,7 +64,7 @@ NO_WISHES = Wishes()
 
 
 def wishes_of(template: Mapping[str, Any]) -> Wishes:
-    """Raises KeyError, ValueError for what admission would have refused."""
+    """Returns a template's ``dnsConfig``. Raises KeyError, ValueError for what admission would have refused."""
     given = template.get("dnsConfig") or {}
     options = [(str(one["name"]), one.get("value")) for one in given.get("options") or ()]
     wishes = Wishes(
@@ -78,7 +79,7 @@ def wishes_of(template: Mapping[str, Any]) -> Wishes:
 
 
 def resolv_conf(machine: Path = MACHINE, behind_systemd: Path = BEHIND_SYSTEMD) -> str:
-    """The file for a container. Blocks. Raises OSError."""
+    """Returns the resolv.conf for a container on the shared bridge. Blocks. Raises OSError."""
     text = machine.read_text(errors="replace") if machine.exists() else ""
     if _servers(text.splitlines()) == [SYSTEMD] and behind_systemd.exists():
         text = behind_systemd.read_text(errors="replace")
@@ -91,7 +92,10 @@ def resolv_conf(machine: Path = MACHINE, behind_systemd: Path = BEHIND_SYSTEMD) 
 
 
 def names_conf(gateway: IPv4Address, namespace: str, *, own: bool, machine: Path = MACHINE) -> str:
-    """The file for a container whose node answers it. Those of the operator's own namespaces know the company's short names."""
+    """Returns the resolv.conf for a container whose node answers it.
+
+    The operator's own namespaces also get the company's short names.
+    """
     searched = [f"{namespace}.{ZONE}"]
     if own and machine.exists():
         lines = [line.split() for line in machine.read_text(errors="replace").splitlines()]
@@ -104,7 +108,7 @@ def _servers(lines: Iterable[str]) -> list[str]:
 
 
 def _is_reached(server: str) -> bool:
-    """Not over a loopback, which is the container's own, nor over IPv6, which it has not."""
+    """True if a container reaches the server: not over a loopback, which is its own, nor over IPv6, which it lacks."""
     try:
         address = ip_address(server)
     except ValueError:

@@ -1,4 +1,4 @@
-"""What a program is told of what its container asked for (``resourceFieldRef``): rounded up, in the unit that it names.
+"""Tells a program what its container asked for (``resourceFieldRef``): rounded up, in the unit that it names.
 
 Where the container asked for nothing, it is what the machine has, as in Kubernetes.
 """
@@ -15,13 +15,13 @@ _ASKED = re.compile(r"\$\(((?:limits|requests)\.(cpu|memory|ephemeral-storage)/(
 
 
 def reference(given: Obj) -> str:
-    """What stands for it in a variable until the container is planned."""
+    """Returns what stands for a ``resourceFieldRef`` in a variable until the container is planned."""
     unit = str(given.get("divisor") or 1).replace("0", "1")  # Kubernetes writes 0 for none
     return f"$({given['resource']}/{unit}/{given.get('containerName', '')})"
 
 
 def asked(values: Iterable[str], own: str, figures: Mapping[str, ContainerResources]) -> dict[str, str]:
-    """The answers to all references in ``values``, by their names. ``own`` is the container that has them.
+    """Returns the answers to all references in ``values``, by their names. ``own`` is the container that has them.
 
     Raises InvalidInput for a unit that is none.
     """

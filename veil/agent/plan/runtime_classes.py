@@ -1,4 +1,4 @@
-"""Which runtime classes this node offers, and which of them an Instance gets."""
+"""Knows which runtime classes this node offers, and which of them an Instance gets."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -10,21 +10,21 @@ from veil.wire.offers import RUNTIME_LABEL
 
 @dataclass(frozen=True, slots=True)
 class RuntimeClasses:
-    """Those that a node offers, the weakest first: the first is for workloads that ask for none."""
+    """The classes that a node offers, the weakest first: the first is for workloads that ask for none."""
 
     offered: tuple[RuntimeClass, ...] = ()
 
     def find(self, asked: str) -> RuntimeClass | None:
-        """The one of that name, or for none (``""``); None where this node does not offer it."""
+        """Returns the class of that name, or the first one for ``""``; None where this node does not offer it."""
         return next((one for one in self.offered or (PLAIN,) if asked in ("", one.name)), None)
 
     @property
     def give_gpus(self) -> bool:
-        """Whether a workload that asks for no class could have one."""
+        """True if a workload that asks for no class could have a GPU."""
         return not (self.offered or (PLAIN,))[0].own_kernel
 
     def overhead_bytes(self, selector: Mapping[str, str]) -> int:
-        """Of memory for each container of a workload that selects nodes by ``selector``."""
+        """Returns the extra memory for each container of a workload that selects nodes by ``selector``."""
         asked = [one for one in self.offered if RUNTIME_LABEL + one.name in selector]
         return (asked or self.offered or (PLAIN,))[0].overhead_bytes
 

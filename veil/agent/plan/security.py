@@ -1,4 +1,4 @@
-"""Whom a container's programs run as, and what they may: ``securityContext``, as Kubernetes reads it. Pure."""
+"""Reads ``securityContext`` as Kubernetes does: as which user a container's programs run, and what they may do. Pure."""
 
 from collections.abc import Mapping
 from typing import Any, NamedTuple
@@ -7,7 +7,7 @@ from veil.runtime.isolation import CAPABILITIES
 
 
 class Security(NamedTuple):
-    """Fields of a :class:`~veil.runtime.ports.ContainerSpec`."""
+    """The fields of a :class:`~veil.runtime.ports.ContainerSpec` that ``securityContext`` sets."""
 
     user: str
     groups: tuple[int, ...]
@@ -16,7 +16,10 @@ class Security(NamedTuple):
 
 
 def security_of(template: Mapping[str, Any], container: Mapping[str, Any]) -> Security:
-    """What a container says goes before what its template says. Raises TypeError, ValueError, AttributeError."""
+    """Returns a container's user, groups and capabilities; its own settings go before its template's.
+
+    Raises TypeError, ValueError, AttributeError.
+    """
     whole, own = template.get("securityContext") or {}, container.get("securityContext") or {}
     said = {**whole, **own}
     user = "" if "runAsUser" not in said else str(int(said["runAsUser"]))

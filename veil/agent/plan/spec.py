@@ -1,4 +1,4 @@
-"""From a Workload's template to what the runtime is asked to create. Pure.
+"""Turns a Workload's template into what the runtime is asked to create. Pure.
 
 A template that was sealed could be validated by nobody but its author's node, so everything is checked here as it is read: a
 wrong one is one Instance's failure, never the agent's.
@@ -41,7 +41,7 @@ from veil.wire.needs import ContainerResources
 GRACE_DEFAULT_S = 30
 GRACE_MAX_S = 3600
 PIDS_MAX = 4096
-"""Processes in one container: enough for any server, not enough for a fork bomb to take the machine along."""
+"""How many processes one container may have: enough for any server, not enough for a fork bomb to take the machine along."""
 
 
 class RestartPolicy(StrEnum):
@@ -57,12 +57,12 @@ class Planned:
     name: str
     spec: ContainerSpec
     digest: str
-    """Of all that the container was made from: another one means that it has to be made anew."""
+    """The digest of all that the container is made from: with another one it has to be replaced."""
     disk_bytes: int = 0
     """What it may hold of the node's disk; 0 = no limit."""
     gpu_count: int = 0
     pull: PullPolicy | None = None
-    """What its author says of asking for the image; None for nothing."""
+    """The template's imagePullPolicy; None where it has none."""
     probes: Probes = Probes()
     post_start: HookAction | None = None
     pre_stop: HookAction | None = None
@@ -85,25 +85,25 @@ class InstancePlan:
     deadline_s: int = 0
     """How long it may take since its node began with it; 0 = as long as it likes."""
     inits: tuple[Planned, ...] = ()
-    """Run one after the other, each to its end unless it is a sidecar, before the others are made."""
+    """The init containers run one after the other, each to its end unless it is a sidecar, before the others are made."""
     volumes: tuple[Volume, ...] = ()
     hosts: HostsFile | None = None
     network: Network | None = None
-    """One for all containers; None for loopback alone or the machine's."""
+    """The network that all containers share; None for loopback alone or the machine's."""
     host_network: bool = False
-    """Whether it wants the machine's."""
+    """True if the Instance wants the machine's network."""
     host_pid: bool = False
-    """Whether it wants to see the machine's processes."""
+    """True if it wants to see the machine's processes."""
     host_ipc: bool = False
-    """Whether it wants to share memory with them."""
+    """True if it wants to share memory with the machine's processes."""
     own: bool = False
-    """Whether it is of a namespace of this node's operator."""
+    """True if it is of a namespace of this node's operator."""
     memory_bytes: int = 0
     """What all containers may use together; 0 = no limit."""
     disk_bytes: int = 0
     """What all containers and volumes may hold of the node's disk together; 0 = no limit."""
     logins: Logins = Logins()
-    """Its own, for the registries of its images."""
+    """The Instance's own logins for the registries of its images."""
     missing_class: str = ""
     """The runtime class that it asks for and that this node does not offer."""
 
@@ -113,12 +113,12 @@ class InstancePlan:
 
     @property
     def sidecars(self) -> tuple[Planned, ...]:
-        """In the order of their start."""
+        """The sidecars, in the order of their start."""
         return tuple(init for init in self.inits if init.sidecar)
 
     @property
     def lasting(self) -> tuple[Planned, ...]:
-        """Those that run together for as long as the Instance does."""
+        """The containers that run together for as long as the Instance does."""
         return (*self.sidecars, *self.containers)
 
 
@@ -162,7 +162,7 @@ class _Shared:
     surroundings: Surroundings
     grace_s: int
     runtime_class: RuntimeClass | None
-    """None if the node does not offer the class that the template asks for."""
+    """The class that the template asks for; None if the node does not offer it."""
     limits: Mapping[str, ContainerResources]
     """The limits of containers and sidecars, by name."""
     init_limits: ContainerResources

@@ -1,4 +1,4 @@
-"""What a container does once it has begun (``lifecycle.postStart``), once in each run. The semantics are the kubelet's.
+"""Runs a container's ``lifecycle.postStart``, once in each run. The semantics are the kubelet's.
 
 Which runs have done it is in the journal. One that a node was killed in the middle of does it again.
 """
@@ -17,14 +17,14 @@ from veil.types import ReplicaKey
 log = logging.getLogger(__name__)
 
 MOST_S = 3600.0
-"""Whoever takes longer has failed: a container does not count as started meanwhile."""
+"""A postStart that takes longer than this has failed; its container does not count as started meanwhile."""
 
 AGAIN_S = 1.0
-"""Between two attempts while the runtime does not answer."""
+"""How long to wait between two attempts while the runtime does not answer."""
 
 
 class AfterStart:
-    """Does it, and knows who has done it."""
+    """Runs postStart hooks, and knows which runs have done theirs."""
 
     def __init__(self, runtime: Runtime, caller: ProbeCaller, runs: RestartTable) -> None:
         self._runtime = runtime
@@ -32,11 +32,11 @@ class AfterStart:
         self._runs = runs
 
     def is_due(self, key: ReplicaKey, name: str, container: Container) -> bool:
-        """Whether this run of the container called ``name`` has not done it."""
+        """True if this run of the container called ``name`` has not done its postStart."""
         return self._runs.get(key.text, _row(name)).last_s != container.started_s
 
     async def run(self, key: ReplicaKey, name: str, container: Container, action: HookAction) -> bool | None:
-        """Whether it succeeded; None when the container has ended by itself, which is no failure of this."""
+        """Runs the hook. True if it succeeded; None when the container has ended by itself, which is no failure of the hook."""
         succeeded = await self._done(container.id, action)
         if not await self._runs_still(container):
             return None
@@ -71,5 +71,5 @@ class AfterStart:
 
 
 def _row(name: str) -> str:
-    """Among the rows of its containers. None of them has such a name."""
+    """Returns the name of the hook's row among those of the Instance's containers. None of them has such a name."""
     return f"{name}/{Hook.POST_START}"

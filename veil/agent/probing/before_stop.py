@@ -1,4 +1,4 @@
-"""What a container does before it is told to end (``lifecycle.preStop``), as a part of its grace period.
+"""Runs a container's ``lifecycle.preStop`` before it is told to end, as a part of its grace period.
 
 It is known from the plans of this agent: a container whose Instance was given up while no agent ran ends without it.
 """
@@ -14,11 +14,11 @@ from veil.errors import VeilError
 log = logging.getLogger(__name__)
 
 LEAST_S = 2.0
-"""What is left of the grace period at least, for the program to end: the kubelet's."""
+"""A program keeps at least this much of its grace period to end: the kubelet's figure."""
 
 
 class BeforeStop:
-    """Those of the containers that are here, by id."""
+    """Keeps and runs the preStop hooks of the containers that are here, by id."""
 
     def __init__(self, caller: ProbeCaller) -> None:
         self._caller = caller
@@ -38,7 +38,7 @@ class BeforeStop:
         return id in self._actions
 
     async def run(self, id: str, grace_s: float) -> float:
-        """Gives back what is left of ``grace_s``. Whatever comes of it, the container is stopped."""
+        """Runs the hook and returns what is left of ``grace_s``. Whatever comes of it, the container is stopped."""
         action = self._actions.get(id)
         if action is None or grace_s <= 0:
             return grace_s

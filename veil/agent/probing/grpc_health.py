@@ -1,4 +1,4 @@
-"""One question to a gRPC server: does it serve? Asked over a socket that is there already, in a container's own network.
+"""Asks a gRPC server once whether it serves. Asked over a socket that is there already, in a container's own network.
 
 grpcio makes its own connections, and what it reads is parsed in the node's process by C code. One question needs a handful of
 frames, and of the answer nothing but one message: headers are neither compressed nor read.
@@ -16,7 +16,7 @@ SERVING = b"\x08\x01"
 
 ANSWER_MAX_BYTES = 64 << 10
 FRAME_MAX_BYTES = 16 << 10
-"""As long as nobody asks for more, none is longer."""
+"""No frame is longer than this unless the client asks for more."""
 
 _PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
 _DATA, _HEADERS, _RST_STREAM, _SETTINGS, _PING, _GOAWAY = 0, 1, 3, 4, 6, 7
@@ -26,7 +26,7 @@ _STREAM = 1
 
 
 async def serves(made: socket.socket, port: int, service: str) -> bool:
-    """Whether the server at the other end of ``made``, which is connected, says that ``service`` (empty: all of it) does.
+    """True if the server at the other end of ``made``, which is connected, says that ``service`` (empty: all of it) does.
 
     Raises OSError, ValueError for one that speaks something else.
     """

@@ -1,4 +1,4 @@
-"""Asking once: a command in the container, or HTTP, gRPC or a mere connection to a port of it.
+"""Probes a container once: by a command in it, or by HTTP, gRPC or a mere connection to a port of it.
 
 All but commands go through a socket that the runtime makes in the container's own network, so a container without a network is
 probed like any other and nothing else of the node can be reached. They go to the Instance's own address, where it has one, and to
@@ -40,7 +40,7 @@ class ProbeCalls:
         self._address_of = address_of
 
     async def ask(self, id: str, action: Action, timeout_s: float) -> bool:
-        """Whether it succeeded in time. Raises VeilError when the runtime could not have it asked."""
+        """True if the probe succeeded in time. Raises VeilError when the runtime could not have it asked."""
         if isinstance(action, ExecAction):
             return await self._exec(id, action, timeout_s)
         for address in dict.fromkeys((self._address_of(id), LOOPBACK)):

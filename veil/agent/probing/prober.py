@@ -1,4 +1,4 @@
-"""Asks the containers of this node, and remembers what followed for each run.
+"""Probes the containers of this node, and remembers the result for each run.
 
 One task for each run of a container that has probes, or something to do at its start: it ends with the run. A run is known by
 when it began, so a container that is started again begins with a new health, and a new agent, which knows nothing, asks anew.
@@ -26,10 +26,10 @@ BEGINNING = ContainerHealth(begun=False, started=False, ready=False)
 
 EARLY_FIRST_S = 0.2
 """Until a container has been up once it is also asked between two periods, after pauses that double from this one. Programs take
-a moment to open their ports: whoever waits for them would wait for a period more, and a StatefulSet for one with each replica."""
+a moment to open their ports: their clients would else wait for a period more, and a StatefulSet for one with each replica."""
 
 PROBES_AT_ONCE = 32
-"""More wait: after a restart of the agent all are due at once, and slow answers would look like failures."""
+"""How many probes run at a time: after a restart of the agent all are due at once, and slow answers would look like failures."""
 
 
 @dataclass(slots=True)
@@ -53,7 +53,10 @@ class ContainerProber:
         self._slots = asyncio.Semaphore(PROBES_AT_ONCE)
 
     def watch(self, key: ReplicaKey, planned: Iterable[Planned], actual: Iterable[Container]) -> dict[str, ContainerHealth]:
-        """Ask those that run, stop asking others. Gives back the health of each container's present or last run, by name."""
+        """Probes the containers that run, and stops probing the others.
+
+        Returns the health of each container's present or last run, by name.
+        """
         there = {container.id: container for container in actual}
         runs = self._runs.setdefault(key, {})
         found: dict[str, ContainerHealth] = {}
@@ -77,7 +80,7 @@ class ContainerProber:
         return found
 
     def forget(self, key: ReplicaKey) -> None:
-        """Stop asking its containers."""
+        """Stops probing an Instance's containers."""
         for run in self._runs.pop(key, {}).values():
             self._end(run)
 
@@ -108,7 +111,7 @@ class ContainerProber:
                     group.create_task(self._repeat(run, check, probes[check]))
 
     async def _begin(self, run: _Run) -> bool:
-        """Whether it goes on."""
+        """Runs the postStart hook. True if the run goes on."""
         assert run.planned.post_start is not None
         succeeded = await self._after_start.run(run.key, run.planned.name, run.container, run.planned.post_start)
         if succeeded is not None:

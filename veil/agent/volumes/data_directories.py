@@ -1,6 +1,6 @@
-"""Data of replicas that outlives them: a directory for each claim and number, below one for each workload.
+"""Keeps the data that outlives replicas: a directory for each claim and number, below one for each workload.
 
-It goes a while after its workload has: whoever deleted that by mistake can still ask the node's operator.
+It goes a while after its workload has: a user who deleted that by mistake can still ask the node's operator.
 """
 
 import logging
@@ -13,21 +13,28 @@ from veil.types import Clock
 log = logging.getLogger(__name__)
 
 KEPT_S = 7 * 86400.0
-"""After the workload was seen to be gone."""
+"""How long data is kept after its workload was seen to be gone."""
 
 MARK = ".left"
-"""A file in the workload's directory: since when it is gone."""
+"""This file in the workload's directory says since when the workload is gone."""
 
 
-class Claims:
-    """``root`` is :data:`veil.agent.volumes.directories.CLAIMS` of the node. :meth:`sync` blocks."""
+class DataDirectories:
+    """Removes the data of workloads that are gone.
+
+    ``root`` is :data:`veil.agent.volumes.directories.CLAIMS` of the node. :meth:`sync` blocks.
+    """
 
     def __init__(self, root: Path, clock: Clock) -> None:
         self._root = root
         self._clock = clock
 
     def sync(self, present: Collection[str]) -> None:
-        """``present``: the directories' names of all workloads that the chain has, as this node has read it. Raises OSError."""
+        """Marks, and later removes, all directories but the ``present`` ones: those of the workloads that this node has read on
+        the chain.
+
+        Raises OSError.
+        """
         for home in self._root.iterdir() if self._root.is_dir() else ():
             mark, now_s = home / MARK, self._clock.now_s()
             if home.name in present:

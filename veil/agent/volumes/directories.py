@@ -1,4 +1,4 @@
-"""Volumes of Instances: what containers find under their mount paths, made before they start and removed with their Instance.
+"""Makes the volumes that containers find under their mount paths before they start, and removes them with their Instance.
 
 Below the node's directory each Instance has ``disk`` (emptyDir) and ``memory``, one tmpfs of its own for what must not reach a
 disk: configuration, secrets, emptyDir in memory. The tmpfs is as large as the Instance's memory figure, so one Instance cannot
@@ -29,21 +29,21 @@ from veil.wire.codec import sha256
 from veil.wire.objects import object_id
 
 MEMORY_DEFAULT_BYTES = 64 << 20
-"""The tmpfs of an Instance whose containers have no memory figure."""
+"""How large the tmpfs is for an Instance whose containers have no memory figure."""
 
 
 CLAIMS = "claims"
-"""The directory beside the one of volumes."""
+"""This directory, beside the one of volumes, holds the data that outlives Instances."""
 
 PARTS = "parts"
-"""Of an Instance's directory: where parts of volumes are mounted."""
+"""Parts of volumes are mounted in this directory of an Instance."""
 
 FILE_MODE = 0o444
-"""Of the files of a config or secret, unless their template says otherwise."""
+"""The files of a config or secret have this mode, unless their template says otherwise."""
 
 
 NOWHERE = Path("/dev/null/nowhere")
-"""Of what this node does not have for an Instance."""
+"""This path is the source of a volume that this node does not have for an Instance."""
 
 _TYPES: Mapping[str, Callable[[Path], bool]] = {
     "Directory": Path.is_dir,
@@ -55,7 +55,7 @@ _TYPES: Mapping[str, Callable[[Path], bool]] = {
 
 
 class VolumeKind(StrEnum):
-    """The values are the template's fields."""
+    """Where a volume's files come from; the values are the template's fields."""
 
     CLAIM = "claim"
     EMPTY_DIR = "emptyDir"
@@ -73,24 +73,24 @@ class Volume:
     kind: VolumeKind
     source: Path
     files: Mapping[str, bytes]
-    """Of a config or secret: contents by name, which may have folders."""
+    """A config or secret has these contents, by file name; a name may have folders."""
     in_memory: bool
     limit_bytes: int = 0
-    """Of an emptyDir and a claim: what it may hold; 0 = no limit of its own."""
+    """How much an emptyDir or a claim may hold; 0 = no limit of its own."""
     file_mode: int = FILE_MODE
     file_modes: Mapping[str, int] = field(default_factory=dict)
-    """Of files that have another one, by name."""
+    """The modes of the files that do not have ``file_mode``, by name."""
     read_only: bool = False
     export: str = ""
-    """Of an nfs: what it is, as SERVER:/DIRECTORY."""
+    """What an nfs volume mounts, as SERVER:/DIRECTORY."""
     must_be: str = ""
-    """Of a hostPath: its ``type``."""
+    """The ``type`` that a hostPath must have."""
     image_files: bool = False
-    """Of a claim: whether it begins with what the first image has where it is mounted."""
+    """True if a claim begins with what the first image has where it is mounted."""
     places: Mapping[str, bool] = field(default_factory=dict)
     """Where containers have other volumes inside of it, as far as it is read-only."""
     parts: Mapping[str, Path] = field(default_factory=dict)
-    """By their paths in it: where those are mounted that containers have instead of the whole."""
+    """Where the parts are mounted that containers have instead of the whole volume, by their paths in it."""
 
 
 def volumes_of(
@@ -102,8 +102,9 @@ def volumes_of(
     namespace: str = "",
     nfs: Callable[[str], Path | None] = lambda export: None,
 ) -> dict[str, Volume]:
-    """The template's volumes by name; ``home`` is the Instance's directory, ``claims`` the one of its workload's data. ``nfs``
-    says where the node has what an NFS server gives, as far as the Instance may have it.
+    """Returns the template's volumes by name; ``home`` is the Instance's directory, ``claims`` the one of its workload's data.
+
+    ``nfs`` says where the node has what an NFS server gives, as far as the Instance may have it.
 
     PersistentVolumeClaims that it names are those of ``namespace``, whatever it says.
 
@@ -160,21 +161,21 @@ def _named_claim(claims: Path, what: Mapping[str, Any], namespace: str) -> Path:
 
 @dataclass(frozen=True, slots=True)
 class HostsFile:
-    """For an Instance without a network: it finds itself and localhost, whatever its image has."""
+    """The /etc/hosts of an Instance without a network: it finds itself and localhost, whatever its image has."""
 
     home: Path
     hostname: str
     aliases: str = ""
-    """Further lines."""
+    """The lines that the template's ``hostAliases`` add."""
 
     @property
     def mount(self) -> Mount:
-        """Where programs look for it."""
+        """The mount that puts the file where programs look for it."""
         return Mount(source=self.home / "hosts", destination="/etc/hosts", read_only=True)
 
 
 def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tuple[Mount, ...]:
-    """Where a container has them, the outer before the inner. Raises KeyError, TypeError, ValueError."""
+    """Returns the mounts of a container's volumes, the outer before the inner. Raises KeyError, TypeError, ValueError."""
     mounts = []
     for given in container.get("volumeMounts") or ():
         volume, path = volumes[str(given["name"])], str(given["mountPath"])
@@ -193,12 +194,12 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
 
 
 def claims_name(object_id: ObjectId, uid: str) -> str:
-    """Of the directory with a workload's data."""
+    """Returns the name of the directory with a workload's data."""
     return f"{object_id.hex()}.{uid}"
 
 
 class Volumes:
-    """The volumes below one directory. Every method blocks, and but for one none is for the event loop."""
+    """Keeps the volumes below one directory. Every method blocks, and but for one none is for the event loop."""
 
     def __init__(
         self,
@@ -219,15 +220,15 @@ class Volumes:
         self._lock = Lock()
 
     def home(self, instance: str) -> Path:
-        """Where an Instance's volumes are."""
+        """Returns where an Instance's volumes are."""
         return self._root / instance
 
     def claims(self, object_id: ObjectId, uid: str) -> Path:
-        """Where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
+        """Returns where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
         return self._root.with_name(CLAIMS) / claims_name(object_id, uid)
 
     def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
-        """Make what is not there. Raises Forbidden, NotFound for paths of the machine; OSError."""
+        """Makes what is missing of an Instance's volumes. Raises Forbidden, NotFound for paths of the machine; OSError."""
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
         volumes = tuple(volumes)
         for volume in [volume for volume in volumes if volume.kind is VolumeKind.NFS]:
@@ -236,7 +237,7 @@ class Volumes:
             self._prepare(instance, volumes, memory_bytes)
 
     def write_hosts(self, file: HostsFile) -> None:
-        """A few bytes, so the event loop may. Raises OSError."""
+        """Writes a hosts file; it has a few bytes, so the event loop may call this. Raises OSError."""
         self._root.mkdir(parents=True, exist_ok=True, mode=0o700)
         file.home.mkdir(exist_ok=True)
         lines = (LOOPBACK_HOSTS, host_line("127.0.0.1", file.hostname), file.aliases)
@@ -265,7 +266,7 @@ class Volumes:
             mount_part(volume.source, path, point, self._bind)
 
     def remove(self, instance: str) -> None:
-        """Forget everything. Nothing there = done."""
+        """Removes an Instance's volumes. Nothing there = done."""
         home = self.home(instance)
         with self._lock:
             if home.exists():
@@ -274,11 +275,11 @@ class Volumes:
                 remove_tree(home)
 
     def instances(self) -> set[str]:
-        """Those that have something here."""
+        """Returns the Instances that have a directory here."""
         return {path.name for path in self._root.iterdir()} if self._root.is_dir() else set()
 
     def are_allowed(self, volumes: Iterable[Volume]) -> bool:
-        """Whether they want no path of the machine but those that its operator listed."""
+        """True if the volumes want no path of the machine but those that its operator listed."""
         return all(
             volume.source != NOWHERE and (volume.kind is not VolumeKind.HOST_PATH or volume.source in self._host_paths)
             for volume in volumes
@@ -312,7 +313,7 @@ class Volumes:
 
 
 def _write(path: Path, content: bytes, mode: int) -> None:
-    """Whole or not at all; left alone when it is so already, because containers may be reading it."""
+    """Writes a file whole or not at all, and leaves one alone that has this content, because containers may be reading it."""
     if path.exists() and path.read_bytes() == content:
         return
     new = path.with_name(f".{path.name}.new")

@@ -1,4 +1,4 @@
-"""Lines of the hosts files that containers find: the one place where they are written.
+"""Writes the lines of the hosts files that containers find; no other module does.
 
 Addresses and names come from templates and from the registry. What is none ends no line, and begins none.
 """
@@ -8,11 +8,11 @@ from ipaddress import ip_address
 from veil.wire.names import is_host_name
 
 LOOPBACK_HOSTS = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopback\n"
-"""The begin of every container's /etc/hosts."""
+"""Every container's /etc/hosts begins with these lines."""
 
 
 def host_line(address: str, *names: str) -> str:
-    """Raises ValueError for what is no address, or no host's name."""
+    """Returns one line of a hosts file. Raises ValueError for what is no address, or no host's name."""
     if not names or not all(map(is_host_name, names)):
         raise ValueError("a host's name")
     return f"{ip_address(address)}\t{' '.join(names)}\n"

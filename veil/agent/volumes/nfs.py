@@ -1,8 +1,8 @@
-"""Directories of NFS servers, as this node's operator has mounted them, for the operator's own namespaces.
+"""Gives the operator's own namespaces the directories of NFS servers that the operator has mounted on this node.
 
 Veil mounts none itself. A mount is the machine's, reaches private addresses, and is to outlive an agent; the machine's own tools
-keep it and put it back. What is left is to hand it to a container only while it is there and its server answers: whoever touches
-the directory of a silent one waits with it.
+keep it and put it back. What is left is to hand it to a container only while it is there and its server answers: a process that
+touches the directory of a silent one waits with it.
 """
 
 import contextlib
@@ -19,7 +19,10 @@ ANSWER_S = 5.0
 
 
 def answers(point: Path) -> bool:
-    """Whether its file system says how full it is, which is never answered from memory. Asked by a process that can be killed."""
+    """True if the file system at ``point`` says how full it is, which it never does from memory.
+
+    A process that can be killed asks.
+    """
     command, quiet = ("stat", "--file-system", str(point)), subprocess.DEVNULL
     asking = subprocess.Popen(command, env=environment(), stdin=quiet, stdout=quiet, stderr=quiet)
     with contextlib.suppress(subprocess.TimeoutExpired):
@@ -31,7 +34,7 @@ def answers(point: Path) -> bool:
 
 
 class NfsMounts:
-    """``given``: where each ``SERVER:/DIRECTORY`` is."""
+    """Knows the operator's NFS mounts. ``given`` says where each ``SERVER:/DIRECTORY`` is."""
 
     def __init__(
         self,
@@ -45,11 +48,11 @@ class NfsMounts:
         self._answers = answers
 
     def find(self, export: str) -> Path | None:
-        """Where it is on this machine; None for nowhere."""
+        """Returns where an export is mounted on this machine; None for nowhere."""
         return self._given.get(export)
 
     def check(self, point: Path) -> None:
-        """Blocks for ANSWER_S at most, or little more. Raises NotFound for what no container may have now."""
+        """Raises NotFound for a mount that no container may have now. Blocks for ANSWER_S at most, or little more."""
         if point not in [path for path, _ in self._mounted()]:
             raise NotFound(f"nothing is mounted at {point} on this node", hint="mount it there, as VEIL_NFS_MOUNTS says")
         if not self._answers(point):

@@ -1,4 +1,4 @@
-"""A part of a volume that containers can write, as a mount of its own.
+"""Mounts a part of a volume that containers can write as a mount of its own.
 
 A container could make a link of that part and have its next mount lead anywhere on the machine. So the node opens the part
 without following links, and mounts what it has opened.
@@ -13,13 +13,13 @@ from pathlib import Path, PurePosixPath
 from veil.errors import Forbidden
 
 EVERYBODYS = 0o777
-"""As whole volumes are: nobody knows yet as whom containers will write."""
+"""A new part is open to all users, as whole volumes are: the node does not know yet as which one containers will write."""
 
 _OPEN = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 def parts_of(sub_path: str) -> tuple[str, ...]:
-    """Raises ValueError for one that leads out of its volume."""
+    """Returns the steps of a sub-path. Raises ValueError for one that leads out of its volume."""
     parts = PurePosixPath(sub_path).parts
     if not parts or ".." in parts or parts[0] == "/":
         raise ValueError("a sub-path")
@@ -27,7 +27,10 @@ def parts_of(sub_path: str) -> tuple[str, ...]:
 
 
 def mount_part(volume: Path, sub_path: str, point: Path, bind: Callable[[Path, Path], None]) -> None:
-    """The part at ``point``, unless it is there already. A directory that is missing is made. Raises Forbidden, OSError."""
+    """Mounts a part of a volume at ``point``, unless it is there already.
+
+    A directory that is missing is made. Raises Forbidden, OSError.
+    """
     with _opened(volume, parts_of(sub_path)) as part:
         found = os.fstat(part)
         if point.exists() and os.path.samestat(point.stat(), found):
@@ -61,7 +64,10 @@ def _opened(volume: Path, parts: tuple[str, ...]) -> Iterator[int]:
 
 
 def forget_parts(home: Path) -> None:
-    """The mount points, once nothing is mounted there. What still is one stays, with all that is in it. Raises OSError."""
+    """Removes the mount points, once nothing is mounted there.
+
+    What still is one stays, with all that is in it. Raises OSError.
+    """
     for point in home.iterdir() if home.is_dir() else ():
         if point.is_dir() and not point.is_symlink():
             point.rmdir()

@@ -16,7 +16,7 @@ from veil.node.conditions.health import ConditionVerdict
 from veil.node.controllers import ControllersChild
 from veil.node.peers.reachability import Reachability
 from veil.runtime.ports import Runtime
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.store.projection import Projection
 from veil.types import Address, PeerId
 
@@ -95,7 +95,7 @@ def isolated(warnings: InstanceWarnings) -> str | ConditionVerdict:
     return ConditionVerdict(False, "OldLinks", ", ".join(shared)) if shared else ""
 
 
-def serves(services: Running | None, reachability: Reachability) -> str | ConditionVerdict:
+def serves(services: CarrierSupervisor | None, reachability: Reachability) -> str | ConditionVerdict:
     """Checks that the services' process listens, and reaches those of other nodes."""
     if services is None:
         return ConditionVerdict(True, "NoNetworks", "its runtime's containers have no network of this node's")
@@ -104,11 +104,11 @@ def serves(services: Running | None, reachability: Reachability) -> str | Condit
     return ConditionVerdict(False, "NodesClosed", f"no connection to {', '.join(reachability.closed)}")
 
 
-def sites_served(services: Running | None) -> ConditionVerdict:
+def sites_served(services: CarrierSupervisor | None) -> ConditionVerdict:
     """Checks that the proxy serves the sites that lead to this node."""
     if services is None or not services.sites:
         return ConditionVerdict(True, "NoSites", "no Ingress leads here")
-    told = services.told
+    told = services.proxy_status
     return ConditionVerdict(not told.reason, told.reason or "Listening", told.message)
 
 

@@ -7,7 +7,7 @@ from functools import partial
 
 from eth_utils.address import to_checksum_address
 
-from veil.agent.agent import Agent
+from veil.agent.agent import Agent, AgentSetup
 from veil.agent.volumes.directories import Volumes
 from veil.node.allowed_images import AllowedImages
 from veil.node.draining import Draining
@@ -20,7 +20,7 @@ from veil.node.runtimes import make_networks, make_services
 from veil.placement.rules.policies import Traits
 from veil.placement.service import PlacementService
 from veil.placement.settings import PRESETS
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.store.pads import PadFiles
 from veil.store.transcripts import Transcripts
 
@@ -32,7 +32,7 @@ class Execution:
     transcripts: Transcripts
     placement: PlacementService
     allowed_images: AllowedImages
-    services: Running | None
+    services: CarrierSupervisor | None
     """None where Instances have no network of this node's."""
     agent: Agent
     draining: Draining
@@ -53,14 +53,16 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, suppl
         base.clock,
         directory / "logs",
         placement.status_changed,
-        node=settings.name,
+        setup=AgentSetup(
+            node=settings.name,
+            volumes=Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=supply.nfs),
+            networks=make_networks(settings, services),
+            image_policy=allowed_images,
+            gpus=supply.gpus,
+            consent=supply.consent,
+            classes=base.classes,
+        ),
         on_gone=placement.release,
-        volumes=Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=supply.nfs),
-        networks=make_networks(settings, services),
-        image_policy=allowed_images,
-        gpus=supply.gpus,
-        consent=supply.consent,
-        classes=base.classes,
     )
     for handler in logging.getLogger().handlers:
         handler.addFilter(agent.figures)

@@ -40,9 +40,9 @@ def make_health(
     base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution, upkeep: Upkeep, traffic: Traffic
 ) -> Health:
     """Makes the parts. The checks read the other parts, and change none."""
-    chain, peer, epochs, standing = base.chain, base.identity.peer_id, keys.epochs, work.agent.standing
+    chain, peer, epochs, warnings = base.chain, base.identity.peer_id, keys.epochs, work.agent.warnings
     funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
-    images = ImagesGiven(standing, registries_of(base.settings), base.clock)
+    images = ImagesGiven(warnings, registries_of(base.settings), base.clock)
     table = [
         Condition("Registered", "Active", "NotActive", lambda: checks.registered(state.projection, peer, chain.operator)),
         Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.problem),
@@ -63,12 +63,12 @@ def make_health(
         Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(supply.pressures, Pressure.PIDS)),
         Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.on_duty(supply.capacity)),
         Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(supply.gpus)),
-        Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(standing.forbidden())),
+        Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(warnings.forbidden())),
         Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
-        Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.isolated(standing)),
+        Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.isolated(warnings)),
         Condition("ServicesReady", "Listening", "NotListening", lambda: checks.serves(work.services, traffic.reachability)),
         Condition("SitesReady", "Listening", "NotListening", lambda: checks.sites_served(work.services)),
-        Condition("RestartsPossible", "Possible", "NotRestartable", lambda: ", ".join(standing.without_place())),
+        Condition("RestartsPossible", "Possible", "NotRestartable", lambda: ", ".join(warnings.without_place())),
         Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.controlled(upkeep.controllers)),
         Condition("Working", "NoErrors", "UnexpectedError", lambda: base.faults.problem),
     ]

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from functools import partial
 
-from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.disk_scans import DiskScans
 from veil.agent.machine.use import Measuring
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
@@ -70,7 +70,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             mesh=mesh,
             access=access,
             measuring=Measuring(base.runtime, base.clock, base.settings.name),
-            disk=DiskLooks(agent.disk_bytes, base.clock),
+            disk=DiskScans(agent.disk_bytes, base.clock),
         ),
         words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=agent.words, reports=state.reports),
         rounds=MeshRounds(

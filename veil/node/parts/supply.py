@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass
 
-from veil.agent.machine.capacity import MeasuredCapacity, disk_in_use_bytes, measure_machine
+from veil.agent.machine.capacity import CapacityLimits, MeasuredCapacity, disk_in_use_bytes, measure_machine
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.gpus import Gpus
 from veil.agent.machine.pressure import Pressures
@@ -33,12 +33,10 @@ def make_supply(base: Foundation, state: ClusterState, circles: Circles) -> Supp
     capacity = MeasuredCapacity(
         base.clock,
         directory,
-        share=settings.capacity_share,
-        most=most_given(settings),
+        limits=CapacityLimits(share=settings.capacity_share, most=most_given(settings), instances_max=settings.instances),
         measure=lambda path: measure_machine(path, gpu_count=gpus.usable_count if base.classes.give_gpus else 0),
         closed=lambda: bool(pressures.active),
         disk_taken=lambda: disk_in_use_bytes(directory) - circles.disk_within_requests_bytes(),
-        instances_max=settings.instances,
     )
     consent = Consent(
         network=settings.host_network == "yes",

@@ -5,7 +5,7 @@ from functools import partial
 from pathlib import Path
 
 from veil.agent.plan.builds import Builds
-from veil.agent.volumes.data_directories import Claims
+from veil.agent.volumes.data_directories import DataDirectories
 from veil.agent.volumes.directories import CLAIMS
 from veil.channel.channel import Channel
 from veil.channel.contract import ChannelContract
@@ -44,7 +44,7 @@ class Upkeep:
     resealing: Resealing
     endings: Endings
     claim_places: ClaimPlaces
-    claims_on_disk: Claims
+    claims_on_disk: DataDirectories
     replica_counts: ReplicaCounts
     membership: Membership
 
@@ -80,7 +80,7 @@ def make_upkeep(
         ),
         endings=Endings(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete),
         claim_places=ClaimPlaces(store, acts=acts, apply=writer.apply),
-        claims_on_disk=Claims(directory / CLAIMS, base.clock),
+        claims_on_disk=DataDirectories(directory / CLAIMS, base.clock),
         replica_counts=ReplicaCounts(store, state.view, acts=acts, apply=writer.apply),
         membership=_membership(base, state, keys, supply, work),
     )

@@ -14,7 +14,7 @@ from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.meeting import TOKEN_S, make_token
 from veil.services.state import Meeting, ServiceAddress
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.types import PeerId
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.peers.meetings import MeetingPlace, MeetingPlaces, ServiceMeetingAsked, ServiceWanted
@@ -44,7 +44,7 @@ class Calling:
         member: LocalMember,
         *,
         reachability: Reachability,
-        running: Running | None,
+        running: CarrierSupervisor | None,
     ) -> None:
         self._identity = member.identity
         self._cluster = member.cluster

@@ -29,7 +29,7 @@ from veil.node.membership import members_of
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.state import Replica, Service, ServiceBackend, Space
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
 from veil.store.objects import ObjectStore
 from veil.types import Obj, ObjectId, PeerId, rfc3339
@@ -108,7 +108,7 @@ class ServiceDirectory:
         access: Access,
         store: ObjectStore,
         reports: InstanceReports,
-        running: Running | None,
+        running: CarrierSupervisor | None,
         reachability: Reachability,
     ) -> None:
         self._identity = member.identity
@@ -166,7 +166,7 @@ class ServiceDirectory:
             services=services,
             doors=addresses,
         )
-        self._show(entered, self._running.entrances)
+        self._show(entered, self._running.host_ports)
         if (policies := {one.name: one.policies for one in self._running.spaces if one.policies}) != self._narrowed:
             self._running.narrow()
             self._narrowed = policies

@@ -8,7 +8,7 @@ import logging
 from collections.abc import Collection, Iterable, Sequence
 
 from veil.access.access import Access
-from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.disk_scans import DiskScans
 from veil.agent.machine.use import Measuring, Used
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
@@ -38,7 +38,7 @@ DEADLINE_S = 5.0
 class MeshUse:
     """Implements the API's UseSource, and answers other nodes."""
 
-    def __init__(self, *, identity: Identity, mesh: Mesh, access: Access, measuring: Measuring, disk: DiskLooks) -> None:
+    def __init__(self, *, identity: Identity, mesh: Mesh, access: Access, measuring: Measuring, disk: DiskScans) -> None:
         self._identity = identity
         self._mesh = mesh
         self._access = access

@@ -11,7 +11,7 @@ from veil.manifest.withheld import withheld_from
 from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.planning import Problem, key_of, planned
 from veil.services.proxy import ProxyStatus, mark
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, PeerId, rfc3339
 
@@ -50,7 +50,7 @@ class SiteDirectory:
         host: SiteHost,
         *,
         store: ObjectStore,
-        running: Running | None,
+        running: CarrierSupervisor | None,
         entrances: Callable[[str], Sequence[PeerId]],
         certificates: SiteCertificates,
         clock: Clock,
@@ -87,7 +87,7 @@ class SiteDirectory:
             now_s=self._clock.now_s(),
         )
         await asyncio.to_thread(self._running.open, plan.sites, plan.certificates, self._host.ports)
-        told = self._running.told
+        told = self._running.proxy_status
         is_served = told.serves == mark(plan.sites, plan.certificates)
         for ingress in mine:
             found = [*plan.problems[key_of(ingress)], *_of_machine(told)]

@@ -1,4 +1,4 @@
-"""The containerd driver, on containerd's native gRPC services."""
+"""Drives containers through containerd's native gRPC services."""
 
 from veil.runtime.containerd.driver import ContainerdRuntime
 

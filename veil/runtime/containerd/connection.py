@@ -1,4 +1,4 @@
-"""One gRPC channel to one containerd, bound to one of its namespaces.
+"""Keeps one gRPC channel to one containerd, bound to one of its namespaces.
 
 Every call has a deadline and carries the namespace. gRPC's status codes are turned into the house's errors here and nowhere
 else: away or silent = RuntimeUnavailable, NOT_FOUND = NotFound, ALREADY_EXISTS = AlreadyExists, the rest = ContainerFailed with
@@ -64,7 +64,7 @@ class ContainerdConnection:
     async def call(
         self, service: str, name: str, /, *, deadline_s: float = CALL_DEADLINE_S, lease: str = "", **fields: Any
     ) -> Any:
-        """A unary call. ``fields`` are the request's fields. Raises as the module says."""
+        """Makes a unary call. ``fields`` are the request's fields. Raises as the module says."""
         request = method(service, name).request(**fields)
         try:
             return await self._method(service, name)(request, metadata=self._metadata(lease), timeout=deadline_s)
@@ -72,7 +72,7 @@ class ContainerdConnection:
             raise translate(error, f"{service}.{name}", self.socket) from error
 
     async def download(self, service: str, name: str, /, *, deadline_s: float, **fields: Any) -> AsyncIterator[Any]:
-        """A call answered by a stream."""
+        """Makes a call and yields the stream that answers it."""
         request = method(service, name).request(**fields)
         try:
             async for response in self._method(service, name)(request, metadata=self._metadata(), timeout=deadline_s):
@@ -81,13 +81,13 @@ class ContainerdConnection:
             raise translate(error, f"{service}.{name}", self.socket) from error
 
     def open(self, service: str, name: str, request: Any = None, *, deadline_s: float | None, lease: str = "") -> Any:
-        """The raw gRPC call of a streaming method. Its errors are the caller's to ``translate``."""
+        """Returns the raw gRPC call of a streaming method. Its errors are the caller's to ``translate``."""
         arguments = () if request is None else (request,)
         return self._method(service, name)(*arguments, metadata=self._metadata(lease), timeout=deadline_s)
 
     @asynccontextmanager
     async def lease(self) -> AsyncIterator[str]:
-        """What is made under the lease's id is safe from containerd's garbage collection until the block ends."""
+        """Yields a lease's id: what is made under it is safe from containerd's garbage collection until the block ends."""
         created = await self.call("leases", "Create", **_lease_fields())
         try:
             yield created.lease.id
@@ -115,7 +115,7 @@ def unreachable(socket: Path, why: str = "") -> RuntimeUnavailable:
 
 
 def translate(error: grpc.aio.AioRpcError, what: str, socket: Path) -> VeilError:
-    """The house's error for a gRPC one."""
+    """Returns the house's error for a gRPC one."""
     code, details = error.code(), error.details() or ""
     text = f"containerd {what}: {details}"
     if code in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.CANCELLED):

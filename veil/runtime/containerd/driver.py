@@ -1,11 +1,11 @@
-"""Containers in containerd: what each operation of the port means in its services.
+"""Carries each operation of the runtime's port out through containerd's services.
 
 A container is three things there: a record (labels, specification), a snapshot (its writable root) and a task (its processes).
 The record is made first and removed last, so that nothing exists that ``list`` does not show, and every operation can be
 repeated after a death in the middle.
 
 Creating a container also makes its task, because that is three quarters of a start: runc has then done all but let the first
-process go. Only the driver that made a task starts it; one that somebody else left is made anew.
+process go. Only the driver that made a task starts it; one that an earlier driver left is made anew.
 """
 
 import asyncio
@@ -133,7 +133,8 @@ class ContainerdRuntime:
         self._shared_limits = confinement.shared_limits
         self._locks, self._filling = Locks(), asyncio.Lock()
         self._ready: dict[str, tuple[Any, list[int]]] = {}
-        """Those whose task was made here and only has to be let go: the record, and the log files that the task has open."""
+        """These containers' tasks were made here and only have to be let go; each has its record, and the log files that the task
+        has open."""
 
     async def start_driver(self) -> None:
         self._connection = ContainerdConnection(self._socket, self._namespace)
@@ -343,7 +344,7 @@ class ContainerdRuntime:
         return view(record, None)
 
     async def _fill_volumes(self, spec: ContainerSpec, image: UnpackedImage) -> None:
-        """Those that begin with the image's files, by the first container that has them. Raises ContainerFailed."""
+        """Fills the volumes that begin with the image's files, for the first container that has them. Raises ContainerFailed."""
         wanted, key = [mount for mount in spec.mounts if mount.image_files], f"files {spec.id}"
         if not wanted:
             return
@@ -405,7 +406,7 @@ class ContainerdRuntime:
         return self._classes.get(record.labels.get(CLASS, ""), PLAIN)
 
     async def _user(self, spec: ContainerSpec, image: UnpackedImage) -> User:
-        """Its own or the image's. Raises ContainerFailed."""
+        """Returns the user that the specification names, else the image's. Raises ContainerFailed."""
         found = await self._resolved(spec.user or str(image.config.get("User") or ""), spec, image)
         if spec.not_root and found.uid == 0:
             raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or take an image with a USER")

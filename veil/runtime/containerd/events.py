@@ -1,4 +1,4 @@
-"""containerd's events as the runtime's, across containerd's own deaths.
+"""Turns containerd's events into the runtime's, also across containerd's restarts.
 
 Nothing may fall between a subscription and the list that follows it. gRPC does not say when a subscription is in force, so a
 marker event is published until it comes back on the stream: only then is RESYNC given out. A broken stream is opened anew,
@@ -29,7 +29,10 @@ _KINDS = {"/tasks/start": EventKind.STARTED, "/tasks/exit": EventKind.EXITED, "/
 
 
 async def events(connection: ContainerdConnection) -> AsyncIterator[RuntimeEvent]:
-    """Events of the connection's namespace; RESYNC whenever a subscription has come into force. Never ends by itself."""
+    """Yields the events of the connection's namespace, and RESYNC whenever a subscription has come into force.
+
+    Never ends by itself.
+    """
     backoff_s = BACKOFF_MIN_S
     while True:
         try:

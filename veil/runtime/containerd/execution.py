@@ -1,4 +1,4 @@
-"""Running a command inside a container, with its output through a fifo: bounded in memory, nothing on disk.
+"""Runs a command inside a container, with its output through a fifo: bounded in memory, nothing on disk.
 
 The fifo is held open for reading and writing here. The shim opens it twice (for stdout and stderr), and only after it has
 started the command: when a short command has closed the first before the second is opened, a plain reader would see an end of
@@ -29,7 +29,10 @@ _CHUNK_BYTES = 1 << 16
 async def execute(
     tasks: Tasks, id: str, process: dict[str, Any], command: Sequence[str], *, timeout_s: float, max_output_bytes: int
 ) -> ExecResult:
-    """``process`` is the container's own (user, capabilities, environment). Raises DeadlineExceeded, ContainerFailed."""
+    """Runs a command to its end; ``process`` is the container's own (user, capabilities, environment).
+
+    Raises DeadlineExceeded, ContainerFailed.
+    """
     exec_id = f"exec-{secrets.token_hex(8)}"
     with _fifo(max_output_bytes) as output:
         await tasks.add_process(id, exec_id, {**process, "args": list(command), "terminal": False}, output.path, output.path)

@@ -1,4 +1,4 @@
-"""The record that containerd has of a container, and what it says together with the container's task.
+"""Makes and reads the record that containerd has of a container, together with the container's task.
 
 It also carries what containerd does not remember: where the logs go, when the task was started, how much CPU it may have.
 """
@@ -16,7 +16,8 @@ _OWN = "veil.dev/runtime."
 STARTED, STDOUT, STDERR, CHAIN, MANIFEST, EMPTY, CPU_MILLI, STOP_SIGNAL, CLASS = (
     _OWN + name for name in ("started", "stdout", "stderr", "chain", "manifest", "empty", "cpu-milli", "stop-signal", "class")
 )
-"""Labels of ours on the record; not given back by list. ``EMPTY`` names the labels without a value: containerd drops those."""
+"""These labels on the record are the driver's own; its list leaves them out. ``EMPTY`` names the labels without a value:
+containerd drops those."""
 
 
 _RUNC_OPTIONS = "containerd.runc.v1.Options"
@@ -27,7 +28,7 @@ def record_of(**fields: Any) -> Any:
 
 
 def runtime_of(runs: RuntimeClass, runc_root: Path | None) -> Any:
-    """What containerd runs a container with. ``runc_root`` keeps instances on one machine apart."""
+    """Returns what containerd runs a container with. ``runc_root`` keeps instances on one machine apart."""
     options = None
     if runs.shim == RUNC_SHIM:
         options = runc_options(root=str(runc_root) if runc_root else "", binary_name=runs.program)
@@ -35,13 +36,13 @@ def runtime_of(runs: RuntimeClass, runc_root: Path | None) -> Any:
 
 
 def runc_options(**fields: Any) -> Any:
-    """As runc's shim takes them."""
+    """Returns options as runc's shim takes them."""
     options = message(_RUNC_OPTIONS)(**fields)
     return message("google.protobuf.Any")(type_url=_RUNC_OPTIONS, value=options.SerializeToString())
 
 
 def with_owner(runtime: Any, owner: int) -> Any:
-    """The options for a task of a record with ``runtime``, whose output belongs to ``owner``; None where no shim is told.
+    """Returns the options for a task of a record with ``runtime``, whose output belongs to ``owner``; None where no shim is told.
 
     runc makes no keyring: the kernel gives a user who is not root 200, and counts those of the last minutes. Containers cannot
     use any (:mod:`veil.runtime.containerd.isolation.seccomp`).
@@ -54,7 +55,7 @@ def with_owner(runtime: Any, owner: int) -> Any:
 
 
 def view(record: Any, task: Task | None) -> Container:
-    """A record that was started and has no task is UNKNOWN: its end was not seen."""
+    """Returns what record and task say of a container. One that was started and has no task is UNKNOWN: its end was not seen."""
     started = record.labels.get(STARTED, "")
     state = task.state if task is not None else ContainerState.UNKNOWN if started else ContainerState.CREATED
     ended = task if task is not None and state is ContainerState.EXITED else None

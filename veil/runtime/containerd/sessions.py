@@ -1,4 +1,4 @@
-"""Commands inside a container that people speak with: input and output through fifos, with a terminal or without.
+"""Runs interactive commands in a container: input and output go through fifos, with a terminal or without.
 
 For each output this process holds a reader and a writer of the fifo: the shim may open and close it as it likes, and the end of
 file comes when the writer is closed here, which is after containerd has said that all output was copied.
@@ -27,7 +27,7 @@ _NONBLOCKING = os.O_NONBLOCK | os.O_CLOEXEC
 
 
 class ContainerdSession:
-    """Implements :class:`veil.runtime.ports.ExecSession`. Made by :func:`open_session`."""
+    """An :class:`veil.runtime.ports.ExecSession` of containerd, which :func:`open_session` makes."""
 
     def __init__(self, tasks: Tasks, id: str, *, tty: bool) -> None:
         self._tasks = tasks
@@ -43,7 +43,7 @@ class ContainerdSession:
         self._ending: asyncio.Task[int] | None = None
 
     async def start(self, process: dict[str, Any], command: Sequence[str]) -> None:
-        """Raises ContainerFailed."""
+        """Starts the command. Raises ContainerFailed."""
         names = {1: "stdout"} if self._tty else {1: "stdout", 2: "stderr"}
         for stream, name in names.items():
             await self._open_output(stream, self._directory / name)
@@ -159,7 +159,10 @@ class ContainerdSession:
 
 
 async def open_session(tasks: Tasks, id: str, process: dict[str, Any], command: Sequence[str], *, tty: bool) -> ContainerdSession:
-    """``process`` is the container's own (user, capabilities, environment). Raises ContainerFailed, NotFound."""
+    """Starts an interactive command; ``process`` is the container's own (user, capabilities, environment).
+
+    Raises ContainerFailed, NotFound.
+    """
     session = ContainerdSession(tasks, id, tty=tty)
     environment = [line for line in process.get("env", []) if not line.startswith("TERM=")] + ["TERM=xterm"] * tty
     await session.start({**process, "env": environment or process.get("env", [])}, command)

@@ -1,4 +1,4 @@
-"""Where shims listen: outside of everything that is the daemon's own; and what is left when a shim or the daemon is killed.
+"""Finds the shims' sockets, which are outside of the daemon's directories, and removes what a killed shim or daemon leaves.
 
 Source: containerd ``runtime/v2/shim/util_unix.go`` (SocketAddress), the same from 1.4 to 2.
 """
@@ -20,7 +20,7 @@ SOCKETS = Path("/run/containerd/s")
 
 
 def socket_of(daemon_socket: Path, namespace: str, id: str) -> Path:
-    """The socket of one container's shim."""
+    """Returns the socket of one container's shim."""
     return SOCKETS / hashlib.sha256(str(daemon_socket / namespace / id).encode()).hexdigest()
 
 
@@ -55,7 +55,10 @@ def remove_bundle(bundle: Path, namespace: str, id: str) -> None:
 
 
 async def known_sockets(daemon_socket: Path) -> list[Path]:
-    """Those of all containers the daemon has a record of, whether their shims live or not. Raises RuntimeUnavailable."""
+    """Returns the shim sockets of all containers that the daemon has a record of, whether their shims live or not.
+
+    Raises RuntimeUnavailable.
+    """
     root = ContainerdConnection(daemon_socket, "default")
     try:
         names = [entry.name for entry in (await root.call("namespaces", "List")).namespaces]

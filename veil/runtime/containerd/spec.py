@@ -1,4 +1,4 @@
-"""The OCI runtime specification of a container: isolated as far as namespaces, capabilities, seccomp and cgroups go.
+"""Writes a container's OCI runtime specification: isolated as far as namespaces, capabilities, seccomp and cgroups go.
 
 Pure, but for the numbers of devices. Limits are only lowered, and the score of the kernel's memory killer is only raised: the
 opposite needs CAP_SYS_RESOURCE, which sandboxes often lack. What changes where root in a container is nobody on the machine is in
@@ -44,7 +44,7 @@ _MASKED = (
     "timer_stats",
 )
 _FIGURES = ("interrupts", "pressure")
-"""Those of them that tell how busy the machine is."""
+"""These masked files tell how busy the machine is."""
 _READ_ONLY = ("bus", "fs", "irq", "sys", "sysrq-trigger")
 _DEFAULT_PATH = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
 _THREADS = "OMP_NUM_THREADS"
@@ -58,7 +58,7 @@ _OWN_MOUNTS = ("/", "/dev", "/proc", "/run", "/sys")
 
 @dataclass(frozen=True, slots=True)
 class User:
-    """Whom the process runs as."""
+    """The user and the groups that a container's process runs as."""
 
     uid: int = 0
     gid: int = 0
@@ -66,7 +66,9 @@ class User:
 
 
 def runtime_spec(spec: ContainerSpec, image: Mapping[str, Any], user: User, cgroup: str) -> dict[str, Any]:
-    """``config.json`` for runc, without the CPU quota. ``image`` is the image config's ``config``, ``cgroup`` an absolute path.
+    """Returns ``config.json`` for runc, without the CPU quota.
+
+    ``image`` is the image config's ``config``, ``cgroup`` an absolute path.
 
     Raises ContainerFailed when there is nothing to run or the network is of an unknown kind.
     """
@@ -113,7 +115,7 @@ def _network(spec: ContainerSpec) -> list[dict[str, str]]:
 
 
 def resources(cpu_milli: int, memory_bytes: int, pids: int) -> dict[str, Any]:
-    """``LinuxResources`` for limits; 0 leaves a limit out."""
+    """Returns ``LinuxResources`` for limits; 0 leaves a limit out."""
     limits: dict[str, Any] = {}
     if cpu_milli:
         limits["cpu"] = {"shares": cpu_shares(cpu_milli), "quota": cpu_quota_us(cpu_milli), "period": CPU_PERIOD_US}

@@ -1,4 +1,7 @@
-"""Tasks: the running side of containerd's containers. One method a job; what they mean together is the driver's business."""
+"""Wraps containerd's tasks, the running side of its containers.
+
+One method a job; what they mean together is the driver's business.
+"""
 
 import json
 from collections.abc import Sequence
@@ -38,7 +41,7 @@ class Task:
 
 
 class Tasks:
-    """The tasks of one namespace."""
+    """Calls containerd's service for the tasks of one namespace."""
 
     def __init__(self, connection: ContainerdConnection) -> None:
         self._connection = connection
@@ -72,11 +75,11 @@ class Tasks:
         return int((await self._call("Start", deadline_s=START_DEADLINE_S, container_id=id, exec_id=exec_id)).pid)
 
     async def kill(self, id: str, signal: int, exec_id: str = "") -> None:
-        """Raises NotFound when the process has ended."""
+        """Sends a signal to a task or an exec. Raises NotFound when the process has ended."""
         await self._call("Kill", container_id=id, exec_id=exec_id, signal=signal)
 
     async def wait(self, id: str, *, timeout_s: float, exec_id: str = "") -> int:
-        """The exit code, once there is one. Raises NotFound, RuntimeUnavailable after the timeout."""
+        """Returns the exit code, once there is one. Raises NotFound, RuntimeUnavailable after the timeout."""
         return int((await self._call("Wait", deadline_s=timeout_s + WAIT_MARGIN_S, container_id=id, exec_id=exec_id)).exit_status)
 
     async def delete(self, id: str) -> None:
@@ -92,7 +95,7 @@ class Tasks:
         stderr: Path | None,
         stdin: Path | None = None,
     ) -> None:
-        """An exec, not yet started. ``stderr`` None: it has a terminal, which has one output."""
+        """Adds an exec, not yet started. ``stderr`` None: it has a terminal, which has one output."""
         paths = {"stdin": stdin, "stdout": stdout, "stderr": stderr}
         await self._call(
             "Exec",
@@ -108,7 +111,7 @@ class Tasks:
         await self._call("ResizePty", container_id=id, exec_id=exec_id, width=columns, height=rows)
 
     async def close_input(self, id: str, exec_id: str) -> None:
-        """The shim holds the input open for as long as it is not told this."""
+        """Closes an exec's input, which the shim holds open until it is told so."""
         await self._call("CloseIO", container_id=id, exec_id=exec_id, stdin=True)
 
     async def delete_process(self, id: str, exec_id: str) -> None:
@@ -130,7 +133,7 @@ class Tasks:
 
 
 def spec_any(spec: dict[str, Any]) -> Any:
-    """A runtime specification as containerd stores it."""
+    """Returns a runtime specification as containerd stores it."""
     return _json_any("Spec", spec)
 
 

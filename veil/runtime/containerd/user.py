@@ -1,4 +1,4 @@
-"""Whom an image wants to run as: ``user[:group]``, by number or by a name in the image's own passwd and group files.
+"""Resolves an image's ``user[:group]``, by number or by a name in the image's own passwd and group files.
 
 The files are looked for in the layers of the image's snapshot, top first, without mounting anything. They are the image's,
 so they may lie: a symbolic link leads to another path of the image, never out of it, and reading is bounded.
@@ -17,16 +17,16 @@ from veil.runtime.containerd.spec import User
 MAX_FILE_BYTES = 1 << 20
 MAX_ID = (1 << 31) - 1
 MAX_LINKS = 8
-"""On the way to one file."""
+"""How many symbolic links are followed on the way to one file."""
 
 
 def needs_files(user: str) -> bool:
-    """Whether resolving takes a look into the image: numbers of both user and group say all."""
+    """True if resolving takes a look into the image: numbers of both user and group say all."""
     return bool(user) and not (":" in user and all(part.isdecimal() for part in user.split(":")))
 
 
 def layer_roots(mounts: Iterable[Any]) -> list[Path]:
-    """The directories a snapshot's mounts consist of, the uppermost first."""
+    """Returns the directories a snapshot's mounts consist of, the uppermost first."""
     roots = []
     for mount in mounts:
         if mount.type == "overlay":
@@ -38,7 +38,7 @@ def layer_roots(mounts: Iterable[Any]) -> list[Path]:
 
 
 def resolve_user(user: str, roots: Sequence[Path]) -> User:
-    """Raises ContainerFailed when the image does not know its own user."""
+    """Returns the ids of ``user``. Raises ContainerFailed when the image does not know its own user."""
     if not user:
         return User()
     name, _, group = user.partition(":")
@@ -76,7 +76,7 @@ def _read(roots: Sequence[Path], name: str) -> list[list[str]]:
 
 
 def _content(roots: Sequence[Path], path: PurePosixPath) -> str:
-    """Of a regular file of the image; empty when there is none."""
+    """Returns the content of a regular file of the image; empty when there is none."""
     for _ in range(MAX_LINKS):
         found = next((found for root in roots if (found := _look(root, path)) is not None), "")
         if isinstance(found, str):

@@ -1,4 +1,4 @@
-"""The Docker API: dockerd, or podman's compatible socket."""
+"""Drives containers through the Docker API: dockerd, or podman's compatible socket."""
 
 from veil.runtime.docker.driver import DockerRuntime
 

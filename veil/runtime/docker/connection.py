@@ -1,4 +1,4 @@
-"""Requests to the Docker API over its unix socket, and its errors as the house's.
+"""Sends requests to the Docker API over its unix socket, and turns its errors into Veil's.
 
 Source: Docker Engine API 1.41, which podman serves too.
 """
@@ -17,7 +17,7 @@ from veil.errors import Conflict, ContainerFailed, NotFound
 from veil.runtime.sockets import away
 
 API_VERSION = (1, 41)
-"""The one that is spoken, unless a daemon wants a newer one at least."""
+"""The driver speaks this version, unless a daemon wants a newer one at least."""
 
 CONNECT_TIMEOUT_S = 5.0
 CALL_TIMEOUT_S = 60.0
@@ -29,7 +29,10 @@ STDERR = 2
 
 
 class DockerConnection:
-    """One socket. Raises RuntimeUnavailable when nobody answers; NotFound, Conflict, ContainerFailed for what it answers."""
+    """Sends requests to one socket.
+
+    Raises RuntimeUnavailable when no daemon answers; NotFound, Conflict, ContainerFailed for what it answers.
+    """
 
     def __init__(self, socket: Path) -> None:
         self.socket = socket
@@ -40,7 +43,10 @@ class DockerConnection:
         await self._session.close()
 
     async def path(self) -> str:
-        """What all requests' paths begin with: the version of the API. The daemon is asked once for as long as it answers."""
+        """Returns what all requests' paths begin with: the version of the API.
+
+        The daemon is asked once for as long as it answers.
+        """
         if not self._path:
             timeout = aiohttp.ClientTimeout(total=CALL_TIMEOUT_S, sock_connect=CONNECT_TIMEOUT_S)
             async with self._session.get("http://docker/version", timeout=timeout) as response:
@@ -58,7 +64,7 @@ class DockerConnection:
         body: Any = None,
         timeout_s: float = CALL_TIMEOUT_S,
     ) -> Any:
-        """One request; its JSON answer, None when it has none."""
+        """Sends one request and returns its JSON answer; None when it has none."""
         async with self.open(method, path, query=query, body=body, timeout_s=timeout_s) as response:
             text = await response.read()
             is_json = response.content_type == "application/json" or text[:1] in (b"{", b"[")  # podman does not always say
@@ -76,7 +82,7 @@ class DockerConnection:
         headers: Mapping[str, str] | None = None,
         timeout_s: float | None = None,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """One request whose answer is read as it comes. ``timeout_s`` None: without an end."""
+        """Sends one request and yields its answer, to be read as it comes. ``timeout_s`` None: without an end."""
         timeout = aiohttp.ClientTimeout(total=timeout_s, sock_connect=CONNECT_TIMEOUT_S)
         try:
             async with self._session.request(
@@ -97,7 +103,7 @@ class DockerConnection:
 
 
 async def frames(stream: aiohttp.StreamReader | asyncio.StreamReader) -> AsyncIterator[tuple[int, bytes]]:
-    """Pieces of output with the number of their stream (the API's multiplexed format), to the end."""
+    """Yields pieces of output with the number of their stream (the API's multiplexed format), to the end."""
     while True:
         head = await stream.read(_HEADER.size)
         while head and len(head) < _HEADER.size:

@@ -1,4 +1,4 @@
-"""Containers of a Docker API: what each operation of the port means there.
+"""Carries each operation of the runtime's port out through a Docker API.
 
 The daemon keeps the record, the image, the exit code and the output; this adds what the port promises beyond that: output in
 files (:mod:`veil.runtime.docker.output`), a stop that is exact to less than a second, ids that are the caller's.
@@ -54,7 +54,7 @@ _POLL_S = 0.05
 
 
 class DockerRuntime:
-    """The containers of one ``namespace`` (a label) of one daemon.
+    """Runs the containers of one ``namespace`` (a label) of one daemon.
 
     ``directory`` is this driver's own: how far each container's output was copied. ``registries``: what its operator gives of
     them.
@@ -184,7 +184,7 @@ class DockerRuntime:
         return await asyncio.to_thread(tcp_socket_of, pid)
 
     async def state(self, id: str) -> Container:
-        """What has ended has its last words in its files."""
+        """Returns a container's state; one that has ended has its last output in its files by then."""
         found = view(await self._inspect(id))
         if found.state is not ContainerState.RUNNING:
             await self._output.settled(id)
@@ -267,7 +267,10 @@ class DockerRuntime:
         return found
 
     async def _has_ended(self, id: str, patience_s: float) -> bool:
-        """Within that time. The daemon's word is not all that is waited for: podman's may never come."""
+        """True if the container ends within ``patience_s``.
+
+        The daemon's word is not all that is waited for: podman's may never come.
+        """
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + patience_s
         while (left_s := deadline_s - loop.time()) > 0:

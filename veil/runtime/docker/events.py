@@ -1,4 +1,4 @@
-"""The daemon's events as the runtime's, across its own deaths."""
+"""Turns the daemon's events into the runtime's, also across the daemon's restarts."""
 
 import asyncio
 import json
@@ -24,7 +24,7 @@ _CODES = ("exitCode", "containerExitCode")
 
 
 async def events(connection: DockerConnection, namespace: str) -> AsyncIterator[RuntimeEvent]:
-    """RESYNC whenever a subscription has come into force. Never ends by itself."""
+    """Yields the namespace's events, and RESYNC whenever a subscription has come into force. Never ends by itself."""
     backoff_s = BACKOFF_MIN_S
     filters = json.dumps({"type": ["container"], "label": [f"{NAMESPACE}={namespace}"]})
     while True:

@@ -1,4 +1,4 @@
-"""Running a command inside a container, with its output in a bounded piece of memory.
+"""Runs a command inside a container, with its output in a bounded piece of memory.
 
 The API cannot end a command that it has begun; it tells its pid. So the socket has to be this machine's, as it is anyway.
 """
@@ -20,7 +20,7 @@ _POLL_S = 0.02
 async def execute(
     connection: DockerConnection, name: str, id: str, command: Sequence[str], *, timeout_s: float, max_output_bytes: int
 ) -> ExecResult:
-    """Raises DeadlineExceeded, ContainerFailed."""
+    """Runs a command to its end. Raises DeadlineExceeded, ContainerFailed."""
     body = {"AttachStdout": True, "AttachStderr": True, "Cmd": list(command)}
     try:
         made = await connection.call("POST", f"/containers/{name}/exec", body=body)
@@ -45,7 +45,7 @@ async def _run(connection: DockerConnection, exec_id: str, max_bytes: int) -> by
 
 
 async def exit_code(connection: DockerConnection, exec_id: str) -> int:
-    """Of a command, once it has ended: its output can end a moment before the daemon has heard of the command's end."""
+    """Returns a command's exit code once it has ended: its output can end a moment before the daemon has heard of that."""
     while (said := await connection.call("GET", f"/exec/{exec_id}/json"))["Running"]:  # noqa: ASYNC110
         await asyncio.sleep(_POLL_S)  # there is nothing to wait on
     return int(said["ExitCode"])

@@ -1,4 +1,4 @@
-"""Images of the daemon: it pulls and keeps them; this names, loads and lists them."""
+"""Names, loads and lists the images that the daemon pulls and keeps."""
 
 import asyncio
 import base64
@@ -28,7 +28,7 @@ LOAD_TIMEOUT_S = 120.0
 
 
 class DockerImages:
-    """``guarded``: this driver's own file, of names fetched with a caller's login.
+    """Pulls images through the daemon. ``guarded`` is this driver's own file of the names fetched with a caller's login.
 
     The daemon resolves names itself and follows registries wherever they lead: what a caller may have asked is looked at once,
     before the daemon is told.
@@ -45,11 +45,14 @@ class DockerImages:
         """Names with the manifest that the registry gave to a caller that is not trusted."""
 
     async def digest(self, name: str) -> str:
-        """Of the manifest, or where the daemon does not keep that (a loaded image) of the config. Raises ImageUnavailable."""
+        """Returns the digest of an image's manifest, or of its config where the daemon keeps no manifest (a loaded image).
+
+        Raises ImageUnavailable.
+        """
         return (await self._find(parse_reference(name)))[0]
 
     async def user(self, name: str) -> str:
-        """Whom an image wants to run as. Raises ImageUnavailable."""
+        """Returns the user that an image wants to run as. Raises ImageUnavailable."""
         try:
             found = await self._connection.call("GET", f"/images/{parse_reference(name)}/json")
         except NotFound as error:
@@ -66,7 +69,7 @@ class DockerImages:
         return str(reference.digest or (digests[0] if digests else found["Id"])), bool(digests)
 
     async def pull(self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool) -> str:
-        """``login``: the caller's own; ``trusted``: see :class:`Registries`.
+        """Makes an image present and returns its digest. ``login``: the caller's own; ``trusted``: see :class:`Registries`.
 
         An image that is here and not given to the caller is fetched again, of which the daemon does what is new.
         """
@@ -121,7 +124,7 @@ class DockerImages:
         return set(self._guarded.read_text().splitlines()) if self._guarded.exists() else set()
 
     def _guard(self, name: str) -> None:
-        """Before it is here: a crash in between guards what is not there."""
+        """Guards a name before its image is here: a crash in between guards what is not there."""
         with self._guarding, self._guarded.open("a") as file:
             file.write(f"{name}\n")
 
@@ -198,7 +201,7 @@ def _not_pulled(reference: ImageReference, why: str, login: RegistryLogin | None
 
 
 def as_docker_archive(archive: Path, name: str, manifest: Manifest, into: IO[bytes]) -> None:
-    """What ``manifest`` names of the layout's tar, with the ``manifest.json`` that `docker load` goes by."""
+    """Writes what ``manifest`` names of the layout's tar, with the ``manifest.json`` that `docker load` goes by."""
     config, layers = _blob(manifest.config.digest), [_blob(layer.digest) for layer in manifest.layers]
     try:
         with tarfile.open(archive) as layout, tarfile.open(fileobj=into, mode="w") as out:

@@ -1,4 +1,4 @@
-"""Containers' output from the daemon, which keeps it, into the files that the port promises.
+"""Copies containers' output from the daemon, which keeps it, into the files that the port promises.
 
 The daemon stamps every line and keeps it while nobody listens. So a copy goes on where the last one ended: the stamp of the
 last line copied is in a file of its own. A node that is killed between the two writes copies the lines of that moment again;
@@ -29,7 +29,7 @@ _STAMP_BYTES = 20
 
 
 class OutputCopies:
-    """Copies, each for one container, with their cursors in ``directory``."""
+    """Runs one copy for each container, with their cursors in ``directory``."""
 
     def __init__(self, connection: DockerConnection, directory: Path) -> None:
         self._connection = connection
@@ -50,7 +50,7 @@ class OutputCopies:
             await asyncio.wait([task], timeout=SETTLE_S)
 
     async def forget(self, id: str) -> None:
-        """The container is gone."""
+        """Ends the copy of a container that is gone, and removes its cursor."""
         if (task := self._copies.pop(id, None)) is not None:
             task.cancel()
             await asyncio.gather(task, return_exceptions=True)

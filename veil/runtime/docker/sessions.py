@@ -1,4 +1,4 @@
-"""Commands inside a container that people speak with: one connection that the daemon turns into a stream both ways.
+"""Runs interactive commands in a container, over one connection that the daemon turns into a stream both ways.
 
 The request asks for an upgrade; after the answer's headers the connection carries input one way and output the other, raw with a
 terminal, in frames without one. Source: Docker Engine API 1.41, "Start an exec instance".
@@ -16,7 +16,7 @@ from veil.runtime.docker.execution import exit_code, kill
 
 START_DEADLINE_S = 15.0
 BUFFER_BYTES = 256 << 10
-"""Of output that nobody reads yet; then the command waits."""
+"""How much unread output is held; then the command waits."""
 REASON_MAX_BYTES = 16 << 10
 _PIECE_BYTES = 1 << 16
 _POLL_S = 0.02
@@ -25,7 +25,7 @@ _NOT_STARTED = (126, 127)
 
 
 class DockerSession:
-    """Implements :class:`veil.runtime.ports.ExecSession`. Made by :func:`open_session`."""
+    """An :class:`veil.runtime.ports.ExecSession` of the Docker API, which :func:`open_session` makes."""
 
     def __init__(
         self, connection: DockerConnection, exec_id: str, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, *, tty: bool
@@ -78,7 +78,7 @@ class DockerSession:
 
 
 async def open_session(connection: DockerConnection, name: str, id: str, command: Sequence[str], *, tty: bool) -> DockerSession:
-    """``name`` is the container's at the daemon. Raises ContainerFailed."""
+    """Starts an interactive command in the container that the daemon calls ``name``. Raises ContainerFailed."""
     body = {"AttachStdin": True, "AttachStdout": True, "AttachStderr": True, "Tty": tty, "Cmd": list(command)}
     if tty:
         body["Env"] = ["TERM=xterm"]

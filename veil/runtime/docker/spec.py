@@ -1,4 +1,4 @@
-"""From a ContainerSpec to the body of a create request, and from what is inspected to a Container."""
+"""Turns a ContainerSpec into the body of a create request, and what is inspected into a Container."""
 
 import contextlib
 from collections.abc import Mapping
@@ -22,7 +22,7 @@ OWN = "veil.dev/runtime."
 NAMESPACE, ID, IMAGE, MANIFEST, STDOUT, STDERR = (
     OWN + name for name in ("namespace", "id", "image", "manifest", "stdout", "stderr")
 )
-"""Labels of ours; not given back by list."""
+"""These labels are the driver's own; its list leaves them out."""
 
 _STATES = {
     "created": ContainerState.CREATED,
@@ -45,7 +45,10 @@ _KEPT_BY_THE_DAEMON = {"Type": "json-file", "Config": {"max-size": "10m", "max-f
 
 
 def create_body(spec: ContainerSpec, namespace: str, manifest: str = "") -> dict[str, Any]:
-    """``manifest``: what the image's name stands for now. Raises ContainerFailed for a network of an unknown kind."""
+    """Returns the body of a create request; ``manifest`` is what the image's name stands for now.
+
+    Raises ContainerFailed for a network of an unknown kind.
+    """
     if spec.network not in ("none", "host", BRIDGE):
         raise ContainerFailed(f"container {spec.id}: no network {spec.network!r}", hint="use none, host or bridge, or containerd")
     own = {NAMESPACE: namespace, ID: spec.id, IMAGE: spec.image, MANIFEST: manifest}
@@ -98,7 +101,10 @@ def _port(port: PortMapping) -> str:
 
 
 def limits(cpu_milli: int, memory_bytes: int, pids: int) -> dict[str, int]:
-    """0 leaves a limit out. Swap is not limited, or no smaller memory limit could be set later."""
+    """Returns the API's fields for limits; 0 leaves a limit out.
+
+    Swap is not limited, or no smaller memory limit could be set later.
+    """
     found: dict[str, int] = {}
     if cpu_milli:
         found |= {"CpuPeriod": CPU_PERIOD_US, "CpuQuota": cpu_quota_us(cpu_milli), "CpuShares": cpu_shares(cpu_milli)}
@@ -110,7 +116,7 @@ def limits(cpu_milli: int, memory_bytes: int, pids: int) -> dict[str, int]:
 
 
 def view(inspected: Mapping[str, Any]) -> Container:
-    """What the daemon says of one container."""
+    """Returns what the daemon says of one container."""
     said, labels = inspected["State"], inspected["Config"].get("Labels") or {}
     state = _STATES.get(said["Status"], ContainerState.UNKNOWN)
     ended = state is ContainerState.EXITED

@@ -1,4 +1,4 @@
-"""Times as the Docker API writes them (RFC 3339 with up to nine decimals), to the nanosecond."""
+"""Reads and writes times as the Docker API does (RFC 3339 with up to nine decimals), to the nanosecond."""
 
 from datetime import datetime
 
@@ -6,7 +6,7 @@ NS_PER_S = 10**9
 
 
 def nanoseconds(text: str) -> int:
-    """Since 1970; 0 for the zero time, which means never. Raises ValueError."""
+    """Returns the nanoseconds since 1970; 0 for the zero time, which means never. Raises ValueError."""
     whole, _, rest = text.partition(".")
     digits = rest[: len(rest) - len(rest.lstrip("0123456789"))]
     zone = rest[len(digits) :] if rest else ""
@@ -17,5 +17,5 @@ def nanoseconds(text: str) -> int:
 
 
 def query_time(ns: int) -> str:
-    """As queries take it."""
+    """Returns a time as the API's queries take it."""
     return f"{ns // NS_PER_S}.{ns % NS_PER_S:09d}"

@@ -1,4 +1,4 @@
-"""A small image out of the machine's own static busybox: containers without any registry or network.
+"""Builds a small image from the machine's own static busybox, for containers without any registry or network.
 
 Deterministic: the same busybox gives the same bytes and so the same digests on every node.
 """
@@ -18,7 +18,7 @@ from veil.runtime.images.oci import architecture, sha256
 from veil.runtime.ports import Runtime
 
 BUSYBOX_IMAGE = "veil.dev/busybox:1"
-"""On no registry: manifests that were written for development clusters name it."""
+"""This name is on no registry: manifests that were written for development clusters use it."""
 EXAMPLES_IMAGE = "docker.io/library/busybox:1.36"
 """What Veil's own manifests name. Where this image was loaded under that name, nothing is pulled for them."""
 _PLACES = (Path("/bin/busybox"), Path("/usr/bin/busybox"))
@@ -31,7 +31,7 @@ _CONFIG = {"Entrypoint": ["/bin/sh"], "Env": ["PATH=/bin"], "WorkingDir": "/"}
 
 
 def find_busybox() -> Path:
-    """The machine's own, which runs without anything else. Raises ImageUnavailable."""
+    """Returns the machine's own busybox, which runs without anything else. Raises ImageUnavailable."""
     busybox = next((place for place in _PLACES if place.exists()), None)
     if busybox is None:
         raise ImageUnavailable("there is no busybox on this machine", hint="install the package busybox-static")
@@ -43,7 +43,7 @@ def find_busybox() -> Path:
 
 
 class PackedLayer(NamedTuple):
-    """``diff_id``: the digest of what is packed."""
+    """A gzipped layer; ``diff_id`` is the digest of what is packed."""
 
     diff_id: str
     gzipped: bytes
@@ -56,7 +56,7 @@ def build_busybox(path: Path) -> str:
 
 
 def busybox_layer(programs: Mapping[str, bytes] | None = None) -> PackedLayer:
-    """All of busybox's programs, and further files that can be run, by their paths. Raises ImageUnavailable."""
+    """Returns a layer with all of busybox's programs, and with further ``programs`` by their paths. Raises ImageUnavailable."""
     busybox = find_busybox()
     applets = subprocess.run(
         [str(busybox), "--list"], env=environment(), check=True, capture_output=True, text=True, timeout=10
@@ -66,7 +66,7 @@ def busybox_layer(programs: Mapping[str, bytes] | None = None) -> PackedLayer:
 
 
 def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | None = None) -> None:
-    """An image of this one layer, as an OCI layout tar. ``config``: what it begins with, and how, besides busybox' own."""
+    """Writes an image of this one layer as an OCI layout tar. ``config``: what it begins with, and how, besides busybox' own."""
     platform = {"architecture": architecture(), "os": "linux"}
     whole = {**platform, "config": {**_CONFIG, **(config or {})}, "rootfs": {"type": "layers", "diff_ids": [layer.diff_id]}}
     new = path.with_name(path.name + ".new")
@@ -80,7 +80,7 @@ def write_image(path: Path, layer: PackedLayer, config: Mapping[str, object] | N
 async def load_busybox(runtime: Runtime, archive: Path) -> list[str]:
     """Load what :func:`build_busybox` wrote under each name that manifests have for it, unless there is an image of that name.
 
-    Gives back the names that are new.
+    Returns the names that are new.
     """
     there = {image.name for image in await runtime.images()}
     new = [name for name in (EXAMPLES_IMAGE, BUSYBOX_IMAGE) if name not in there]

@@ -1,4 +1,4 @@
-"""What an image says of itself: its config, read as the OCI image specification says.
+"""Reads an image's config as the OCI image specification says.
 
 Pure. The config is a stranger's, so nothing in it has to be of the right kind: what Docker takes is taken, the rest is refused
 with the field's name. Fields that are not read here mean nothing to a container.
@@ -13,21 +13,24 @@ from typing import Any
 from veil.errors import ImageUnavailable
 
 MAX_VOLUMES = 100
-"""Each can become a mount."""
+"""How many volumes an image may name: each can become a mount."""
 
 _DIFF_ID = re.compile(r"sha256:[0-9a-f]{64}")
 
 
 @dataclass(frozen=True, slots=True)
 class ImageConfig:
-    """``diff_ids``: of the unpacked layers, from the bottom up. ``defaults``: what a process gets unless told otherwise."""
+    """An image's config, with the ``diff_ids`` of the unpacked layers from the bottom up.
+
+    ``defaults``: what a process gets unless told otherwise.
+    """
 
     diff_ids: tuple[str, ...]
     defaults: dict[str, Any]
 
 
 def parse_config(document: Mapping[str, Any], name: str) -> ImageConfig:
-    """``defaults`` has the specification's names and no others. Raises ImageUnavailable."""
+    """Returns an image's config, whose ``defaults`` have the specification's names and no others. Raises ImageUnavailable."""
     if (system := str(document.get("os") or "linux").lower()) != "linux":
         raise ImageUnavailable(f"image {name} is for {system}", hint="use an image for linux")
     config = _object(document, "config", name)
@@ -63,7 +66,7 @@ def _volumes(config: Mapping[str, Any], name: str) -> list[str]:
 
 
 def _absolute(path: str) -> str:
-    """From the root, as a Dockerfile's first WORKDIR."""
+    """Returns the path from the root, as a Dockerfile's first WORKDIR is read."""
     return path if path.startswith("/") or not path else f"/{path}"
 
 

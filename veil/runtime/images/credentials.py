@@ -1,4 +1,4 @@
-"""Logins of registries in the form that ``docker login`` writes: ``{"auths": {registry: {"auth": base64 of user:password}}}``.
+"""Reads logins of registries as ``docker login`` writes them: ``{"auths": {registry: {"auth": base64 of user:password}}}``.
 
 The node's are in a file, which is read for each pull, so that a change needs no restart; one that others may read is refused.
 A workload's own come with its sealed template. A login is used for the registry it stands under and for no other. Programs that
@@ -33,13 +33,13 @@ class RegistryLogin:
     password: Secret = NONE
     identity_token: Secret = NONE
     sealed: bool = False
-    """A workload's own: not even its name is told."""
+    """True for a workload's own login, of which messages do not even tell the name."""
     program: str = ""
-    """That keeps the login: there is none here."""
+    """This program keeps the login, if there is none here."""
 
     @property
     def words(self) -> str:
-        """Whose it is, for a message."""
+        """How a message names the login's owner."""
         return "the workload's own login" if self.sealed else self.username or "the identity token"
 
     @property
@@ -49,12 +49,15 @@ class RegistryLogin:
 
 
 def usable(login: RegistryLogin | None) -> RegistryLogin | None:
-    """None for one that is not here."""
+    """Returns the login, or None if a program keeps it."""
     return None if login is None or login.program else login
 
 
 def elsewhere(login: RegistryLogin | None) -> str:
-    """For the message to who is refused without a login: where there is one. Empty for nowhere."""
+    """Returns the words that say which program keeps a login, for a caller that was refused without one; empty if none does.
+
+    Empty for nowhere.
+    """
     if login is None or not login.program:
         return ""
     return f" (its login is with the program docker-credential-{login.program}, which is not asked: write the login out)"
@@ -67,7 +70,10 @@ class Logins:
     texts: tuple[Secret, ...] = ()
 
     def find(self, registry: str, repository: str = "") -> RegistryLogin | None:
-        """The one for an image of ``registry`` (host[:port]), or who keeps it. Raises ImageUnavailable for a text of no use."""
+        """Returns the login for an image of ``registry`` (host[:port]), or one that names the program that keeps it.
+
+        Raises ImageUnavailable for a text of no use.
+        """
         try:
             found = (_find(text.reveal(), registry, repository) for text in self.texts)
             logins = [login for login in found if login is not None]
@@ -81,7 +87,7 @@ class Logins:
 
 
 def login_for(path: Path | None, registry: str, repository: str = "") -> RegistryLogin | None:
-    """The login for an image of ``registry`` (host[:port]), or who keeps it; None when there is none.
+    """Returns the login for an image of ``registry`` (host[:port]), or one that names its program; None when there is none.
 
     Blocks. Raises ImageUnavailable for a file of no use.
     """
@@ -98,7 +104,10 @@ def login_for(path: Path | None, registry: str, repository: str = "") -> Registr
 
 
 def login_to_use(own: RegistryLogin | None, path: Path | None, registry: str, repository: str) -> RegistryLogin | None:
-    """The caller's own before that of the node's file ``path``. Blocks. Raises ImageUnavailable for a file of no use."""
+    """Returns the caller's own login, else that of the node's file ``path``.
+
+    Blocks. Raises ImageUnavailable for a file of no use.
+    """
     if usable(own):
         return own
     nodes = login_for(path, registry, repository)
@@ -118,7 +127,8 @@ def _find(text: bytes, registry: str, repository: str) -> RegistryLogin | None:
 
 
 def _place(name: str) -> str:
-    """Of an entry's name as docker, podman and people write it: with a scheme, with the API's version, with a path."""
+    """Returns host and path of an entry's name as docker, podman and people write it: with a scheme, the API's version, a
+    path."""
     place = re.sub(r"/v[12]/?$", "", name.partition("://")[2] if "://" in name else name).rstrip("/")
     host, slash, path = place.partition("/")
     return f"{'docker.io' if host in _DOCKER_HUB else host}{slash}{path}"

@@ -1,4 +1,4 @@
-"""Reading an image out of an OCI image layout in a tar: members by name, in pieces, nothing unpacked to disk.
+"""Reads an image out of an OCI image layout in a tar: members by name, in pieces, nothing unpacked to disk.
 
 Source: the OCI image layout specification 1.0.
 """
@@ -41,7 +41,10 @@ class LayoutSource:
         return await self._whole("index.json"), INDEX_TYPES[0]
 
     async def name(self) -> str:
-        """What the archive calls its image; empty when it does not say. Raises ImageUnavailable when it holds several images."""
+        """Returns what the archive calls its image; empty when it does not say.
+
+        Raises ImageUnavailable when it holds several images.
+        """
         try:
             entries = json.loads(await self._whole("index.json"))["manifests"]
             names = {entry["digest"]: _name(entry.get("annotations") or {}) for entry in entries}

@@ -1,4 +1,4 @@
-"""Writing one image as an OCI image layout in a tar. The same image gives the same bytes.
+"""Writes one image as an OCI image layout in a tar. The same image gives the same bytes.
 
 Source: the OCI image layout specification 1.0.
 """
@@ -24,7 +24,7 @@ Described = Mapping[str, object]
 
 
 class LayoutWriter:
-    """Use as ``with``: config and layers first, then :meth:`finish`."""
+    """Writes one image. Use it in ``with``: config and layers first, then :meth:`finish`."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._tar = tarfile.open(fileobj=file, mode="w")  # noqa: SIM115
@@ -37,7 +37,7 @@ class LayoutWriter:
         self._tar.close()
 
     def add(self, media_type: str, file: IO[bytes]) -> Described:
-        """All of ``file``, which can be read twice. Gives back how others name it."""
+        """Adds all of ``file``, which can be read twice, and returns the descriptor by which others name it."""
         file.seek(0)
         hashed, size = hashlib.sha256(), 0
         while chunk := file.read(_CHUNK_BYTES):
@@ -54,7 +54,7 @@ class LayoutWriter:
         return self.add(media_type, io.BytesIO(_json(document)))
 
     def finish(self, config: Described, layers: Sequence[Described], *, platform: Mapping[str, str], name: str = "") -> None:
-        """``name``: what the image is called."""
+        """Writes the manifest and the index; ``name`` is what the image is called."""
         manifest = {"schemaVersion": 2, "mediaType": MANIFEST_TYPES[0], "config": config, "layers": layers}
         entry = {**self.add_json(MANIFEST_TYPES[0], manifest), "platform": platform}
         if name:

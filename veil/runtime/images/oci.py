@@ -1,4 +1,4 @@
-"""OCI image documents: which manifest of an index is ours, and what a manifest points at.
+"""Reads OCI image documents: which manifest of an index is ours, and what a manifest points at.
 
 Pure. Whatever a registry or an archive says is checked here for shape and limits before anything is fetched by it.
 Source: the OCI image specification 1.1 and Docker's schema 2, which uses other media types for the same things.
@@ -20,7 +20,7 @@ MAX_CONFIG_BYTES = 4 << 20
 MAX_LAYERS = 127
 MAX_LAYER_BYTES = 64 << 30
 MAX_INDEXES = 4
-"""One in the other, with the one that an archive begins with."""
+"""How many indexes may lie one in the other, with the one that an archive begins with."""
 
 INDEX_TYPES = ("application/vnd.oci.image.index.v1+json", "application/vnd.docker.distribution.manifest.list.v2+json")
 MANIFEST_TYPES = ("application/vnd.oci.image.manifest.v1+json", "application/vnd.docker.distribution.manifest.v2+json")
@@ -33,7 +33,8 @@ CONFIG_TYPES = (
     "text/html",
     "",
 )
-"""Of a config that describes a container. The last four are on images that old registries and Docker versions wrote."""
+"""A config that describes a container has one of these types. The last four are on images that old registries and Docker versions
+wrote."""
 
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 _OTHER_DIGEST = re.compile(r"([a-z0-9]+(?:[+._-][a-z0-9]+)*):[a-zA-Z0-9=_-]+")
@@ -67,15 +68,15 @@ class ImageSource(Protocol):
     """Where an image comes from: a registry or an archive."""
 
     async def root(self) -> tuple[bytes, str]:
-        """The document the image's name stands for, and its media type."""
+        """Returns the document the image's name stands for, and its media type."""
         ...
 
     async def document(self, descriptor: Descriptor) -> bytes:
-        """A manifest or index by digest. Not yet verified."""
+        """Returns a manifest or index by digest. Not yet verified."""
         ...
 
     def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
-        """A config or layer in pieces. Not yet verified."""
+        """Yields a config or layer in pieces. Not yet verified."""
         ...
 
 
@@ -84,7 +85,7 @@ def sha256(data: bytes) -> str:
 
 
 async def resolve(source: ImageSource, name: str) -> Manifest:
-    """This machine's manifest of the image, through its indexes. Raises ImageUnavailable, DigestMismatch."""
+    """Returns this machine's manifest of the image, through its indexes. Raises ImageUnavailable, DigestMismatch."""
     raw, media_type = await source.root()
     document = _parse(raw, name)
     media_type = document.get("mediaType") or media_type
@@ -143,7 +144,9 @@ def _is_image(entry: Mapping[str, Any]) -> bool:
 
 
 def _platform(entry: Mapping[str, Any]) -> str:
-    """With the features that it needs: those of ``os.features`` must all be there, and linux here has none by name."""
+    """Returns an entry's platform with the features that it needs: those of ``os.features`` must all be there, and linux here has
+    none by name.
+    """
     said: Mapping[str, Any] = entry.get("platform") or {}
     machine = str(said.get("architecture") or "unknown")
     needs = said.get("os.features") or []
@@ -158,7 +161,7 @@ def _variant(entry: Mapping[str, Any], machine: str) -> list[int]:
 
 
 def architecture() -> str:
-    """This machine in the words of Go and OCI."""
+    """Returns this machine's architecture in the words of Go and OCI."""
     return _MACHINES.get(platform.machine(), platform.machine())
 
 

@@ -1,4 +1,4 @@
-"""Whether a registry is asked for an image that is here already: Kubernetes' imagePullPolicy, the same for all drivers."""
+"""Decides for all drivers whether a registry is asked for an image that is here already: Kubernetes' imagePullPolicy."""
 
 from enum import StrEnum
 
@@ -9,15 +9,18 @@ ASK_TIMEOUT_S = 10.0
 """How long a registry may take to say what a name stands for where the image that is here would do, too."""
 
 PULL_MAX_S = 6 * 3600.0
-"""For the transfer of an image: 64 GiB over a line of 25 Mbit/s. One that stands still is given up long before."""
+"""How long the transfer of an image may take: 64 GiB over a line of 25 Mbit/s. One that stands still is given up long before."""
 
 MOVING_TAG = "latest"
 """The tag under which one build follows the other, so that the one that is here may be an old one."""
 
 
 class PullPolicy(StrEnum):
-    """What the author of a template said. Who said nothing (None) has ``Always`` for the moving tag, else ``IfNotPresent``; but
-    then a loaded image is used as it is, and a registry that gives nothing keeps no image that is here from running."""
+    """A template's imagePullPolicy.
+
+    None means ``Always`` for the moving tag, else ``IfNotPresent``; but then a loaded image is used as it is, and a registry that
+    gives nothing keeps no image that is here from running.
+    """
 
     ALWAYS = "Always"
     IF_NOT_PRESENT = "IfNotPresent"
@@ -25,7 +28,7 @@ class PullPolicy(StrEnum):
 
 
 def asks_again(reference: ImageReference, policy: PullPolicy | None, *, pulled: bool) -> bool:
-    """Whether the registry may have a newer image than the one that is here. ``pulled``: that one came from a registry."""
+    """True if the registry may have a newer image than the one that is here. ``pulled``: that one came from a registry."""
     if reference.digest or not has_registry(reference):
         return False
     if policy is None:
@@ -34,7 +37,10 @@ def asks_again(reference: ImageReference, policy: PullPolicy | None, *, pulled: 
 
 
 def never_pulled(reference: ImageReference, *, guarded: bool) -> ImageUnavailable:
-    """With Never. ``guarded``: it is here, and was given to another login."""
+    """Returns the error for an image that is needed and has the policy Never.
+
+    ``guarded``: it is here, and was given to another login.
+    """
     why = "was fetched with another's login" if guarded else "is not on this node"
     return ImageUnavailable(
         f"image {reference} {why}, and imagePullPolicy is Never",

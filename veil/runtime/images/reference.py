@@ -1,4 +1,4 @@
-"""Image references: ``[registry/]repository[:tag][@digest]``, filled up the way Docker users expect.
+"""Reads image references, ``[registry/]repository[:tag][@digest]``, and fills them up the way Docker users expect.
 
 Source: the OCI distribution specification and the reference grammar of the distribution project.
 """
@@ -14,7 +14,7 @@ _TAG = re.compile(r"[A-Za-z0-9_][A-Za-z0-9._-]{0,127}")
 _DIGEST = re.compile(r"sha256:[0-9a-f]{64}")
 DOCKER_HUB = "docker.io"
 NO_REGISTRY = "veil.dev"
-"""Images under this name are loaded into nodes, and are nowhere to be had: nobody is asked for them."""
+"""Images under this name are loaded into nodes: no registry is asked for them."""
 _HOST = re.compile(r"(?:[A-Za-z0-9](?:[A-Za-z0-9.-]*[A-Za-z0-9])?|\[[0-9a-fA-F:]+\])(?::[0-9]{1,5})?")
 
 
@@ -44,7 +44,7 @@ class ImageReference:
 
 
 def parse_reference(text: str) -> ImageReference:
-    """Raises ImageUnavailable when ``text`` names no image."""
+    """Returns the reference in full. Raises ImageUnavailable when ``text`` names no image."""
     rest, _, digest = text.partition("@")
     head, slash, tail = rest.partition("/")
     registry, path = (head, tail) if slash and ("." in head or ":" in head or head == "localhost") else (DOCKER_HUB, rest)
@@ -68,7 +68,7 @@ def parse_reference(text: str) -> ImageReference:
 
 
 def full_name(text: str) -> str:
-    """As runtimes list images; empty for what is no image's name."""
+    """Returns an image's name as runtimes list it; empty for what is no image's name."""
     try:
         return str(parse_reference(text))
     except ImageUnavailable:
@@ -76,7 +76,7 @@ def full_name(text: str) -> str:
 
 
 def has_registry(reference: ImageReference) -> bool:
-    """Whether there is anybody to ask for the image."""
+    """True if there is a registry to ask for the image."""
     host = re.sub(r":[0-9]+$", "", reference.registry.lower())
     return host != NO_REGISTRY and not host.endswith(f".{NO_REGISTRY}")
 
@@ -91,7 +91,7 @@ def check_registry(reference: ImageReference) -> None:
 
 
 def is_loopback(host: str) -> bool:
-    """Whether ``host[:port]`` never leaves this machine."""
+    """True if ``host[:port]`` never leaves this machine."""
     name = host.rpartition(":")[0] if re.search(r":[0-9]+$", host) and not host.endswith("]") else host
     name = name.strip("[]")
     if name == "localhost":

@@ -1,4 +1,4 @@
-"""What a machine's operator gives of registries: to the callers that it trusts, and to all others.
+"""Says which registries and logins a machine's operator gives to the callers that it trusts, and to all others.
 
 The author of a workload names its images, and the machine fetches them. Unless the operator gives more, an untrusted caller has
 what everybody has: images of public registries, without the operator's logins.
@@ -23,26 +23,31 @@ _THIS_MACHINE = ("localhost", "127.0.0.0/8", "::1")
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Registries:
-    """``logins``: the operator's file of them (:mod:`veil.runtime.images.credentials`), which all callers use if they are
-    ``shared``. ``listed``: registries beside public ones for all callers (:class:`veil.outbound.hosts.Hosts`)."""
+    """The operator's settings for registries.
+
+    ``logins``: its file of logins (:mod:`veil.runtime.images.credentials`), which all callers use if they are ``shared``.
+    ``listed``: registries beside public ones for all callers (:class:`veil.outbound.hosts.Hosts`).
+    """
 
     logins: Path | None = None
     shared: bool = False
     listed: tuple[str, ...] = ()
 
     def hosts(self, *, trusted: bool) -> Hosts:
-        """Where registries, and what they refer to, may be."""
+        """Returns where registries, and what they refer to, may be."""
         listed = (*self.listed, *_THIS_MACHINE) if trusted else self.listed
         return Hosts(listed, private=trusted, setting="VEIL_REGISTRY_HOSTS", on="this node")
 
     def login(self, own: RegistryLogin | None, reference: ImageReference, *, trusted: bool) -> RegistryLogin | None:
-        """The caller's ``own``, or else the operator's if the caller may use it. Blocks. Raises ImageUnavailable for a file of no
-        use."""
+        """Returns the caller's ``own`` login, or else the operator's if the caller may use it.
+
+        Blocks. Raises ImageUnavailable for a file of no use.
+        """
         logins = self.logins if trusted or self.shared else None
         return login_to_use(own, logins, reference.registry, reference.repository)
 
     def gives_to_all(self, reference: ImageReference) -> bool:
-        """Whether an image that is here may have come without anything that is the operator's alone. Blocks.
+        """True if an image that is here may have come without anything that is the operator's alone. Blocks.
 
         A registry whose name is not known now was public as far as anybody can tell.
         """

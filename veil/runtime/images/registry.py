@@ -1,4 +1,4 @@
-"""Pulling from an OCI registry: plain http on loopback only, with or without a login, content checked by whoever stores it.
+"""Pulls from an OCI registry, with or without a login: plain http on loopback only, and the store checks the content.
 
 Redirects (registries send blobs from elsewhere) are followed by hand: never from https to http, and never with the token. They
 lead, as the address for tokens does, only where the caller's images may come from (:mod:`veil.runtime.images.registries`).
@@ -27,14 +27,14 @@ from veil.runtime.images.reference import ImageReference, check_registry, is_loo
 ATTEMPTS = 3
 BACKOFF_MAX_S = 5.0
 BLOB_PAUSE_S = 1.0
-"""After each attempt at a blob that brought nothing, so many times as there were."""
+"""The pause after an attempt at a blob that brought nothing is this, times the number of such attempts."""
 
 CONNECT_TIMEOUT_S = 10.0
 READ_TIMEOUT_S = 30.0
 MAX_REDIRECTS = 5
 _CHUNK_BYTES = 1 << 20
 PAUSE_MAX_S = 20.0
-"""A registry that asks for a longer one before the next request is left alone for now."""
+"""A registry that asks for a longer pause than this before the next request is left alone for now."""
 
 WORDS_MAX_CHARS = 200
 _REFUSED = (401, 403, 404)
@@ -86,7 +86,7 @@ class RegistrySource:
         return (await self._manifest(descriptor.digest))[0]
 
     async def blob(self, descriptor: Descriptor) -> AsyncIterator[bytes]:
-        """What breaks off goes on where it was, as long as it gets any further."""
+        """Yields a blob in pieces; a transfer that breaks off goes on where it was, as long as it gets any further."""
         done, in_vain = 0, 0
         while True:
             before = done
@@ -171,7 +171,7 @@ class RegistrySource:
         return target
 
     async def _authenticate(self, challenges: Sequence[str]) -> None:
-        """As the registry wants it: a token, for the login or for nobody in particular; or the login itself."""
+        """Logs in as the registry wants it: by a token, for the login or anonymous, or by the login itself."""
         wanted = _challenges(challenges)
         fields = wanted.get("bearer", {})
         realm = fields.pop("realm", "")
@@ -226,14 +226,14 @@ def _challenges(headers: Sequence[str]) -> dict[str, dict[str, str]]:
 
 
 def _pause_s(state: RetryCallState) -> float:
-    """Before the next attempt: as asked, or a growing one."""
+    """Returns the pause before the next attempt: as the registry asked, or a growing one."""
     error = state.outcome.exception() if state.outcome is not None else None
     asked_s = error.after_s if isinstance(error, _TryAgain) else 0.0
     return max(asked_s, wait_random_exponential(multiplier=0.2, max=BACKOFF_MAX_S)(state))
 
 
 def _seconds(text: str) -> float:
-    """Of a Retry-After, which may be a date, too."""
+    """Returns the seconds of a Retry-After, which may be a date, too."""
     if text.strip().isdecimal():
         return float(text)
     try:

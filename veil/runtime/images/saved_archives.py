@@ -1,4 +1,4 @@
-"""Archives as people have them become OCI image layouts: of `docker save` before Docker 25, of `podman save`, compressed ones.
+"""Turns users' archives into OCI image layouts: those of `docker save` before Docker 25, of `podman save`, and compressed ones.
 
 Source: the Docker image specification 1.2, "combined image JSON and filesystem changeset format".
 """
@@ -16,7 +16,7 @@ _GZIP = b"\x1f\x8b"
 
 
 def as_layout(archive: Path, scratch: Path) -> Path:
-    """``archive`` itself if it is an OCI image layout, else one in the directory ``scratch``. Raises ImageUnavailable."""
+    """Returns ``archive`` itself if it is an OCI image layout, else one in the directory ``scratch``. Raises ImageUnavailable."""
     try:
         plain = archive if _is_plain(archive) else _unpacked(archive, scratch / "plain.tar")
         with tarfile.open(plain, "r:") as tar:

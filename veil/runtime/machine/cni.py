@@ -1,4 +1,4 @@
-"""How containers are attached to this machine's network, by the plugins of the Container Network Interface.
+"""Attaches containers to this machine's network, by the plugins of the Container Network Interface.
 
 Each plugin is a program that reads its configuration from stdin and answers on stdout; one after the other they attach a
 network namespace, and backwards, with what they answered, they detach it. There are two chains, which share the addresses:
@@ -29,7 +29,7 @@ from veil.runtime.ports import PortMapping
 VERSION = "0.4.0"
 IPAM_PLUGIN = "host-local"
 ADDRESSES = "addresses"
-"""The directory in which it keeps them."""
+"""The IPAM plugin keeps the addresses in this directory."""
 
 INTERFACE = "eth0"
 PLUGIN_TIMEOUT_S = 30.0
@@ -44,9 +44,9 @@ class Attachment:
     """What attaching gave: needed to detach."""
 
     address: str
-    """IPv4, without a prefix."""
+    """The address is IPv4, without a prefix."""
     interface: str
-    """This machine's end of it."""
+    """This machine's end of the link."""
     result: Mapping[str, Any]
 
 
@@ -87,9 +87,11 @@ class Plugins:
     async def detach(
         self, id: str, namespace: Path | None, ports: Sequence[PortMapping], result: Mapping[str, Any] | None
     ) -> None:
-        """Take it all back; nothing there = done. ``namespace`` None: it is gone. Raises ContainerFailed, NotFound.
+        """Takes back all that attaching made; nothing there = done.
 
-        ``result`` None: attaching was cut short, and nobody knows how far it came.
+        ``namespace`` None: it is gone. Raises ContainerFailed, NotFound.
+
+        ``result`` None: attaching was cut short, and it is unknown how far it came.
         """
         self.check()
         if result is None:
@@ -162,7 +164,7 @@ class Plugins:
 
 
 class LinkPlugins(Plugins):
-    """A link for each."""
+    """A chain of plugins that gives each namespace a link of its own."""
 
     async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
         attached = await super().attach(id, namespace, ports)
@@ -172,12 +174,12 @@ class LinkPlugins(Plugins):
 
 
 def links(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plugins:
-    """A link for each, with addresses of ``subnet``; ``home`` keeps which are taken."""
+    """Returns the plugins that give each namespace a link, with addresses of ``subnet``; ``home`` keeps which are taken."""
     return LinkPlugins({"ptp": {"ipam": _addresses(home, subnet)}}, name=name, directory=plugins, addresses=home / ADDRESSES)
 
 
 def bridge(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plugins:
-    """The same on one bridge, an interface ``name`` of at most 15 characters."""
+    """Returns the plugins that put all namespaces on one bridge, an interface ``name`` of at most 15 characters."""
     bridged = {"bridge": name, "isGateway": True, "ipMasq": True, "hairpinMode": True, "ipam": _addresses(home, subnet)}
     configurations: dict[str, dict[str, Any]] = {
         "bridge": bridged,
@@ -197,7 +199,7 @@ def _addresses(home: Path, subnet: IPv4Network) -> dict[str, Any]:
 
 
 async def remove_interface(name: str) -> None:
-    """Not there = done."""
+    """Removes a network interface. Not there = done."""
     quiet = asyncio.subprocess.DEVNULL
     process = await asyncio.create_subprocess_exec("ip", "link", "delete", name, env=environment(), stderr=quiet)
     await process.wait()

@@ -1,4 +1,4 @@
-"""Processes that outlive whoever started them, and how to know one again.
+"""Starts processes that outlive their starter, and recognises them later.
 
 A detached process has its own session and is nobody's child here, so that the death of the starter, by whatever signal, is no
 event for it, and the starter has nothing to reap. Before it becomes the program it writes its own line of ``/proc/<pid>/stat``
@@ -30,7 +30,7 @@ class ProcessId:
     start_ticks: int
 
     def alive(self) -> bool:
-        """Running or stopped; a zombie is not alive."""
+        """True if the process runs or is stopped; a zombie is not alive."""
         line = _read(Path(f"/proc/{self.pid}/stat"))
         seen = parse_stat(line)
         return seen == self and _state(line) not in "ZX"
@@ -63,7 +63,7 @@ class ProcessId:
             os.close(fd)
 
     def wait_gone_sync(self, timeout_s: float) -> bool:
-        """The same without an event loop; False if it is still there after ``timeout_s``."""
+        """Waits without an event loop until the process is gone; False if it is still there after ``timeout_s``."""
         fd = self._pidfd()
         if fd is None:
             return True
@@ -93,18 +93,18 @@ def parse_stat(line: str) -> ProcessId | None:
 
 
 def identify(pid: int) -> ProcessId | None:
-    """The process that has ``pid`` now; None if there is none or it is a zombie."""
+    """Returns the process that has ``pid`` now; None if there is none or it is a zombie."""
     process = parse_stat(_read(Path(f"/proc/{pid}/stat")))
     return process if process is not None and process.alive() else None
 
 
 def read_record(record: Path) -> ProcessId | None:
-    """The process that wrote ``record``, alive or not; None if there is no record."""
+    """Returns the process that wrote ``record``, alive or not; None if there is no record."""
     return parse_stat(_read(record))
 
 
 def children_of(parent: ProcessId) -> set[ProcessId]:
-    """Those that it has now."""
+    """Returns the children that a process has now."""
     lines = [_read(path) for path in Path("/proc").glob("[0-9]*/stat")]
     of_it = (line for line in lines if line.rpartition(") ")[2].split()[1:2] == [str(parent.pid)])
     return {child for line in of_it if (child := parse_stat(line)) is not None}

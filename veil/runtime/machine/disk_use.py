@@ -1,4 +1,4 @@
-"""How much disk a directory tree takes that somebody else fills, who may be out to break whoever counts or removes it.
+"""Counts and removes directory trees that a container fills, which may be out to break the process that does so.
 
 Directories are opened one from the other by name, without following links: no path gets too long, and nothing outside is counted
 by exchanging a directory for a link. A tree that cannot be counted within the limits takes UNCOUNTABLE, which is more than any
@@ -15,10 +15,10 @@ from pathlib import Path
 from veil.child import environment
 
 ENTRIES_MAX = 1 << 20
-"""Files and directories: some seconds' work."""
+"""How many files and directories are counted at most: some seconds' work."""
 
 OPEN_MAX = 256
-"""Directories that are open at a time: one for each level at which more than one has to be gone into."""
+"""How many directories may be open at a time: one for each level at which more than one has to be gone into."""
 
 UNCOUNTABLE = 1 << 62
 
@@ -26,17 +26,17 @@ FILE_LEAST_BYTES = 4096
 """What files take on average at least, whatever is in them: a disk also runs out of inodes, and has one for each 4 to 16 KiB."""
 
 _BLOCK_BYTES = 512
-"""Of st_blocks, whatever the file system's own are."""
+"""st_blocks counts in this unit, whatever the file system's own blocks are."""
 _DIRECTORY = os.O_RDONLY | os.O_DIRECTORY | os.O_NOFOLLOW | os.O_CLOEXEC
 
 
 def with_inodes(size_bytes: int, inodes: int) -> int:
-    """What so many files of that size together count as. Files with something in them take more than the least anyway."""
+    """Returns what so many files of that size together count as. Files with something in them take more than the least anyway."""
     return max(size_bytes, inodes * FILE_LEAST_BYTES)
 
 
 def tree_bytes(root: Path, *, inodes_count: bool = False) -> int:
-    """What everything below ``root`` takes, hard links once, as far as it can be looked at. Nothing there = 0. Blocks.
+    """Returns what everything below ``root`` takes, hard links once, as far as it can be looked at. Nothing there = 0. Blocks.
 
     ``inodes_count``: as :func:`with_inodes` says.
     """
@@ -56,7 +56,7 @@ def tree_bytes(root: Path, *, inodes_count: bool = False) -> int:
 
 
 def remove_tree(root: Path) -> None:
-    """Everything, however deep: Python's own way calls itself for each level and gives up after some hundred. Blocks."""
+    """Removes a tree, however deep: Python's own way calls itself for each level and gives up after some hundred. Blocks."""
     with contextlib.suppress(RecursionError):
         shutil.rmtree(root, ignore_errors=True)
     if root.exists():

@@ -1,4 +1,4 @@
-"""What this machine passes on between its networks, where rules of others would keep it back.
+"""Makes this machine pass on Instances' packets where other programs' rules would keep them back.
 
 Docker has iptables drop whatever it does not know itself, and ufw what comes to the machine. firewalld refuses, by rules of its
 own, what comes from no zone that it trusts. What instances may send is judged before, by nftables, so all their addresses pass
@@ -22,7 +22,10 @@ SETTINGS = Path("/proc/sys/net/ipv4/conf")
 
 
 async def let_pass(subnet: IPv4Network, ports: Collection[int]) -> None:
-    """Also what somebody else's new rules forgot. ``ports`` are the machine's own that are for ``subnet``."""
+    """Adds the rules that let ``subnet`` pass, also after another program's new rules dropped them.
+
+    ``ports`` are the machine's own that are for ``subnet``.
+    """
     for rule in _rules(subnet, ports):
         if not await _iptables("-C", *rule):
             await _iptables("-I", *rule)
@@ -32,7 +35,7 @@ async def let_pass(subnet: IPv4Network, ports: Collection[int]) -> None:
 
 
 async def let_pass_no_more(subnet: IPv4Network, ports: Collection[int]) -> None:
-    """Not there = done."""
+    """Removes the rules of :func:`let_pass`. Not there = done."""
     for rule in _rules(subnet, ports):
         await _iptables("-D", *rule)
     if str(subnet) in await _zones():
@@ -40,12 +43,12 @@ async def let_pass_no_more(subnet: IPv4Network, ports: Collection[int]) -> None:
 
 
 def lead_localhost(interface: str) -> None:
-    """Let this machine's 127.0.0.1 lead there, where a rule says so. Gone = done."""
+    """Lets this machine's 127.0.0.1 lead to ``interface``, where a rule says so. Gone = done."""
     _set(interface, "route_localnet")
 
 
 def answer_for_others(interface: str) -> None:
-    """Tell who asks there for an address that is behind another interface to send it here. Gone = done."""
+    """Answers ARP on ``interface`` for addresses behind other interfaces, so that their packets come here. Gone = done."""
     _set(interface, "proxy_arp")
 
 
@@ -67,7 +70,7 @@ async def _zones() -> str:
 
 
 async def _iptables(*arguments: str) -> bool:
-    """Whether it was done."""
+    """Runs iptables. True if it succeeded."""
     return await _ask("iptables", "-w", str(LOCK_S), *arguments) is not None
 
 

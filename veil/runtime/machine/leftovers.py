@@ -1,4 +1,4 @@
-"""What a containerd has on the machine outside its own directory: processes, mounts, cgroups; finding and removing them.
+"""Finds and removes what a containerd has on the machine outside its own directory: processes, mounts, cgroups.
 
 All of it is read from the kernel, not from containerd, which may be dead. cgroup v1, v2 and both at once look the same here: a
 list of hierarchies, each of which may have a directory of the same name.
@@ -29,12 +29,12 @@ def kill_all(processes: Sequence[ProcessId]) -> None:
 
 
 def cgroup_roots() -> list[Path]:
-    """Where the hierarchies of cgroup v1 and v2 are mounted."""
+    """Returns where the hierarchies of cgroup v1 and v2 are mounted."""
     return [point for point, kind in mounts() if kind in ("cgroup", "cgroup2")]
 
 
 def cgroup_members(parent: str) -> list[ProcessId]:
-    """All processes in the cgroup and below, in any hierarchy."""
+    """Returns all processes in the cgroup and below, in any hierarchy."""
     pids = {pid for path in _cgroups(parent) for pid in _pids_in(path)}
     return [process for process in map(identify, pids) if process is not None]
 
@@ -50,7 +50,7 @@ def remove_cgroups(parent: str) -> None:
 
 
 def overlay_works(probe: Path) -> bool:
-    """Try it: an overlay on an overlay, for one, is refused by the kernel."""
+    """True if an overlay can be mounted at ``probe``: the kernel refuses an overlay on an overlay, for one."""
     parts = {name: probe / name for name in ("lower", "upper", "work", "merged")}
     for path in parts.values():
         path.mkdir(parents=True, exist_ok=True)
@@ -73,7 +73,7 @@ def _cgroups(parent: str) -> list[Path]:
 
 
 def _pids_in(cgroup: Path) -> list[int]:
-    """None when it is gone."""
+    """Returns the pids in a cgroup; none when it is gone."""
     try:
         return [int(pid) for pid in (cgroup / "cgroup.procs").read_text().split()]
     except OSError:

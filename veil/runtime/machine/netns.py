@@ -1,4 +1,4 @@
-"""Network namespaces: sockets in that of another process, and new ones that outlive whoever made them.
+"""Makes sockets in another process's network namespace, and new namespaces that outlive their maker.
 
 A socket belongs to the network namespace of the thread that made it, for as long as it lives. So a thread goes there, makes one
 and ends: no thread that anything else runs in ever changes its network. A namespace lasts while something is in it or a file is
@@ -33,20 +33,23 @@ T = TypeVar("T")
 
 
 def tcp_socket() -> socket.socket:
-    """IPv4, non-blocking, not connected, in this process's network."""
+    """Returns a TCP socket (IPv4, non-blocking, not connected) in this process's network."""
     made = socket.socket(socket.AF_INET, socket.SOCK_STREAM)
     made.setblocking(False)
     return made
 
 
 def tcp_socket_of(pid: int) -> socket.socket:
-    """The same in the network of ``pid``. Blocks for a moment. Raises ContainerFailed when the process is gone."""
+    """Returns a TCP socket (IPv4, non-blocking, not connected) in the network of ``pid``.
+
+    Blocks for a moment. Raises ContainerFailed when the process is gone.
+    """
 
     return _in_network_of(pid, tcp_socket)
 
 
 def set_up_network_of(pid: int) -> None:
-    """What runc does in a container's own new network, and gVisor leaves to others. Raises ContainerFailed."""
+    """Sets a container's own new network up as runc does; gVisor leaves that to others. Raises ContainerFailed."""
     _in_network_of(pid, _set_up_own)
 
 
@@ -65,7 +68,7 @@ def _in_network_of(pid: int, make: Callable[[], T]) -> T:
 
 
 def make_namespace(path: Path) -> None:
-    """A new namespace at ``path``, a file that is made, with loopback up; it lasts until that is unmounted. Raises OSError.
+    """Makes a namespace at ``path``, a new file, with loopback up; it lasts until that is unmounted. Raises OSError.
 
     It belongs to a user namespace of its own, where there can be one: containers that are in one can enter no other network.
     """
@@ -90,7 +93,7 @@ def _set_up(path: Path, enter: Callable[[], None]) -> None:
 
 
 def _set_up_own() -> None:
-    """In the network of the thread that calls this."""
+    """Sets up the network of the thread that calls this."""
     with tcp_socket() as any_socket:
         fcntl.ioctl(any_socket, _SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", _IFF_UP))
     for name, value in OPEN_TO_ALL_USERS.items():

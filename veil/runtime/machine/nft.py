@@ -1,4 +1,4 @@
-"""One table of nftables that says exactly what somebody wants, kept beside the tables of others.
+"""Keeps one table of nftables with exactly the given rules, beside the tables of other programs.
 
 A table's name ends in the digest of its rules. So who comes later, after a restart too, sees whether the right one is there. New
 rules are a new table, which is whole before the old one goes: where one transaction replaces a table, packets that are under way
@@ -33,14 +33,14 @@ _BUFFER_BYTES = 1 << 16
 
 
 class FirewallTable:
-    """The one of whoever has ``prefix``."""
+    """Keeps the one table whose name begins with ``prefix``."""
 
     def __init__(self, prefix: str) -> None:
         self._prefix = f"{prefix}_"
         self._name = ""
 
     async def put(self, rules: str) -> bool:
-        """Let it say ``rules``, and nothing else; gives back whether it did not do so before.
+        """Makes the table say ``rules``, and nothing else. True if it did not do so before.
 
         Raises NotFound without nft, ContainerFailed with what it complains of.
         """
@@ -53,13 +53,13 @@ class FirewallTable:
         return name not in there
 
     async def elements(self, set: str) -> list[list[Any]]:
-        """What the kernel has put into a set of several fields. Raises NotFound, ContainerFailed."""
+        """Returns what the kernel has put into a set of several fields. Raises NotFound, ContainerFailed."""
         listed = json.loads(await _nft("--json", "list", "set", "inet", self._name, set))["nftables"]
         found = [element for one in listed for element in one.get("set", {}).get("elem", ())]
         return [element.get("elem", element).get("val", element)["concat"] for element in found]
 
     async def remove(self) -> None:
-        """Not there = done. Raises NotFound, ContainerFailed."""
+        """Removes the table. Not there = done. Raises NotFound, ContainerFailed."""
         await self._delete(await self._there())
 
     async def _there(self) -> set[str]:
@@ -67,7 +67,9 @@ class FirewallTable:
         return {name for name in listed if name.startswith(self._prefix)}
 
     async def _delete(self, names: set[str]) -> None:
-        """Also what somebody else removes meanwhile: what is not there is made first, in the same transaction."""
+        """Deletes tables, also those that another program removes meanwhile: a missing one is made first, in the same
+        transaction.
+        """
         if names:
             lines = [f"add table inet {name}\ndelete table inet {name}\n" for name in sorted(names)]
             await _nft("-f", "-", given="".join(lines))
@@ -98,7 +100,7 @@ async def _nft(*arguments: str, given: str = "") -> str:
 
 
 class Removals:
-    """Tells that a table was removed, whose ever it was."""
+    """Reports that a table was removed, whichever program it belonged to."""
 
     def __init__(self) -> None:
         """Raises OSError where the kernel has no nftables, or this process no right to listen."""
@@ -111,7 +113,7 @@ class Removals:
             raise
 
     async def next(self) -> None:
-        """Return after the next one, and after messages that were lost."""
+        """Returns after the next removal, and after messages that were lost."""
         loop = asyncio.get_running_loop()
         while True:
             try:
@@ -126,7 +128,7 @@ class Removals:
 
 
 def _kinds(messages: bytes) -> Iterator[int]:
-    """Of each message of netlink (netlink(7))."""
+    """Yields the kind of each message of netlink (netlink(7))."""
     at = 0
     while at + _HEADER.size <= len(messages):
         length, kind, *_ = _HEADER.unpack_from(messages, at)

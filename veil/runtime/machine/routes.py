@@ -1,4 +1,7 @@
-"""Where this machine's packets go: the kernel's main table of IPv4 routes. Source: proc(5), rtnetlink(7), netdevice(7)."""
+"""Reads where this machine's packets go, from the kernel's main table of IPv4 routes.
+
+Source: proc(5), rtnetlink(7), netdevice(7).
+"""
 
 import fcntl
 import socket
@@ -16,7 +19,7 @@ _SIOCGIFADDR = 0x8915
 
 
 class Route(NamedTuple):
-    """One of them. ``direct``: what it leads to is on the interface's own network, behind no router."""
+    """One IPv4 route. ``direct``: what it leads to is on the interface's own network, behind no router."""
 
     interface: str
     to: IPv4Network
@@ -24,7 +27,7 @@ class Route(NamedTuple):
 
 
 def routes(table: str) -> Iterator[Route]:
-    """Those of ``table``, ROUTES' text; the kernel writes addresses as numbers in the machine's own order of bytes.
+    """Yields the routes in ``table``, ROUTES' text; the kernel writes addresses as numbers in the machine's own order of bytes.
 
     The default route is left out, also in the two halves that some VPNs make of it.
     """
@@ -36,14 +39,14 @@ def routes(table: str) -> Iterator[Route]:
 
 
 def own_address(table: str) -> str:
-    """The address that this machine has on its way out, by ``table``; its loopback's where there is none."""
+    """Returns the address that this machine has on its way out, by ``table``; its loopback's where there is none."""
     lines = [line.split() for line in table.splitlines()[1:]]
     ways = sorted((int(line[6]), line[0]) for line in lines if int(line[1], 16) == int(line[7], 16) == 0)
     return address_of(ways[0][1]) if ways else LOOPBACK
 
 
 def address_of(interface: str) -> str:
-    """The first IPv4 address of an interface; the loopback's for one without."""
+    """Returns the first IPv4 address of an interface; the loopback's for one without."""
     asked = struct.pack("16s24x", interface.encode())
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         try:

@@ -1,4 +1,4 @@
-"""User namespaces, in which root is nobody outside. Source: user_namespaces(7), ioctl_ns(2)."""
+"""Makes user namespaces, whose root has no rights outside. Source: user_namespaces(7), ioctl_ns(2)."""
 
 import fcntl
 import functools
@@ -11,18 +11,21 @@ from pathlib import Path
 from veil.child import environment
 
 IDS = 1 << 20
-"""Users and groups inside, from 0 on. Files that an image gives to a higher one belong to nobody there."""
+"""How many users and groups there are inside, from 0 on. Files that an image gives to a higher one have no owner there."""
 
 FIRST = 1 << 30
-"""Who 0 is outside, on every machine: above what useradd gives people for their own containers (SUB_UID_MAX), in the part that
-systemd leaves to containers."""
+"""Id 0 inside is this id outside, on every machine: above what useradd gives people for their own containers (SUB_UID_MAX), in
+the part that systemd leaves to containers."""
 
 _NS_GET_USERNS = 0xB701
 
 
 @contextmanager
 def process_inside(*more: str) -> Iterator[int]:
-    """The pid of a process in a new one, and in new namespaces of the kinds that ``unshare`` calls ``more``. Raises OSError."""
+    """Yields the pid of a process in a new user namespace, and in new namespaces of the kinds that ``unshare`` calls ``more``.
+
+    Raises OSError.
+    """
     command = ["unshare", "--user", *more, "cat"]
     pipe = subprocess.PIPE
     with subprocess.Popen(command, env=environment(), stdin=pipe, stdout=pipe, stderr=pipe) as process:
@@ -40,13 +43,16 @@ def process_inside(*more: str) -> Iterator[int]:
 
 @functools.cache
 def any_namespace() -> int:
-    """A file of one, open for the life of this process. Raises OSError."""
+    """Returns a descriptor of a user namespace, open for the life of this process. Raises OSError."""
     with process_inside() as pid:
         return os.open(f"/proc/{pid}/ns/user", os.O_RDONLY | os.O_CLOEXEC)
 
 
 def owner_of(network: Path) -> int | None:
-    """A file of the one that a network namespace belongs to, to be closed; None for the machine's own. Raises OSError."""
+    """Returns a descriptor, to be closed, of the user namespace that owns a network namespace; None for the machine's own.
+
+    Raises OSError.
+    """
     with network.open("rb") as namespace:
         owner = fcntl.ioctl(namespace, _NS_GET_USERNS)
     if os.fstat(owner).st_ino == os.stat("/proc/self/ns/user").st_ino:

@@ -1,4 +1,4 @@
-"""Connections of a node that others cannot dial, which wait where these get to.
+"""Keeps connections waiting where other nodes can get to them, for a node that they cannot dial.
 
 Some are always ready, and more where many were used lately. What comes on one is an ordinary connection from then on: the other
 end begins TLS, and asks for a replica.
@@ -24,11 +24,11 @@ log = logging.getLogger(__name__)
 READY_LEAST, READY_MOST = 2, 32
 LATELY_S = 10.0
 AGAIN_S = (1.0, 30.0)
-"""Before a place that took nobody is tried again: at first, and at most."""
+"""How long to wait before a place that accepted no connection is tried again: at first, and at most."""
 
 
 class WaitingConnections:
-    """``serve`` is given each connection on which somebody has come."""
+    """Keeps connections waiting at meeting places, and gives ``serve`` each on which another node has come."""
 
     def __init__(self, context: ssl.SSLContext, serve: Callable[[Stream], Coroutine[None, None, None]]) -> None:
         self._context = context
@@ -37,7 +37,7 @@ class WaitingConnections:
         self._used: set[asyncio.Task[None]] = set()
 
     def sync(self, meetings: tuple[Meeting, ...]) -> None:
-        """At exactly these places. Level-triggered."""
+        """Keeps connections waiting at exactly these places. Level-triggered."""
         for meeting in [one for one in self._keepers if one not in meetings]:
             self._keepers.pop(meeting).cancel()
         for meeting in meetings:
@@ -45,11 +45,11 @@ class WaitingConnections:
                 self._keepers[meeting] = asyncio.create_task(self._keep(meeting))
 
     def close(self) -> None:
-        """What is in use goes on."""
+        """Stops waiting; connections that are in use go on."""
         self.sync(())
 
     async def _keep(self, meeting: Meeting) -> None:
-        """As many as are needed, each in place of one that was used or has waited long."""
+        """Keeps as many connections waiting as are needed, each in place of one that was used or has waited long."""
         used, again_s = deque[float](), AGAIN_S[0]
         ready = set[asyncio.Task[Stream | None]]()
         try:
@@ -75,7 +75,10 @@ class WaitingConnections:
                 one.cancel()
 
     async def _wait(self, meeting: Meeting) -> Stream | None:
-        """Whoever has come; None for nobody within WAIT_S. Raises OSError, EOFError, TimeoutError."""
+        """Returns the connection once another node has come; None if none came within WAIT_S.
+
+        Raises OSError, EOFError, TimeoutError.
+        """
         connection = await dial_any(meeting.hosts, meeting.port)
         await asyncio.get_running_loop().sock_sendall(connection, greeting(WAITS, meeting.token))
         try:

@@ -1,6 +1,6 @@
-"""Connections to the processes of other nodes: made, asked for a replica, and kept for the next program.
+"""Connects to the processes of other nodes, asks them for a replica, and keeps the connections for the next program.
 
-A node that cannot be dialled waits for this one, at its own door or at that of a third (:mod:`veil.services.meeting`).
+A node that cannot be dialled waits for this one, at its own port or at that of a third (:mod:`veil.services.meeting`).
 """
 
 import asyncio
@@ -21,21 +21,21 @@ log = logging.getLogger(__name__)
 
 POOLED_S = 60.0
 POOLED_MAX = 32
-"""Idle connections to one node."""
+"""How many idle connections to one node are kept."""
 
 HANDSHAKES_MAX = 32
-"""Under way to one node at a time. It holds those back whose name it does not know yet, and a thousand programs may begin at
-once."""
+"""How many TLS handshakes with one node run at a time. That node slows down callers that it has not identified yet, and a
+thousand programs here may connect at once."""
 
 AWAY_S = 5.0
 """How often a machine that has vanished is looked for. No program waits for it meanwhile, as long as there are others."""
 
 YES, NO, NOBODY = b"+", b"-", b"x"
-"""What the replica's node says: go on; you may not; nobody listens there."""
+"""The replica's node answers with one of these: go on; you may not; no program listens there."""
 
 
 class Connections:
-    """Of one node. ``address_of`` gives where another takes connections now."""
+    """Makes and pools one node's connections to others. ``address_of`` returns where another node accepts them now."""
 
     def __init__(self, address_of: Callable[[PeerId], ServiceAddress | None], meetings: Meetings) -> None:
         self._address_of = address_of
@@ -46,11 +46,14 @@ class Connections:
         self._away: dict[PeerId, asyncio.Task[None]] = {}
 
     def is_away(self, peer: PeerId) -> bool:
-        """Whether its machine has stopped to answer."""
+        """True if the node's machine has stopped answering."""
         return peer in self._away
 
     async def open(self, peer: PeerId, asked: bytes) -> Stream:
-        """One whose other end has said yes to ``asked``, a signed ServiceOpen. Raises OSError, EOFError, TimeoutError."""
+        """Returns a connection whose other end has said yes to ``asked``, a signed ServiceOpen.
+
+        Raises OSError, EOFError, TimeoutError.
+        """
         while (pooled := self._pooled(peer)) is not None:
             try:
                 return await _ask(pooled, asked)
@@ -73,7 +76,7 @@ class Connections:
                 raise
 
     def keep(self, peer: PeerId, shared: Stream) -> None:
-        """For the next one."""
+        """Keeps an idle connection for the next program."""
         pool = self._pools.setdefault(peer, [])
         if len(pool) < POOLED_MAX:
             pool.append((shared, time.monotonic()))
@@ -90,7 +93,7 @@ class Connections:
         return None
 
     async def _connect(self, peer: PeerId) -> Stream:
-        """With whoever has the key of ``peer``."""
+        """Returns a new connection whose other end has the key of ``peer``."""
         address = self._address_of(peer)
         if address is None:
             raise ConnectionError("nobody has said yet how to get there")
@@ -122,7 +125,7 @@ class Connections:
             self._away[peer] = asyncio.create_task(self._look_for(peer))
 
     async def _look_for(self, peer: PeerId) -> None:
-        """Until it answers again, or nobody wants to get there any more."""
+        """Dials a node again and again, until it answers or its address is no longer needed."""
         try:
             while self._address_of(peer) is not None:
                 await asyncio.sleep(AWAY_S)
@@ -137,7 +140,7 @@ class Connections:
 
 
 async def _ask(shared: Stream, asked: bytes) -> Stream:
-    """``shared`` once the other end has said yes. Raises ConnectionRefusedError for another word."""
+    """Returns ``shared`` once the other end has said yes. Raises ConnectionRefusedError for another word."""
     async with asyncio.timeout(CONNECT_S):
         shared.writer.write(len(asked).to_bytes(4) + asked)
         said = await shared.reader.readexactly(1)

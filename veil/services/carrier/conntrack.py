@@ -1,4 +1,4 @@
-"""Where a datagram was sent to, before the firewall led it here. The kernel remembers that of each flow, and tells who asks.
+"""Asks the kernel where a datagram was sent to before the firewall led it here. The kernel remembers that of each flow.
 
 For TCP it says so at the connection itself (SO_ORIGINAL_DST). Source: linux/netfilter/nfnetlink_conntrack.h.
 """
@@ -9,7 +9,7 @@ from collections.abc import Iterator
 
 _NETLINK_NETFILTER = 12
 _GET = 1 << 8 | 1
-"""Of the subsystem of connection tracking, IPCTNL_MSG_CT_GET."""
+"""This is the message IPCTNL_MSG_CT_GET of the subsystem of connection tracking."""
 
 _REQUEST = 1
 _ERROR = 2
@@ -26,7 +26,7 @@ _BUFFER_BYTES = 1 << 13
 
 
 class Flows:
-    """Those that end at one socket, ``here``, for UDP. Needs CAP_NET_ADMIN."""
+    """Looks up the UDP flows that end at one socket, ``here``. Needs CAP_NET_ADMIN."""
 
     def __init__(self, here: tuple[str, int]) -> None:
         self._here = here
@@ -39,7 +39,7 @@ class Flows:
         return self._socket
 
     def meant(self, client: tuple[str, int]) -> tuple[str, int]:
-        """Where ``client`` sent what has just come from it; nowhere for what was sent to here.
+        """Returns where ``client`` sent what has just come from it; nowhere for what was sent to here.
 
         Raises OSError where the kernel does not say it."""
         answers = _tuple(_REPLY, self._here, client)

@@ -1,4 +1,4 @@
-"""Datagrams between Instances and services, by UDP.
+"""Carries UDP datagrams between Instances and services.
 
 Between two nodes they travel on a connection, each in a frame: four bytes that say how many follow, four for the number of its
 flow, and what was sent. All flows from the Instances of one workload here to one port of a replica share a connection. So nothing
@@ -34,16 +34,16 @@ CERTAIN_S = 25.0
 """How long the kernel surely remembers where a flow goes: then it is asked again."""
 
 FLOWS_MAX = 1024
-"""Of one Instance at a time."""
+"""How many flows one Instance may have at a time."""
 
 WAITING_MAX = 16
-"""Datagrams of a flow for which no replica has been found yet."""
+"""How many datagrams of a flow wait while no replica has been found for it."""
 
 BUFFER_MAX_BYTES = 1 << 20
 """What may wait to be sent on a connection."""
 
 DATAGRAM_MAX_BYTES = 65507
-"""Of UDP over IPv4."""
+"""No datagram of UDP over IPv4 is larger than this."""
 
 HEAD_BYTES = 4
 _END = bytes(HEAD_BYTES)
@@ -53,7 +53,7 @@ Heard = Callable[[int, bytes], None]
 
 
 class Sockets:
-    """One for each flow, to one port of an Instance of this node."""
+    """Keeps one socket for each flow to one port of an Instance of this node."""
 
     def __init__(self, host: str, port: int, heard: Heard) -> None:
         self._to = host, port
@@ -62,7 +62,7 @@ class Sockets:
         """The one that was used last comes last."""
 
     def send(self, flow: int, data: bytes) -> None:
-        """What nobody takes is lost."""
+        """Sends a datagram of a flow; one that no program takes is lost."""
         loop = asyncio.get_running_loop()
         one = self._open.pop(flow)[0] if flow in self._open else self._connect(flow)
         self._open[flow] = one, loop.time()
@@ -72,7 +72,7 @@ class Sockets:
             log.debug("%s:%d takes nothing: %s", *self._to, error.strerror)
 
     def _connect(self, flow: int) -> socket.socket:
-        """In the place of those that are silent, or of the one that has been for longest."""
+        """Opens a flow's socket in the place of the silent ones, or of the one that has been silent for longest."""
         loop = asyncio.get_running_loop()
         for silent in [number for number, (_, used_s) in self._open.items() if loop.time() - used_s > 2 * IDLE_S]:
             self._close(silent)
@@ -102,13 +102,13 @@ class Sockets:
 
 
 def write(shared: Stream, flow: int, data: bytes) -> None:
-    """Unless too much waits already."""
+    """Writes a datagram in a frame, unless too much waits already."""
     if shared.writer.transport.get_write_buffer_size() < BUFFER_MAX_BYTES:
         shared.writer.write((HEAD_BYTES + len(data)).to_bytes(HEAD_BYTES) + flow.to_bytes(HEAD_BYTES) + data)
 
 
 async def read(shared: Stream, heard: Heard) -> None:
-    """Until the other end has no more to say. Raises what connections end with."""
+    """Gives ``heard`` each datagram until the other end has no more to say. Raises what connections end with."""
     while size := int.from_bytes(await shared.reader.readexactly(HEAD_BYTES)):
         if not HEAD_BYTES <= size <= HEAD_BYTES + DATAGRAM_MAX_BYTES:
             raise ConnectionError(f"a datagram of {size} bytes")
@@ -117,7 +117,7 @@ async def read(shared: Stream, heard: Heard) -> None:
 
 
 async def answer(shared: Stream, host: str, port: int) -> bool:
-    """Carry what another node's Instances say to one of this node; gives back whether the connection can be used again."""
+    """Carries what another node's Instances send to one of this node. True if the connection can be used again."""
     sockets = Sockets(host, port, lambda flow, data: write(shared, flow, data))
     try:
         await read(shared, sockets.send)
@@ -134,10 +134,10 @@ class _Flow:
     client: tuple[str, int]
     number: int
     to: tuple[str, int]
-    """As the program knows it."""
+    """The flow's destination, as the program knows it."""
     used_s: float
     is_refused: bool = False
-    """Whether it leads nowhere: that is not looked up for each datagram."""
+    """True if it leads nowhere: that is not looked up for each datagram."""
     lane: "_Lane | None" = None
     waiting: list[bytes] = field(default_factory=list)
 
@@ -153,7 +153,10 @@ class _Lane:
 
 
 class Datagrams(asyncio.DatagramProtocol):
-    """What this node's Instances send to services. ``lookups`` gives what is known now, ``kernel`` where a flow goes."""
+    """Carries what this node's Instances send to services.
+
+    ``lookups`` returns what is known now, ``kernel`` where a flow goes.
+    """
 
     def __init__(
         self, me: PeerId, outgoing: Outgoing, connections: Connections, lookups: Callable[[], Lookups], kernel: Flows
@@ -246,7 +249,7 @@ class Datagrams(asyncio.DatagramProtocol):
             flow.lane.flows.pop(flow.number, None)
 
     async def _lead(self, flow: _Flow, goal: Goal) -> None:
-        """To the first replica that is reached; where none is, the next datagram tries again."""
+        """Leads a flow to the first replica that is reached; where none is, the next datagram tries again."""
         now_s = asyncio.get_running_loop().time()
         self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
         for target in in_order(goal.targets(flow.to[1], "UDP"), self._avoided, now_s, self._connections.is_away):
@@ -292,7 +295,7 @@ class Datagrams(asyncio.DatagramProtocol):
         return lane
 
     async def _hear(self, lane: _Lane, shared: Stream, heard: Heard) -> None:
-        """Until the connection is free for others, or broken."""
+        """Reads answers until the connection is free for others, or broken."""
         try:
             await read(shared, heard)
         except Failed:

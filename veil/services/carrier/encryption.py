@@ -1,4 +1,4 @@
-"""TLS between nodes, without any authority: each end's key is its peer ID, which the registry has.
+"""Sets up TLS between nodes without any authority: each end's key is its peer ID, which the registry has.
 
 A node shows a certificate that it has signed itself. Nothing in it counts but the key, of which TLS proves that the other end has
 it. Who connects says who it is afterwards, in a signed message (:mod:`veil.services.tickets`). Source: RFC 8446, RFC 8410.
@@ -17,11 +17,11 @@ from veil.identity import Identity
 from veil.types import PeerId
 
 BEGIN, END = datetime.datetime(2020, 1, 1), datetime.datetime(2100, 1, 1)
-"""Nobody looks at them."""
+"""A certificate needs dates, but no node checks them."""
 
 
 def server_context(identity: Identity) -> ssl.SSLContext:
-    """For whoever is connected to. The key is in memory alone."""
+    """Returns the context for the end that accepts connections. The key is in memory alone."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     key = Ed25519PrivateKey.from_private_bytes(identity.seed.reveal())
@@ -36,7 +36,7 @@ def server_context(identity: Identity) -> ssl.SSLContext:
 
 
 def client_context() -> ssl.SSLContext:
-    """For whoever connects, and then looks at :func:`peer_of`."""
+    """Returns the context for the end that connects, which then checks :func:`peer_of`."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
     context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
@@ -44,7 +44,7 @@ def client_context() -> ssl.SSLContext:
 
 
 def peer_of(writer: asyncio.StreamWriter) -> PeerId | None:
-    """Whose key the other end has; None where it is no Ed25519 key."""
+    """Returns the node whose key the other end has; None where it is no Ed25519 key."""
     shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
     key = x509.load_der_x509_certificate(shown).public_key() if shown else None
     return PeerId(key.public_bytes(Encoding.Raw, PublicFormat.Raw)) if isinstance(key, Ed25519PublicKey) else None

@@ -1,7 +1,7 @@
-"""What haproxy has to know to serve the sites of this machine: its configuration and the files beside it. Pure.
+"""Writes what haproxy needs to serve the sites of this machine: its configuration and the files beside it. Pure.
 
-haproxy looks a host up in one table and the way below it in two others. So rules cost a request nothing, and no name that
-somebody wrote stands where it could be a directive. Its worker lives in a directory in which there is nothing but sockets, one
+haproxy looks a host up in one table and the path below it in two others. So rules cost a request nothing, and no name that
+a user wrote stands where it could be a directive. Its worker lives in a directory in which there is nothing but sockets, one
 for each port of a service, and is nobody outside.
 
 Source: https://docs.haproxy.org/2.6/configuration.html. The longest entry of a ``map_beg`` that fits is found first.
@@ -24,20 +24,22 @@ SOCKETS = "sockets"
 """The directory in which the worker lives."""
 
 CONNECTIONS_MAX = 4096
-"""Of clients, at a time. Each takes up to 33 kB while it says something."""
+"""How many connections of clients haproxy holds at a time. Each takes up to 33 kB while it says something."""
 
 CLIENT_CONNECTIONS_MAX = 1024
-"""From one address, behind which there may be a whole company or another proxy. The others are for everybody else."""
+"""How many connections may come from one address, behind which there may be a whole company or another proxy. The rest are for
+all other clients."""
 
 CLIENT_BITS = (32, 64)
 """What of an address is one client's: with IPv4 all of it, with IPv6 the network, in which each client has 2^64 addresses."""
 
 LEAVES = r"(^|/|\\|%(25)*(2f|5c))(\.|%(25)*2e)(\.|%(25)*2e)?((;|%(25)*3b)[^/]*)?(/|\\|%(25)*(2f|5c)|$)"
-"""A path with a part ``.`` or ``..``, however often it is encoded. By it a client would leave what an Ingress opens, because the
-service resolves it and haproxy does not. Browsers resolve it before they ask (RFC 3986, 5.2.4). Tomcat takes ``..;a`` for one."""
+"""This matches a path with a part ``.`` or ``..``, however often it is encoded. By it a client would leave what an Ingress opens,
+because the service resolves it and haproxy does not. Browsers resolve it before they ask (RFC 3986, 5.2.4). Tomcat takes ``..;a``
+for one."""
 
 NOBODY = "nobody"
-"""The backend of a way that leads to no port there is."""
+"""This backend gets the routes that lead to no existing port."""
 
 ANY_HOST = "*"
 
@@ -49,7 +51,7 @@ _PROOF = re.compile(r"[-_A-Za-z0-9]*")
 
 
 class WebPorts(NamedTuple):
-    """Of this machine; 0 for one that cannot be had."""
+    """This machine's ports for HTTP and HTTPS; 0 for one that cannot be had."""
 
     http: int
     https: int
@@ -58,7 +60,10 @@ class WebPorts(NamedTuple):
 def files(
     state: CarrierState, *, directory: Path, ports: WebPorts, user: tuple[int, int], has_ipv6: bool = False
 ) -> dict[str, str]:
-    """By their names below ``directory``. ``user``: the worker's ids. A site whose names or paths are none is left out."""
+    """Returns haproxy's files, by their names below ``directory``.
+
+    ``user``: the worker's ids. A site whose names or paths are none is left out.
+    """
     state = structs.replace(
         state,
         sites=tuple(filter(_is_sound, state.sites)),
@@ -80,7 +85,7 @@ def files(
 
 
 def socket_of(route: SiteRoute) -> str:
-    """Its name in SOCKETS. Those of a path are short."""
+    """Returns the name in SOCKETS of a route's socket. It is short, as paths of sockets have to be."""
     return _digest(f"{route.service}:{route.port}")
 
 
@@ -126,7 +131,7 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
             f"    tcp-request connection reject if {{ sc0_conn_cur gt {CLIENT_CONNECTIONS_MAX} }}",
             f"    http-request deny deny_status 400 if {{ path -m reg -i {_quoted(LEAVES)} }}",
             "    http-request set-var(txn.host) req.hdr(host),host_only,lower",
-            # whoever issues certificates asks by HTTP, and is answered whatever else is below that path
+            # an issuer of certificates asks by HTTP, and is answered whatever else is below that path
             f"    http-request set-var(txn.proof) var(txn.host),{look_up(CHALLENGES)}",
             "    http-request return status 200 content-type text/plain lf-string %[path,field(4,/)].%[var(txn.proof)]"
             f" if {{ var(txn.proof) -m found }} {challenge}",
@@ -162,7 +167,7 @@ def _configuration(state: CarrierState, directory: Path, ports: WebPorts, user: 
 
 
 def _quoted(text: str) -> str:
-    """As one word of the configuration, of which nothing is expanded."""
+    """Returns the text as one word of the configuration, of which nothing is expanded."""
     return f"'{text}'"
 
 

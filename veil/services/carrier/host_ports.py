@@ -1,4 +1,4 @@
-"""Ports of this machine at which clients from outside reach a service.
+"""Opens the ports of this machine at which clients from outside reach a service.
 
 They are taken alone: a program that has one already keeps it, and it is tried again until the port is free.
 """
@@ -45,7 +45,7 @@ class HostPorts:
             self._record.write_text(said)
 
     def close(self) -> None:
-        """Connections go on."""
+        """Stops listening; open connections go on."""
         for _, server in self._open.values():
             server.close()
         self._open.clear()

@@ -1,4 +1,4 @@
-"""Connections from other nodes to this one's Instances, for whom a home node has given its word."""
+"""Accepts connections from other nodes to this one's Instances, if a home node has given a ticket for them."""
 
 import asyncio
 import logging
@@ -20,26 +20,29 @@ from veil.wire.peers.services import OPEN_MAX_BYTES
 log = logging.getLogger(__name__)
 
 IDLE_S = POOLED_S + 30.0
-"""The other end gives a connection up first."""
+"""How long an idle connection is kept: longer than the other end keeps it."""
 
 INSTANCE_S = 1.5
-"""Until an Instance of this node takes a connection: less than the other end waits to hear of it."""
+"""How long an Instance of this node has to accept a connection: less than the other end waits to hear of it."""
 
 CONNECTIONS_MAX = 16384
-"""To all Instances of the node at a time."""
+"""How many connections all Instances of the node may have from other nodes at a time."""
 
 
 class Incoming:
-    """To one node. ``lookups`` gives what is known now."""
+    """Serves other nodes' connections to one node. ``lookups`` returns what is known now."""
 
     def __init__(self, identity: Identity, lookups: Callable[[], Lookups]) -> None:
         self._identity = identity
         self._lookups = lookups
         self.count = 0
-        """Connections that are in use."""
+        """How many connections are in use."""
 
     async def serve(self, shared: Stream, on_identified: Callable[[PeerId], None] = lambda peer: None) -> None:
-        """One after the other, as long as each ends in order. ``on_identified`` is told whose they are."""
+        """Serves one request after the other, as long as each ends in order.
+
+        It calls ``on_identified`` with the member that asks.
+        """
         try:
             while await self._serve_one(shared, on_identified):
                 pass
@@ -83,7 +86,10 @@ class Incoming:
             self.count -= 1
 
     def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[str, int, Protocol]:
-        """Where to, for whom may go there. Raises Forbidden, SignatureInvalid, WireInvalid."""
+        """Returns address, port and protocol of the Instance that is asked for, if the sender may go there.
+
+        Raises Forbidden, SignatureInvalid, WireInvalid.
+        """
         lookups = self._lookups()
         peer, asked = check(
             data,

@@ -1,4 +1,4 @@
-"""The port at which other nodes connect: who may begin a handshake there, and what each of them wants.
+"""Listens at the port for other nodes: limits who may begin a handshake, and finds out what each connection is for.
 
 A connection that begins with TLS is for Instances of this node. Another one leads to a meeting (:mod:`veil.services.meeting`).
 """
@@ -23,19 +23,19 @@ TLS = 0x16
 """The first byte of a handshake (RFC 8446, section 5.1)."""
 
 ADDRESS = Rate(128, 8.0)
-"""Handshakes of one address that have led to nothing yet; each costs about a millisecond of a processor. A member has at most 32
-under way, and others may be behind the same address."""
+"""This limits the handshakes of one address that have led to nothing yet; each costs about a millisecond of a processor. A member
+has at most 32 under way, and others may be behind the same address."""
 
 TOTAL = Rate(1024, 128.0)
 PEER = Rate(4096, 256.0)
-"""Connections of one member: each program that it runs may have its own."""
+"""This limits the connections of one member: each program that it runs may have its own."""
 
 RETRY_S = 1.0
-"""After the machine had no descriptor or memory left."""
+"""How long to wait after the machine had no descriptor or memory left."""
 
 
 class PeerListener:
-    """At ``listener``, which is bound."""
+    """Accepts other nodes' connections at ``listener``, which is bound."""
 
     def __init__(self, listener: socket.socket, context: ssl.SSLContext, incoming: Incoming, meetings: Meetings) -> None:
         self.listener = listener
@@ -54,7 +54,7 @@ class PeerListener:
         return host, port
 
     def close(self) -> None:
-        """What was accepted goes on."""
+        """Stops accepting; what was accepted goes on."""
         self._running.cancel()
         self.listener.close()
 
@@ -67,7 +67,7 @@ class PeerListener:
                 log.warning("no connection is taken: %s", error)
                 await asyncio.sleep(RETRY_S)
                 continue
-            await asyncio.sleep(0)  # whoever floods has no more turns than others
+            await asyncio.sleep(0)  # a flood gets no more turns than other tasks
             if self._admission.admit(address[0]):
                 task = asyncio.create_task(self._serve(connection, address[0]))
                 self._tasks.add(task)
@@ -100,7 +100,7 @@ class PeerListener:
             await self._meetings.serve(connection, identified)
 
     def _say_refused(self, address: str) -> None:
-        """At the first, second, fourth, eighth: whoever floods does not fill the log as well."""
+        """Logs the first, second, fourth, eighth refusal and so on, so that a flood does not fill the log as well."""
         count = self._admission.refused
         if count & (count - 1) == 0:
             log.warning("%s and others began too many connections that led to nothing: %d were turned away", address, count)

@@ -1,4 +1,4 @@
-"""The state of one moment, in the forms in which the process needs it. Pure."""
+"""Indexes the state of one moment in the forms in which the process needs it. Pure."""
 
 import functools
 from collections.abc import Iterator, Sequence
@@ -20,17 +20,17 @@ class ReplicaPort(NamedTuple):
 
 
 class Goal(NamedTuple):
-    """What an address leads to for somebody: any ready replica of a service, or the one that is called so."""
+    """What an address leads to for one source: any ready replica of a service, or the one that is called so."""
 
     service: Service
     replica: str
     source: ConnectionSource = ConnectionSource()
     policies: Policies = FREE
     is_inside: bool = True
-    """Whether it is an Instance that goes there."""
+    """True if it is an Instance that goes there."""
 
     def targets(self, port: int, protocol: Protocol = "TCP") -> list[ReplicaPort]:
-        """Behind one of the service's ports."""
+        """Returns the ready replicas' ports behind one of the service's ports."""
         return [
             ReplicaPort(PeerId(one.peer), ReplicaKey(ObjectId(of.object_id), Generation(one.generation), one.replica), target)
             for of, target in self._backends(port, protocol)
@@ -40,7 +40,7 @@ class Goal(NamedTuple):
         ]
 
     def is_barred(self, port: int, protocol: Protocol = "TCP") -> bool:
-        """Whether NetworkPolicies let nobody through, whoever is ready."""
+        """True if NetworkPolicies let the source through to no workload, whichever replicas are ready."""
         backends = [*self._backends(port, protocol)]
         return bool(backends) and not any(self._is_let_through(of, protocol, target) for of, target in backends)
 
@@ -62,13 +62,13 @@ class HostPort(NamedTuple):
     """What a port of this machine leads to."""
 
     service: str
-    """``namespace/name``."""
+    """The service, as ``namespace/name``."""
     port: int
-    """The service's own."""
+    """The service's own port."""
 
 
 class Lookups:
-    """All of it."""
+    """Answers who asks, where an address leads and who may go there, from one CarrierState."""
 
     def __init__(self, state: CarrierState) -> None:
         self.state = state
@@ -86,18 +86,18 @@ class Lookups:
         self._served = {one.instance: one for one in state.served}
         self._spaces = {one.id: one for one in state.spaces}
         self._open = frozenset(one.name for one in state.spaces if one.open)
-        self._addresses = {one.peer: one for one in state.doors}
+        self._peer_addresses = {one.peer: one for one in state.doors}
         self._goals = dict(_goals(state))
 
     def asker(self, address: str) -> ServedInstance | None:
-        """Who has this address."""
+        """Returns the Instance that has this address."""
         return self._asker.get(address)
 
     def _of(self, namespace: str) -> Policies:
         return self._policies.get(namespace, FREE)
 
     def goal(self, asker: ServedInstance, address: str, port: int, protocol: Protocol = "TCP") -> Goal | None:
-        """Where ``asker`` wants to go; None for what its namespace does not have, or does not let it reach."""
+        """Returns where ``asker`` wants to go; None for what its namespace does not have, or does not let it reach."""
         goal = self._goals.get(address)
         if goal is None or goal.service.namespace != asker.namespace:
             return None
@@ -108,13 +108,13 @@ class Lookups:
 
     @functools.cached_property
     def host_ports(self) -> dict[int, HostPort]:
-        """By the ports of this machine. Of two services with the same one the first by name has it."""
+        """What each port of this machine leads to. Of two services with the same one the first by name has it."""
         own = [(port, HostPort(_called(one), port)) for one in self.state.services if one.entrance for port in one.ports]
         others = [(at, HostPort(_called(one), port)) for one in self.state.services for at, port in one.node_ports]
         return dict(sorted((*own, *others), reverse=True))
 
     def entered(self, at: int, host_port: HostPort, client: str = "") -> Goal | None:
-        """Where a client at this port wants to go; None when it leads there no more, or not for this address."""
+        """Returns where a client at this port wants to go; None when the port leads there no more, or not for this address."""
         if self.host_ports.get(at) != host_port:
             return None
         service = next(one for one in self.state.services if _called(one) == host_port.service)
@@ -122,7 +122,9 @@ class Lookups:
         return None if goal.is_barred(host_port.port) else goal
 
     def visited(self, host_port: HostPort) -> Goal | None:
-        """Where a site leads; None for what there is no more, or is not for everybody: nobody knows whose requests come there."""
+        """Returns where a site leads; None if that is gone, or is not open to all: the addresses of a site's clients are unknown
+        here.
+        """
         service = next((one for one in self.state.services if _called(one) == host_port.service), None)
         if service is None or not service.hears("TCP", host_port.port):
             return None
@@ -130,9 +132,9 @@ class Lookups:
         return None if goal.is_barred(host_port.port) else goal
 
     def here(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource) -> str:
-        """The address of a replica on this node that takes connections of ``source`` at ``port``, or empty.
+        """Returns the address of a replica on this node that takes connections of ``source`` at ``port``, or empty.
 
-        Whoever is outside gets to ports that it lists, in every namespace.
+        A client from outside gets to the ports that the replica lists, in every namespace.
         """
         if (one := self._served.get(key.text)) is None:
             return ""
@@ -140,8 +142,11 @@ class Lookups:
         return one.address if is_let_in else ""
 
     def admits(self, key: ReplicaKey, port: int, protocol: Protocol, source: ConnectionSource, peer: PeerId) -> bool:
-        """Whether NetworkPolicies let ``source`` in, who is on another node. That says who it is, and is believed as far as a
-        home node says the same: clients from outside come in at home nodes alone."""
+        """True if NetworkPolicies let in ``source``, which is on another node.
+
+        That node says who the source is, and is believed as far as a home node says the same: clients from outside come in at
+        home nodes alone.
+        """
         one = self._served.get(key.text)
         if one is None:
             return False
@@ -156,11 +161,11 @@ class Lookups:
         return [PeerId(home) for home in space.homes] if space is not None else []
 
     def space(self, of: ObjectId) -> Space | None:
-        """The namespace of an object."""
+        """Returns the namespace of an object."""
         return self._spaces.get(of[:16])
 
     def address_of(self, peer: bytes) -> ServiceAddress | None:
-        return self._addresses.get(peer)
+        return self._peer_addresses.get(peer)
 
 
 def _called(service: Service) -> str:

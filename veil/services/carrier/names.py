@@ -1,9 +1,9 @@
-"""What an Instance is told when it asks for a name. Pure.
+"""Decides what an Instance is told when it asks for a name. Pure.
 
 Who asks is known by its address, and so is its namespace. To it alone that namespace's names exist: ``db``, ``db.team-a`` and
 ``db.team-a.veil.internal`` for a workload, ``db-0.db.team-a`` or ``0.db.team-a`` for one of its replicas, ``db-1-0`` for an
 Instance here. ``_http._tcp.db`` has the number of the port that is called so. Manifests that were written for Kubernetes end
-names in ``svc.cluster.local``. Whatever else is asked is somebody else's affair, and goes on to the machine's own resolver, as
+names in ``svc.cluster.local``. Whatever else is asked goes on to the machine's own resolver, as
 far as NetworkPolicies let the Instance ask at all. What comes back from there with private addresses is the company's, and is
 shown to Instances of its own namespaces alone.
 
@@ -43,7 +43,10 @@ PortCalled = tuple[str, Protocol, int]
 
 
 class Names:
-    """All names of one node's Instances. ``services`` are addresses, called as in :class:`veil.services.state.CarrierState`."""
+    """Answers for the names of one node's Instances.
+
+    ``services`` are addresses, called as in :class:`veil.services.state.CarrierState`.
+    """
 
     def __init__(
         self,
@@ -54,8 +57,11 @@ class Names:
         ports: Mapping[str, Collection[PortCalled]] | None = None,
         confined: Collection[str] = (),
     ) -> None:
-        """``unheard`` are namespaces of which no home node has said yet what there is. ``ports`` are those of services that have
-        names. Who has one of the addresses ``confined`` is told of its own namespace alone."""
+        """``unheard`` are namespaces of which no home node has said yet what there is.
+
+        ``ports`` are the named ports of services. An Instance at one of the addresses ``confined`` is told of its own namespace
+        alone.
+        """
         self._ports = ports or {}
         self._confined = confined
         self._services = services or {}
@@ -67,7 +73,7 @@ class Names:
                 self._addresses.setdefault((one.namespace, name), []).append(one.address)
 
     def answer(self, question: Message, address: str) -> Message | None:
-        """What the Instance at ``address`` is told; None when others have to be asked."""
+        """Returns what the Instance at ``address`` is told; None when others have to be asked."""
         asker = self._by_address.get(address)
         if asker is None or len(question.question) != 1:
             return _reply(question, dns.rcode.REFUSED)
@@ -86,7 +92,7 @@ class Names:
         return _reply(question, dns.rcode.REFUSED) if address in self._confined else None
 
     def may_come(self, question: Message, address: str) -> bool:
-        """Whether the Instance at ``address`` asks for a name of its namespace that is unknown only because it is new here."""
+        """True if the Instance at ``address`` asks for a name of its namespace that is unknown only because it is new here."""
         asker = self._by_address.get(address)
         if asker is None or asker.namespace not in self._unheard or len(question.question) != 1:
             return False
@@ -95,7 +101,7 @@ class Names:
         return named and not self._find(name, asker.namespace)
 
     def shown(self, question: Message, answer: Message, address: str) -> Message:
-        """What the Instance at ``address`` sees of what others have answered.
+        """Returns what the Instance at ``address`` sees of what others have answered.
 
         Strangers get the records that they asked for and no others, and none of a name that leads to a private address.
         """
@@ -121,7 +127,7 @@ class Names:
         return [(port, dns.name.Name((called[1].encode(), namespace.encode())) + INSIDE) for port in found] or None
 
     def _with_ports(self, question: Message, records: list[tuple[int, dns.name.Name]], asker: ServedInstance) -> Message:
-        """And the address, which would be asked for next."""
+        """Returns the answer with the ports, and with the address, which would be asked for next."""
         reply = _reply(question, dns.rcode.NOERROR)
         reply.flags |= dns.flags.AA
         name = question.question[0].name
@@ -164,12 +170,12 @@ def _called(name: dns.name.Name, namespace: str) -> list[str]:
 
 
 def _is_inside(name: dns.name.Name) -> bool:
-    """Whether nobody else answers for it."""
+    """True if the name is in a zone for which no other resolver answers."""
     return name.is_subdomain(INSIDE) or name.is_subdomain(KUBERNETES)
 
 
 def failed(question: Message) -> Message:
-    """What is told when nobody else answers."""
+    """Returns the answer for when no other resolver answers."""
     return _reply(question, dns.rcode.SERVFAIL)
 
 
@@ -180,7 +186,9 @@ def _reply(question: Message, code: dns.rcode.Rcode) -> Message:
 
 
 def _addresses(answer: Message) -> Iterator[str]:
-    """Those to which an answer leads: its own, those of the hosts that it names, and hints of where a service is (RFC 9460)."""
+    """Yields the addresses to which an answer leads: its own, those of the hosts that it names, and hints of where a service is
+    (RFC 9460).
+    """
     found = [record for records in (*answer.answer, *answer.authority) for record in records]
     hosts = {getattr(record, "target", getattr(record, "exchange", None)) for records in answer.answer for record in records}
     found += [record for records in answer.additional if records.name in hosts for record in records]
@@ -200,7 +208,7 @@ def _is_private(address: str) -> bool:
 
 
 def _is_private_reverse(name: dns.name.Name) -> bool:
-    """Whether it asks what a private address is called."""
+    """True if it asks what a private address is called."""
     try:
         return _is_private(dns.reversename.to_address(name))
     except (dns.exception.DNSException, ValueError):

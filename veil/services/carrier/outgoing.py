@@ -1,4 +1,4 @@
-"""Connections of this node's Instances to services, carried to a replica that is ready, wherever it runs.
+"""Carries connections of this node's Instances to a ready replica of a service, wherever it runs.
 
 Who listens for them sees where a program wanted to go, because the firewall only sends them by here. A replica that does not
 answer comes last for a while, and the next one is tried: the program notices nothing but the time.
@@ -34,14 +34,14 @@ HOLD_S = 10.0
 AGAIN_S = 0.5
 AVOIDED_S = 5.0
 CONNECTIONS_MAX = 4096
-"""Of one namespace on this node at a time."""
+"""How many connections one namespace may have open on this node at a time."""
 
 _SO_ORIGINAL_DST = 80
 """linux/netfilter_ipv4.h; gives a sockaddr_in."""
 
 
 class Outgoing:
-    """Of one node. ``lookups`` gives what is known now."""
+    """Carries the connections that begin on one node. ``lookups`` returns what is known now."""
 
     def __init__(self, identity: Identity, lookups: Callable[[], Lookups], connections: Connections) -> None:
         self._identity = identity
@@ -52,11 +52,11 @@ class Outgoing:
 
     @property
     def count(self) -> int:
-        """Connections that are open."""
+        """How many connections are open."""
         return self._open.total()
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """A connection of an Instance."""
+        """Carries a connection of an Instance."""
         asker = self._lookups().asker(writer.get_extra_info("peername")[0])
         address, port = meant(writer.get_extra_info("socket"))
 
@@ -66,16 +66,16 @@ class Outgoing:
         await self._begin(Stream(reader, writer), goal, port)
 
     async def enter(self, at: int, host_port: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """A connection of a client from outside, to a port of this machine."""
+        """Carries a connection of a client from outside to a port of this machine."""
         client = str(writer.get_extra_info("peername")[0])
         await self._begin(Stream(reader, writer), lambda: self._lookups().entered(at, host_port, client), host_port.port)
 
     async def visit(self, host_port: HostPort, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """A connection of a client of a site."""
+        """Carries a connection of a client of a site."""
         await self._begin(Stream(reader, writer), lambda: self._lookups().visited(host_port), host_port.port)
 
     async def _begin(self, program: Stream, goal: Callable[[], Goal | None], port: int) -> None:
-        """Within the bounds of its namespace; nobody hears why another one is refused."""
+        """Carries a connection within the limit of its namespace; a refused one is reset without a reason."""
         meant = goal()
         if meant is None or self._open[meant.service.namespace] >= CONNECTIONS_MAX:
             program.abort()
@@ -88,8 +88,10 @@ class Outgoing:
             self._open[meant.service.namespace] -= 1
 
     async def _carry(self, program: Stream, find: Callable[[], Goal | None], port: int) -> None:
-        """To a replica; where none answers, to the first that does within HOLD_S. While a workload is updated, what is known of
-        it may be some seconds old."""
+        """Carries a connection to a replica; where none answers, to the first that does within HOLD_S.
+
+        While a workload is updated, what is known of it may be some seconds old.
+        """
         until_s = time.monotonic() + HOLD_S
         while (goal := find()) is not None:
             for target in in_order(goal.targets(port), self._avoided, time.monotonic(), self._connections.is_away):
@@ -100,7 +102,7 @@ class Outgoing:
             await asyncio.sleep(AGAIN_S)
 
     async def _carry_to(self, target: ReplicaPort, program: Stream, goal: Goal) -> bool:
-        """Until the connection has ended. False when there was none."""
+        """Carries a connection to one replica until it has ended. False when there was none."""
         lookups = self._lookups()
         try:
             if target.peer == self._identity.peer_id:
@@ -123,7 +125,7 @@ class Outgoing:
     async def open_at(
         self, lookups: Lookups, target: ReplicaPort, source: ConnectionSource, protocol: Protocol = "TCP"
     ) -> Stream:
-        """A connection that leads there."""
+        """Returns a connection to a replica's port on another node."""
         space = lookups.space(target.key.object_id)
         if space is None or not space.ticket:
             raise ConnectionError("no home node has given its word yet")
@@ -148,14 +150,16 @@ def in_order(
     now_s: float,
     is_away: Callable[[PeerId], bool] = lambda peer: False,
 ) -> list[ReplicaPort]:
-    """By chance, those last that have just failed, and after them those whose machine does not answer."""
+    """Returns the targets in random order, but those last that have just failed, and after them those whose machine does not
+    answer.
+    """
     listed = list(targets)
     random.shuffle(listed)
     return sorted(listed, key=lambda one: (is_away(one.peer), avoided.get(one, 0.0) > now_s))
 
 
 def meant(connection: socket.socket) -> tuple[str, int]:
-    """Where the program connected to, before the firewall sent it here; nowhere for one that came by itself."""
+    """Returns where the program connected to, before the firewall sent it here; nowhere for one that came by itself."""
     try:
         packed = connection.getsockopt(socket.SOL_IP, _SO_ORIGINAL_DST, 16)
     except OSError:

@@ -51,7 +51,7 @@ ALONE_S = 86400.0
 
 
 class CurrentLookups:
-    """What the state file says now; what it said last when it cannot be read.
+    """Returns, when called, what the state file says now; what it said last when it cannot be read.
 
     Beside a node that has been away for ALONE_S nobody counts as a member: some may have been removed from the registry since.
     """
@@ -85,7 +85,7 @@ class CurrentLookups:
 
 
 async def serve(path: Path, key: Path, address: str, listen: str) -> None:
-    """Until there is nobody to serve any more, or SIGTERM. Raises OSError when somebody else has a port."""
+    """Serves until there is no Instance and no node left, or until SIGTERM. Raises OSError when another program has a port."""
     file, terminated, identity = StateFile(path), asyncio.Event(), Identity.load(key)
     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, terminated.set)
     lookups = CurrentLookups(file)
@@ -133,7 +133,7 @@ async def serve(path: Path, key: Path, address: str, listen: str) -> None:
 
 
 def _outside(listen: str, remembered: Path) -> socket.socket:
-    """The port of the last time where any will do: other nodes know it. Raises OSError."""
+    """Binds the port for other nodes; where any will do, the one of the last time, which they know. Raises OSError."""
     host, _, port = listen.rpartition(":")
     last = remembered.read_text() if port == "0" and remembered.exists() else port
     try:
@@ -147,7 +147,7 @@ def _outside(listen: str, remembered: Path) -> socket.socket:
 
 
 def _replace(directory: Path) -> None:
-    """End those of other versions, which have listened until now."""
+    """Ends the processes of other versions, which have listened until now."""
     for record in directory.glob(RECORDS):
         process = read_record(record)
         if process is not None and process.pid != os.getpid():
@@ -164,7 +164,7 @@ def _is_needed(file: StateFile) -> bool:
 
 
 def main() -> None:
-    """Whoever it serves can have it write lines: no more than LOG_MAX_BYTES are kept, twice."""
+    """Runs the process. Its clients can make it write lines, so it keeps at most LOG_MAX_BYTES of them, twice."""
     _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
     resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # two for each connection
     path, key, address, listen = sys.argv[1:]

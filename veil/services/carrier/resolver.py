@@ -26,10 +26,10 @@ from veil.services.carrier.takeover import take_over
 log = logging.getLogger(__name__)
 
 OPEN_MAX = 64
-"""Questions, and connections for them, of one Instance at a time; a browser has some 20."""
+"""How many questions, and connections for them, one Instance may have open at a time; a browser has some 20."""
 
 UPSTREAM_S = 2.0
-"""For each resolver; clients ask again after 5 s."""
+"""How long each of the machine's resolvers may take; clients ask again after 5 s."""
 
 FIRST_S = 4.0
 """How long an Instance waits for the first word of what is in its namespace; clients give up after 5 s."""
@@ -41,7 +41,7 @@ _ASK_THE_NEXT = {dns.rcode.SERVFAIL, dns.rcode.NOTIMP, dns.rcode.REFUSED}
 
 IDLE_S = 10.0
 PLAIN_MAX_BYTES = 512
-"""Over UDP to a client that says nothing of what it takes."""
+"""How large an answer over UDP may be for a client that does not say what it takes."""
 
 _IP_FREEBIND = 15
 """linux/in.h."""
@@ -50,13 +50,15 @@ MACHINE = Path("/etc/resolv.conf")
 
 
 def machines_resolvers(path: Path = MACHINE) -> list[str]:
-    """Whom this machine asks."""
+    """Returns the addresses of the resolvers that this machine asks."""
     lines = path.read_text(errors="replace").splitlines() if path.exists() else []
     return [words[1] for words in map(str.split, lines) if len(words) > 1 and words[0] == "nameserver"]
 
 
 def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
-    """A socket at ``address``, also while nothing has that yet: it is the node's end of each link. ``[::]`` takes IPv4 as well.
+    """Returns a socket at ``address``, also while nothing has that yet: it is the node's end of each link.
+
+    ``[::]`` takes IPv4 as well.
 
     Raises OSError.
     """
@@ -77,7 +79,7 @@ def bound(address: str, port: int, kind: socket.SocketKind) -> socket.socket:
 
 
 class NameResolver:
-    """``names`` gives what is known now, ``resolvers`` whom to ask besides."""
+    """Answers Instances' questions for names. ``names`` returns what is known now, ``resolvers`` whom to ask besides."""
 
     def __init__(self, names: Callable[[], Names], resolvers: Callable[[], Sequence[str]] = machines_resolvers) -> None:
         self._names = names
@@ -87,7 +89,10 @@ class NameResolver:
 
     @contextlib.asynccontextmanager
     async def listening(self, address: str, port: int) -> AsyncIterator[None]:
-        """At both transports. A process that goes on with its work here is replaced by one that listens at the same port."""
+        """Listens for questions by UDP and TCP.
+
+        A process that goes on with its work here is replaced by one that listens at the same port.
+        """
         loop = asyncio.get_running_loop()
         datagrams, connections = (bound(address, port, kind) for kind in (socket.SOCK_DGRAM, socket.SOCK_STREAM))
         transport, _ = await loop.create_datagram_endpoint(lambda: _Datagrams(self), sock=datagrams)
@@ -165,8 +170,10 @@ class NameResolver:
         return names
 
     async def _elsewhere(self, question: Message) -> Message:
-        """The first answer that is one, else the last refusal. With an id of its own, so that nobody who sees the Instance's
-        knows it."""
+        """Returns the first real answer of the machine's resolvers, else the last refusal.
+
+        Each question has a new id, so that the Instance's does not give it away.
+        """
         refused = failed(question)
         for server in self._resolvers():
             asked = dns.message.from_wire(question.to_wire())

@@ -1,4 +1,4 @@
-"""The sites of this machine: haproxy takes their requests, and hands each connection on to a service.
+"""Serves the sites of this machine: haproxy takes their requests, and hands each connection on to a service.
 
 It is a process of its own, which outlives those that carry connections as they outlive the node: a newer one finds it by its
 record, and gives it a new configuration. haproxy takes that without closing a port or a connection. It runs only while there is a
@@ -37,11 +37,14 @@ LOG = "sites.log"
 NOBODY_ID = 65534
 
 DIRECTORY = "sites"
-"""Beside the state file: what haproxy reads, for its owner alone."""
+"""This directory beside the state file holds what haproxy reads, for its owner alone."""
 
 
 class Sites:
-    """``lookups`` gives what is known now; ``beside`` is the directory of the state file. :meth:`sync` is level-triggered."""
+    """Keeps haproxy serving the known sites.
+
+    ``lookups`` returns what is known now; ``beside`` is the directory of the state file. :meth:`sync` is level-triggered.
+    """
 
     def __init__(self, outgoing: Outgoing, lookups: Callable[[], Lookups], beside: Path) -> None:
         self._outgoing = outgoing
@@ -70,13 +73,13 @@ class Sites:
             proxy.write_status(self._beside, now)
 
     def close(self) -> None:
-        """Somebody else goes on with it."""
+        """Closes this process's sockets and leaves haproxy to the next process."""
         for server in self._servers.values():
             server.close()
         self._servers.clear()
 
     def stop(self) -> None:
-        """There is nobody to serve any more. Blocks until haproxy is gone."""
+        """Ends haproxy too, because there is nothing left to serve. Blocks until haproxy is gone."""
         self.close()
         proxy.stop(self._beside)
 
@@ -134,7 +137,7 @@ class Sites:
         raise ContainerFailed(f"haproxy does not listen: {self._beside / LOG} says why")
 
     async def _listen(self, wanted: dict[str, SiteRoute]) -> None:
-        """One socket for each port of a service. Whoever listened there before is replaced in one step."""
+        """Opens one socket for each port of a service. It replaces in one step the socket of an earlier process."""
         sockets = self._directory / SOCKETS
         self._directory.mkdir(mode=0o700, exist_ok=True)
         sockets.mkdir(exist_ok=True)
@@ -168,7 +171,7 @@ async def _check(program: str, configuration: Path) -> None:
 
 
 def _bound(sockets: Path, name: str) -> socket.socket:
-    """The worker is nobody outside: whoever can enter the directory may connect."""
+    """Binds a socket that all who can enter the directory may connect to: the worker has no rights outside."""
     made = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     inside = os.open(sockets, os.O_PATH | os.O_DIRECTORY)
     try:
@@ -209,7 +212,7 @@ def _has_ipv6() -> bool:
 
 
 def _worker() -> tuple[int, int]:
-    """Debian's package brings a user; elsewhere it is the one that everybody takes."""
+    """Returns the worker's ids: the user that Debian's package brings, else ``nobody``."""
     try:
         return pwd.getpwnam(PROGRAM).pw_uid, grp.getgrnam(PROGRAM).gr_gid
     except KeyError:

@@ -1,4 +1,4 @@
-"""How a newer process takes the ports of an older one without losing who is connecting meanwhile.
+"""Lets a newer process take the ports of an older one without losing the clients that connect meanwhile.
 
 Both listen at the same port for a while. The kernel would share new connections out among them, and reset those that the older
 one has not taken when it closes. So all are led to the newer one first, and the older one closes when it has taken the rest.
@@ -11,7 +11,7 @@ import struct
 from asyncio.trsock import TransportSocket
 
 REST_S = 1.0
-"""Until an older process has taken whoever had begun to connect to it."""
+"""How long an older process has to accept the clients that had begun to connect to it."""
 
 _SO_ATTACH_REUSEPORT_CBPF = 51
 _RETURN = 0x06
@@ -22,6 +22,6 @@ _NEWER = 1
 
 
 def take_over(listener: socket.socket | TransportSocket) -> None:
-    """What comes from now on is for ``listener``, which listens already, and for none that did before."""
+    """Leads all new connections to ``listener``, which listens already, and to no socket that listened before."""
     rule = ctypes.create_string_buffer(struct.pack("HBBI", _RETURN, 0, 0, _NEWER))
     listener.setsockopt(socket.SOL_SOCKET, _SO_ATTACH_REUSEPORT_CBPF, struct.pack("HP", 1, ctypes.addressof(rule)))

@@ -1,5 +1,6 @@
 """Room is promised exactly once."""
 
+from collections.abc import Callable
 from dataclasses import fields
 from pathlib import Path
 from typing import Any
@@ -11,7 +12,7 @@ from hypothesis import strategies as st
 
 from tests.doubles.clocks import HandClock
 from veil.agent.machine import capacity as module
-from veil.agent.machine.capacity import EXPIRED_MAX, MeasuredCapacity, measure_machine
+from veil.agent.machine.capacity import EXPIRED_MAX, CapacityLimits, MeasuredCapacity, measure_machine
 from veil.types import Figures
 
 
@@ -19,15 +20,16 @@ def figures(cpu: int = 0, memory: int = 0, disk: int = 0, gpu: int = 0) -> Figur
     return Figures(cpu_milli=cpu, memory_bytes=memory, disk_bytes=disk, gpu_count=gpu)
 
 
-def made(clock: HandClock | None = None, *, share: float = 1.0, reserve: Figures | None = None, **more: Any) -> MeasuredCapacity:
+def made(
+    clock: HandClock | None = None, *, reserve: Figures | None = None, disk_taken: Callable[[], int] = lambda: 0, **limits: Any
+) -> MeasuredCapacity:
     machine = figures(4000, 8000, 10_000, 2)
     return MeasuredCapacity(
         clock or HandClock(0.0),
         Path(),
-        share=share,
-        reserve=reserve or figures(100, 1000, 500),
+        limits=CapacityLimits(reserve=reserve or figures(100, 1000, 500), **limits),
         measure=lambda path: machine,
-        **more,
+        disk_taken=disk_taken,
     )
 
 
@@ -46,7 +48,11 @@ def test_what_else_is_on_the_disk_is_not_free() -> None:
     machine = figures(4000, 8000, 10_000, 2)
     nothing = figures()
     capacity = MeasuredCapacity(
-        HandClock(0.0), Path(), share=0.5, reserve=nothing, measure=lambda path: machine, disk_taken=lambda: taken["bytes"]
+        HandClock(0.0),
+        Path(),
+        limits=CapacityLimits(share=0.5, reserve=nothing),
+        measure=lambda path: machine,
+        disk_taken=lambda: taken["bytes"],
     )
     assert capacity.free() == figures(2000, 4000, 3000, 1)
     assert not capacity.reserve("a", figures(disk=3001), 10)

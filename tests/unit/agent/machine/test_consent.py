@@ -44,7 +44,7 @@ async def test_what_runs_goes_on_until_it_is_started_anew(host: Any) -> None:
     await host.until(lambda: len(host.running()) == 2)
     await restarted_with(host, SOME_PORTS)
     host.want(wanting(host, port=22), wanting(host, 2, port=8080))
-    await host.until(lambda: host.agent.standing.forbidden() == ["shop/w1-1-0"])
+    await host.until(lambda: host.agent.warnings.forbidden() == ["shop/w1-1-0"])
     assert len(host.running()) == 2
     host.machine.finish(host.id(), 1)
     await host.until(lambda: host.status().reason == "NetworkForbidden", 30)
@@ -59,10 +59,10 @@ async def test_who_has_a_path_that_is_not_listed_any_more_is_named(host: Any) ->
     wanted.spec["containers"][0]["volumeMounts"] = [{"name": "data", "mountPath": "/data"}]
     host.want(wanted, host.instance(2))
     await host.until(lambda: len(host.running()) == 2)
-    assert host.agent.standing.without_place() == []
+    assert host.agent.warnings.without_place() == []
     host.agent._volumes._host_paths = frozenset()
-    assert host.agent.standing.without_place() == ["shop/w1-1-0"]
-    assert host.agent.standing.forbidden() == []
+    assert host.agent.warnings.without_place() == ["shop/w1-1-0"]
+    assert host.agent.warnings.forbidden() == []
     host.machine.finish(host.id(), 1)
     await host.until(lambda: host.status().reason == "VolumeUnavailable", 30)
 
@@ -80,5 +80,5 @@ async def test_the_machines_processes_are_the_operators_to_show(host: Any, field
     assert (spec.host_pid, spec.host_ipc) == (flag == "pid", flag == "ipc")
     await restarted_with(host, Consent())
     host.want(stranger, own)
-    await host.until(lambda: host.agent.standing.without_place() == ["shop/w1-1-0"])
+    await host.until(lambda: host.agent.warnings.without_place() == ["shop/w1-1-0"])
     assert len(host.running()) == 2, "what runs goes on"

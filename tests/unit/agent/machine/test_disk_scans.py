@@ -5,7 +5,7 @@ import asyncio
 import pytest
 
 from tests.doubles.clocks import LoopClock
-from veil.agent.machine.disk_scans import LOOK_EVERY_S, WAIT_S, DiskLooks
+from veil.agent.machine.disk_scans import LOOK_EVERY_S, WAIT_S, DiskScans
 from veil.errors import NotFound
 from veil.runtime.machine.disk_use import UNCOUNTABLE
 from veil.types import Generation, ObjectId, ReplicaKey
@@ -19,7 +19,7 @@ QUICK, SLOW, GONE, ENDLESS = (ReplicaKey(ObjectId(bytes(32)), Generation(1), num
 class Machine:
     def __init__(self) -> None:
         self.looked: list[int] = []
-        self.disk = DiskLooks(self.look, LoopClock(0.0))
+        self.disk = DiskScans(self.look, LoopClock(0.0))
 
     async def look(self, key: ReplicaKey) -> int:
         self.looked.append(key.replica)

@@ -7,7 +7,7 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
-from veil.agent.machine.capacity import NOTHING, MeasuredCapacity
+from veil.agent.machine.capacity import NOTHING, CapacityLimits, MeasuredCapacity
 from veil.agent.machine.pressure import (
     DISK_FREE_MIN_BYTES,
     HOLD_S,
@@ -59,7 +59,7 @@ async def test_a_pressure_closes_the_node_until_it_has_been_over_for_a_while(tmp
     capacity = MeasuredCapacity(
         clock,
         tmp_path,
-        reserve=NOTHING,
+        limits=CapacityLimits(reserve=NOTHING),
         measure=lambda path: Figures(cpu_milli=1000, memory_bytes=GIB, disk_bytes=GIB, gpu_count=0),
         closed=lambda: bool(watch.active),
     )

@@ -151,7 +151,7 @@ async def test_without_rules_the_operators_instances_share_a_bridge_and_others_w
     host.want(one)
     await host.until(lambda: host.status().phase == "Running" if own else host.status().reason == "NetworkUnavailable")
     assert (len(host.bridge.attached), len(host.links.attached)) == (own, 0)
-    assert host.agent.standing.not_apart() == (["shop/w1-1-0"] if own else [])
+    assert host.agent.warnings.not_apart() == (["shop/w1-1-0"] if own else [])
     host.isolation.problem = None
     await host.until(lambda: host.status().phase == "Running", 30)
     assert len(host.links.attached) == (not own), "who has a network keeps it"
@@ -174,7 +174,7 @@ async def test_one_of_an_earlier_version_stays_on_its_bridge_until_it_goes(host:
     await host.restart_agent()
     host.want(listening(host), listening(host, 2))
     await host.until(lambda: len(host.running()) == 2)
-    assert host.agent.standing.not_apart() == ["shop/w1-1-0"]
+    assert host.agent.warnings.not_apart() == ["shop/w1-1-0"]
     assert {(one.interface, str(one.address)) for one in host.isolation.attached} == {("", "10.0.0.9"), ("veth1", "10.0.0.2")}
     assert "w1" in hosts(host, 2)
     host.want(listening(host, 2))

@@ -10,7 +10,7 @@ import pytest
 from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import Behaviour
 from veil.agent.plan.references import in_place
-from veil.agent.volumes.data_directories import KEPT_S, MARK, Claims
+from veil.agent.volumes.data_directories import KEPT_S, MARK, DataDirectories
 from veil.agent.volumes.directories import claims_name
 from veil.wire.objects import object_id
 
@@ -67,7 +67,7 @@ async def test_a_named_claim_is_the_namespaces_own_and_waited_for(host: Any) -> 
     (mount,) = [mount for mount in host.machine.records[host.id()].spec.mounts if mount.destination == "/data"]
     home = claims_name(object_id(wanted.namespace, "files"), "0a" * 16)
     assert mount.source == host.log_dir.with_name("claims") / home / "data"
-    assert home in host.agent.standing.claims()
+    assert home in host.agent.warnings.claims()
 
 
 @pytest.mark.looptime
@@ -100,7 +100,7 @@ async def test_its_name_has_no_generation(host: Any) -> None:
 
 def test_it_goes_a_week_after_its_workload(tmp_path: Path) -> None:
     clock, there = HandClock(), {"a"}
-    claims = Claims(tmp_path / "claims", clock)
+    claims = DataDirectories(tmp_path / "claims", clock)
     claims.sync(there)
     for name in ("a", "b"):
         (tmp_path / "claims" / name / "data-0").mkdir(parents=True)

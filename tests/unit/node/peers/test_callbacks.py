@@ -14,7 +14,7 @@ from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ADDRESS_S, Reachability
 from veil.services.meeting import TOKEN_S, read_token
 from veil.services.state import ServiceAddress, StateFile
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.store.rows import NodeRow
 from veil.types import PeerId
 from veil.wire.codec import decode, encode
@@ -33,7 +33,7 @@ class Site:
         (directory / "services.port").write_text(str(PORT))
         self.directory, self.identity = directory, identity
         self.mesh = world.network.mesh(identity.peer_id)
-        self.running = Running(directory, address="10.88.0.1", listen="", cgroup="")
+        self.running = CarrierSupervisor(directory, address="10.88.0.1", listen="", cgroup="")
 
         async def answers(host: str, port: int) -> bool:
             return host in open_ and port == PORT

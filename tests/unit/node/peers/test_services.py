@@ -17,7 +17,7 @@ from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
 from veil.services.policies import policies_of
 from veil.services.state import CarrierState, ServedInstance, StateFile
-from veil.services.supervisor import Running
+from veil.services.supervisor import CarrierSupervisor
 from veil.store.objects import ObjectStore
 from veil.types import Address, Generation, Obj, PeerId
 from veil.wire.codec import decode, encode, sha256
@@ -49,7 +49,7 @@ class Scene:
         self, identity: Identity, mesh: FakeMesh, name: str, store: ObjectStore, reports: InstanceReports
     ) -> ServiceDirectory:
         (self.directory / name).mkdir()
-        running = Running(self.directory / name, address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
+        running = CarrierSupervisor(self.directory / name, address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
         (self.directory / name / "services.port").write_text("4002")
 
         async def answers(host: str, port: int) -> bool:
@@ -291,7 +291,7 @@ async def test_what_is_known_holds_while_no_home_node_answers_and_over_a_restart
     scene.world.network.set_state(scene.world.identity.peer_id, PeerState.DEAD)
     await scene.far.sync()
     assert scene.state() == before
-    scene.far._running = Running(scene.directory / "far", address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
+    scene.far._running = CarrierSupervisor(scene.directory / "far", address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
     scene.far._heard.clear()
     await scene.far.sync()
     assert (scene.state().services, scene.state().addresses) == (before.services, before.addresses)

@@ -5,7 +5,7 @@ from collections.abc import Collection
 import pytest
 
 from tests.unit.node.world import HELLO, World
-from veil.agent.machine.disk_scans import DiskLooks
+from veil.agent.machine.disk_scans import DiskScans
 from veil.agent.machine.use import Used
 from veil.identity import Identity, peer_id_text
 from veil.node.peers.use import EARLIER_USE, USE, MeshUse
@@ -31,7 +31,7 @@ class Measured:
 
 def source(world: World, identity: Identity, figure: int) -> MeshUse:
     mesh, measured = world.network.mesh(identity.peer_id), Measured(figure)
-    disk = DiskLooks(measured.held, SystemClock())
+    disk = DiskScans(measured.held, SystemClock())
     return MeshUse(identity=identity, mesh=mesh, access=world.view.access, measuring=measured, disk=disk)  # type: ignore[arg-type]
 
 

@@ -17,7 +17,7 @@ from veil.node.sites.issuing import Issued, Order
 from veil.objects.canonical import Admitted
 from veil.services import proxy
 from veil.services.state import StateFile
-from veil.services.supervisor import STATE, Running
+from veil.services.supervisor import STATE, CarrierSupervisor
 from veil.types import Obj, PeerId
 
 pytestmark = pytest.mark.looptime
@@ -31,7 +31,7 @@ class Home:
 
     def __init__(self, directory: Path) -> None:
         self.directory, self.clock, self.store = directory, LoopClock(), World().store
-        self.running = Running(directory, address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
+        self.running = CarrierSupervisor(directory, address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
         self.orders: list[Order] = []
         self.notes: list[str] = []
         self.refuses = ""

@@ -1,4 +1,4 @@
-"""Blobs in containerd's content store: streamed in, verified on the way, read back."""
+"""Streams blobs into containerd's content store, verifies them on the way, and reads them back."""
 
 import contextlib
 import hashlib
@@ -34,7 +34,7 @@ async def has(connection: ContainerdConnection, digest: str) -> bool:
 
 
 async def read(connection: ContainerdConnection, digest: str) -> bytes:
-    """A whole blob. Raises NotFound, DigestMismatch (the store is damaged)."""
+    """Returns a whole blob. Raises NotFound, DigestMismatch (the store is damaged)."""
     data = bytearray()
     async for part in connection.download("content", "Read", deadline_s=READ_DEADLINE_S, digest=digest, size=MAX_READ_BYTES):
         data += part.data

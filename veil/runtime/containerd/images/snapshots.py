@@ -1,4 +1,4 @@
-"""Root file systems: image layers unpacked one on the other, and a writable snapshot on top for each container.
+"""Makes root file systems: image layers unpacked one on the other, and a writable snapshot on top for each container.
 
 A committed snapshot is named by its chain id (OCI image specification), so that images share their layers on disk. A
 container's snapshot has the container's id as key and exists only below the container's record, see ``driver``.
@@ -22,20 +22,20 @@ from veil.runtime.images.oci import Descriptor, sha256
 from veil.runtime.machine.disk_use import with_inodes
 
 UNPACK_DEADLINE_S = 3600.0
-"""For one layer: 64 GiB at 20 MB/s."""
+"""How long one layer may take to unpack: 64 GiB at 20 MB/s."""
 
 IMAGE_MAX_BYTES = 64 << 30
-"""Of the layers of one image that are not here yet, unpacked: more than images with a large model in them have."""
+"""How large one image's new layers may be, unpacked: more than images with a large model in them have."""
 
 SPARED_BYTES = 1 << 30
 """What an image leaves free on the disk; half of it where there is little."""
 
 LOOK_S = 0.25
-"""Between two looks at the disk: some 100 MB are written in that time."""
+"""How often the disk is looked at while a layer unpacks: some 100 MB are written in that time."""
 
 
 class Snapshots:
-    """The snapshots of one snapshotter (``overlayfs`` or ``native``)."""
+    """Keeps the snapshots of one snapshotter (``overlayfs`` or ``native``)."""
 
     def __init__(self, connection: ContainerdConnection, snapshotter: str, image_max_bytes: int = IMAGE_MAX_BYTES) -> None:
         self._connection = connection
@@ -43,7 +43,7 @@ class Snapshots:
         self.snapshotter = snapshotter
 
     async def root(self) -> Path:
-        """Where the snapshotter keeps them on the machine's disk. Raises RuntimeUnavailable."""
+        """Returns where the snapshotter keeps its snapshots on the machine's disk. Raises RuntimeUnavailable."""
         kind = "io.containerd.snapshotter.v1"
         filters = [f"type=={kind},id=={self.snapshotter}", "type==io.containerd.content.v1"]
         found = (await self._connection.call("introspection", "Plugins", filters=filters)).plugins
@@ -62,21 +62,24 @@ class Snapshots:
         return True
 
     async def prepare(self, key: str, parent: str) -> Any:
-        """A writable snapshot on ``parent``; gives its mounts. There already = its mounts."""
+        """Makes a writable snapshot on ``parent``, unless it is there already, and returns its mounts."""
         try:
             return (await self._call("Prepare", key=key, parent=parent)).mounts
         except AlreadyExists:
             return (await self._call("Mounts", key=key)).mounts
 
     async def mounts(self, key: str) -> Any | None:
-        """None when there is no such snapshot."""
+        """Returns a snapshot's mounts; None when there is no such snapshot."""
         try:
             return (await self._call("Mounts", key=key)).mounts
         except NotFound:
             return None
 
     async def usage(self, key: str) -> int:
-        """Bytes that the snapshot itself takes, without those below it; 0 when there is none. Many empty files count, too."""
+        """Returns the bytes that the snapshot itself takes, without those below it; 0 when there is none.
+
+        Many empty files count, too.
+        """
         try:
             found = await self._call("Usage", key=key)
         except NotFound:
@@ -88,14 +91,17 @@ class Snapshots:
             await self._call("Remove", key=key)
 
     async def least_free_bytes(self) -> int:
-        """What has to be free on the disk until an image is unpacked on it, by what is free now."""
+        """Returns what has to be free on the disk until an image is unpacked on it, by what is free now."""
         return least_free_bytes(await self._free_bytes(), self._image_max_bytes)
 
     async def _free_bytes(self) -> int:
         return (await asyncio.to_thread(psutil.disk_usage, str(await self.root()))).free
 
     async def unpack(self, layer: Descriptor, diff_id: str, parent: str, *, lease: str, least_free_bytes: int) -> str:
-        """Unpack ``layer`` on ``parent`` if nobody has yet; gives the chain id. Raises DigestMismatch, ImageUnavailable."""
+        """Unpacks ``layer`` on ``parent``, unless that was done already, and returns the chain id.
+
+        Raises DigestMismatch, ImageUnavailable.
+        """
         chain = chain_id(parent, diff_id)
         await content.keep(self._connection, lease, chain, f"snapshots/{self.snapshotter}")
         if await self.exists(chain):
@@ -146,10 +152,10 @@ class Snapshots:
 
 
 def least_free_bytes(free_bytes: int, image_max_bytes: int = IMAGE_MAX_BYTES) -> int:
-    """What has to be free while an image is unpacked on a disk that had ``free_bytes``. Pure."""
+    """Returns what has to be free while an image is unpacked on a disk that had ``free_bytes``. Pure."""
     return max(min(SPARED_BYTES, free_bytes // 2), free_bytes - image_max_bytes)
 
 
 def chain_id(parent: str, diff_id: str) -> str:
-    """The name of a layer together with all below it (``parent`` is empty for the lowest)."""
+    """Returns the name of a layer together with all below it (``parent`` is empty for the lowest)."""
     return sha256(f"{parent} {diff_id}".encode()) if parent else diff_id

@@ -1,4 +1,4 @@
-"""Images in containerd: from a source (registry or archive) to unpacked layers and a record under the image's name.
+"""Brings images into containerd: from a source (registry or archive) to unpacked layers and a record under the image's name.
 
 containerd 1.6 has no service that pulls, so this does: blobs into the content store, layers into snapshots, labels from
 document to document so that containerd's garbage collector keeps exactly what the record needs, and a lease over it all until
@@ -35,11 +35,11 @@ log = logging.getLogger(__name__)
 PARALLEL_BLOBS = 3
 REMOVE_DEADLINE_S = 120.0
 LABEL_PULLED = "veil.dev/pulled"
-"""On the record of an image that came from a registry, and could come from there again."""
+"""This label marks the record of an image that came from a registry, and could come from there again."""
 LABEL_GUARDED = "veil.dev/guarded"
-"""On the record of an image that was fetched with a caller's own login: the registry says who else may have it."""
+"""This label marks an image that was fetched with a caller's own login: the registry says who else may have it."""
 LABEL_FOR_ALL = "veil.dev/for-all"
-"""On the record of an image that came from a registry: whether callers that are not trusted may have it without a question."""
+"""This label of a pulled image says whether callers that are not trusted may have it without a question."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ class UnpackedImage:
 
 
 class ContainerdImages:
-    """The images of one namespace."""
+    """Pulls, loads and removes the images of one namespace."""
 
     def __init__(self, connection: ContainerdConnection, snapshots: Snapshots, registries: Registries) -> None:
         self._registries = registries
@@ -71,11 +71,11 @@ class ContainerdImages:
         """Names with the manifest that the registry gave to a caller that is not trusted."""
 
     async def get(self, name: str) -> UnpackedImage:
-        """Raises ImageUnavailable when the image is not here, whole and unpacked."""
+        """Returns an image. Raises ImageUnavailable when it is not here, whole and unpacked."""
         return (await self._find(str(parse_reference(name))))[0]
 
     async def _find(self, full: str) -> tuple[UnpackedImage, Mapping[str, str]]:
-        """It, and the labels of its record."""
+        """Returns an image, and the labels of its record."""
         try:
             record = (await self._connection.call("images", "Get", name=full)).image
             image = self._known.get(record.target.digest) or await self._read(full, record.target.digest)
@@ -85,7 +85,10 @@ class ContainerdImages:
         return image, record.labels
 
     async def pull(self, name: str, login: RegistryLogin | None, policy: PullPolicy | None, *, trusted: bool) -> str:
-        """``login``: the caller's own; ``trusted``: see :class:`Registries`. Raises ImageUnavailable, DigestMismatch."""
+        """Makes an image present and returns its digest.
+
+        ``login``: the caller's own; ``trusted``: see :class:`Registries`. Raises ImageUnavailable, DigestMismatch.
+        """
         reference, own = parse_reference(name), usable(login)
         full, here, is_given, pulled = str(reference), "", False, False
         async with self._pulls.setdefault(full, asyncio.Lock()):
@@ -111,7 +114,7 @@ class ContainerdImages:
     async def _is_given(
         self, reference: ImageReference, here: str, labels: Mapping[str, str], own: RegistryLogin | None, *, trusted: bool
     ) -> bool:
-        """Whether the caller may have the image that is here without the registry's word."""
+        """True if the caller may have the image that is here without the registry's word."""
         full = str(reference)
         if LABEL_GUARDED in labels:
             return own is not None and (full, here, own) in self._granted
@@ -157,12 +160,12 @@ class ContainerdImages:
         return sum([await self._snapshots.usage(layer) for layer in image.layers])
 
     async def remove(self, name: str) -> None:
-        """containerd collects what nothing else needs before it answers."""
+        """Removes an image; containerd collects what nothing else needs before it answers."""
         with contextlib.suppress(NotFound):
             await self._connection.call("images", "Delete", deadline_s=REMOVE_DEADLINE_S, name=name, sync=True)
 
     async def load(self, name: str, archive: Path) -> str:
-        """Raises ImageUnavailable, DigestMismatch."""
+        """Loads an archive under ``name`` and returns its digest. Raises ImageUnavailable, DigestMismatch."""
         async with LayoutSource(archive) as source:
             full = str(parse_reference(name))
             manifest = await resolve(source, full)
@@ -239,7 +242,7 @@ class ContainerdImages:
 
 
 class _Kept:
-    """A Source of the documents that containerd has."""
+    """An ImageSource of the documents that containerd has."""
 
     def __init__(self, connection: ContainerdConnection, digest: str) -> None:
         self._connection = connection

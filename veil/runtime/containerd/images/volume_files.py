@@ -1,4 +1,4 @@
-"""New volumes that begin with the files that an image has at their place, as Docker's named volumes do. Blocks."""
+"""Fills new volumes with the files that an image has at their place, as Docker's named volumes are. Blocks."""
 
 import shutil
 import subprocess
@@ -16,12 +16,14 @@ from veil.runtime.ports import Mount
 
 
 def is_new(volume: Mount) -> bool:
-    """Whether nothing was ever in it, or its first files were not all put there."""
+    """True if nothing was ever in the volume, or its first files were not all put there."""
     return _copied(volume).exists() or not any(volume.source.iterdir())
 
 
 def fill(volumes: Sequence[Mount], layers: Sequence[Any], point: Path) -> None:
-    """``layers`` are the mounts of a snapshot of the image, and ``point`` is where it may be mounted.
+    """Copies the image's files into the volumes.
+
+    ``layers`` are the mounts of a snapshot of the image, and ``point`` is where it may be mounted.
 
     Raises ContainerFailed where the disk has no room, OSError.
     """

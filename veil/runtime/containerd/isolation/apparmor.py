@@ -1,18 +1,20 @@
-"""The AppArmor profile that containers get: Docker's or containerd's own, where the machine has it."""
+"""Chooses the AppArmor profile that containers get: Docker's or containerd's own, where the machine has it."""
 
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any
 
 LOADED = Path("/sys/kernel/security/apparmor/profiles")
-"""One profile a line, with its mode: ``docker-default (enforce)``."""
+"""This file lists one profile a line, with its mode: ``docker-default (enforce)``."""
 
 PROFILES = ("docker-default", "cri-containerd.apparmor.d")
 """Both keep a container from mounting, from writing to most of /proc and /sys, and from tracing what is outside."""
 
 
 def apparmor_profile(loaded: Path = LOADED) -> str:
-    """Empty where neither is loaded, and where there is no AppArmor: runc refuses a profile that the kernel does not know."""
+    """Returns the profile to use; empty where none of PROFILES is loaded, or there is no AppArmor: runc refuses one that the
+    kernel does not know.
+    """
     try:
         names = {line.partition(" ")[0] for line in loaded.read_text().splitlines()}
     except OSError:
@@ -21,7 +23,8 @@ def apparmor_profile(loaded: Path = LOADED) -> str:
 
 
 def with_todays_profile(spec: Mapping[str, Any], loaded: Path = LOADED) -> dict[str, Any] | None:
-    """A container's specification, if another profile is due now than when it was made: after a restart of the machine, say.
+    """Returns a container's specification, if another profile is due now than when it was made: after a restart of the machine,
+    say.
 
     None when nothing has changed.
     """

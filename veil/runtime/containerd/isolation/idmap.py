@@ -1,4 +1,4 @@
-"""Mounts through which files belong to somebody else: the system calls behind containers whose root is nobody outside.
+"""Makes mounts through which files have other owners: the system calls behind containers whose root has no rights outside.
 
 An idmapped mount shows what id 0 owns as owned by FIRST, what 1 owns as the next one's, and writes what these write as 0's and
 1's. Nothing is copied or changed on the disk.
@@ -13,7 +13,7 @@ from pathlib import Path
 from veil.runtime.machine.userns import any_namespace
 
 _OPEN_TREE, _MOVE_MOUNT, _MOUNT_SETATTR = 428, 429, 442
-"""The same on every architecture."""
+"""These system calls have the same numbers on every architecture."""
 _AT_FDCWD = -100
 _AT_EMPTY_PATH, _AT_RECURSIVE = 0x1000, 0x8000
 _OPEN_TREE_CLONE = 1
@@ -28,7 +28,10 @@ class _Attributes(ctypes.Structure):
 
 
 def can_map(source: Path) -> bool:
-    """Whether the file systems at and below ``source`` can be mounted so: those over a network cannot, mostly. Raises OSError."""
+    """True if the file systems at and below ``source`` can be mounted with mapped ids: those over a network mostly cannot.
+
+    Raises OSError.
+    """
     try:
         os.close(_mapped(source))
     except FileNotFoundError:
@@ -41,12 +44,12 @@ def can_map(source: Path) -> bool:
 
 
 def mount_mapped(source: Path, point: Path) -> None:
-    """``source`` with all that is mounted below it, at ``point`` as well. Raises OSError."""
+    """Mounts ``source``, with all that is mounted below it, at ``point`` with mapped ids. Raises OSError."""
     _move(_mapped(source), point)
 
 
 def mount_as_it_is(source: Path, point: Path) -> None:
-    """``source`` without what is mounted below it. Raises OSError."""
+    """Mounts ``source`` at ``point`` with its own ids, without what is mounted below it. Raises OSError."""
     _move(_clone(source, 0), point)
 
 

@@ -19,7 +19,7 @@ _FILES = {
     "cpu": ("cpu.max", "cpu.cfs_quota_us"),
     "weight": ("cpu.weight", "cpu.shares"),
 }
-"""Of cgroup v2 and v1."""
+"""Each limit is in one of these files, of cgroup v2 and v1."""
 
 _SHARES = 1024
 """What cgroup v1 gives everything that is told no weight. v2 gives it 100."""
@@ -117,7 +117,10 @@ def limit_cpu(cgroup: str, cpu_milli: int) -> bool:
 
 
 def files_limit(socket: Path) -> list[dict[str, Any]]:
-    """``rlimits`` for the containers of the daemon that listens there. Only a lower limit can be set everywhere. Blocks."""
+    """Returns ``rlimits`` for the containers of the daemon that listens there.
+
+    Only a lower limit can be set everywhere. Blocks.
+    """
     if (daemon := listener(socket)) is None:
         return []
     try:
@@ -128,5 +131,5 @@ def files_limit(socket: Path) -> list[dict[str, Any]]:
 
 
 def limit_of(inherited: int) -> list[dict[str, Any]]:
-    """For a process that would have this limit otherwise, -1 for none. Pure."""
+    """Returns the ``rlimits`` for a process that would inherit this limit of open files, -1 for none. Pure."""
     return [] if 0 <= inherited <= FILES_MAX else [{"type": "RLIMIT_NOFILE", "hard": FILES_MAX, "soft": FILES_MAX}]

@@ -1,4 +1,4 @@
-"""What a container reads of the machine's memory, load and processors: its own, and programs size themselves by what they have.
+"""Shows a container its own memory, load and processors as the machine's, because programs size themselves by what they read.
 
 The kernel has these files for the whole machine alone. So a container finds others in their place, which are written anew as
 often as the kernel counts the load. One without a limit of memory shares that of all containers, or the machine's.
@@ -30,7 +30,7 @@ PLACES = {
     "stat": "/proc/stat",
     "online": "/sys/devices/system/cpu/online",
 }
-"""Of the files, by name. What else tells of the machine stays: docs/concepts/your-machine.md."""
+"""A container finds the files at these places, by name. What else tells of the machine stays: docs/concepts/your-machine.md."""
 
 _OPTIONS = ("bind", "ro", "nosuid", "nodev", "noexec")
 
@@ -48,7 +48,7 @@ _roots = functools.cache(cgroup_roots)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Memory:
-    """Of a cgroup. ``cached`` is the part of ``used`` that files take, ``idle`` what of it can be dropped at once."""
+    """The memory of a cgroup. ``cached`` is the part of ``used`` that files take, ``idle`` what of it can be dropped at once."""
 
     limit: int
     used: int = 0
@@ -82,7 +82,10 @@ class Load:
 
 
 class OwnMachines:
-    """The files of all containers, a directory for each in ``home``. Their cgroups are below ``parent``. Every method blocks."""
+    """Writes the files of all containers, a directory for each in ``home``.
+
+    Their cgroups are below ``parent``. Every method blocks.
+    """
 
     def __init__(self, home: Path, parent: str) -> None:
         self._home = home
@@ -90,13 +93,13 @@ class OwnMachines:
         self._loads: dict[str, Load] = {}
 
     async def keep_up(self) -> None:
-        """Renew them again and again; never ends by itself."""
+        """Renews the files again and again; never ends by itself."""
         while True:
             await asyncio.to_thread(self.renew)
             await asyncio.sleep(PERIOD_S)
 
     def mounts(self, id: str) -> list[dict[str, Any]]:
-        """Of a container, for its specification."""
+        """Returns the mounts of a container's files, for its specification."""
         return [
             {"destination": place, "type": "bind", "source": str(self._home / id / name), "options": list(_OPTIONS)}
             for name, place in PLACES.items()
@@ -104,7 +107,7 @@ class OwnMachines:
         ]
 
     def lay(self, id: str, spec: Mapping[str, Any], cpu_milli: int) -> None:
-        """Before the container is made from ``spec``, which may be of before there were such files. Raises OSError."""
+        """Writes a container's files before it is made from ``spec``, which may be one without such files. Raises OSError."""
         if not any(is_own(mount) for mount in spec["mounts"]):
             return
         memory_bytes = spec["linux"]["resources"].get("memory", {}).get("limit", 0)
@@ -115,14 +118,14 @@ class OwnMachines:
         self.set_processors(id, cpu_milli)
 
     def set_processors(self, id: str, cpu_milli: int) -> None:
-        """Also of a container that runs; 0 for no limit. Raises OSError."""
+        """Writes the files that show processors, also for a container that runs; 0 for no limit. Raises OSError."""
         count = processors(cpu_milli)
         self._write(id, "cpuinfo", cpuinfo(_machines("cpuinfo"), count))
         self._write(id, "stat", stat(Load(cpu_s=0.0, at_s=0.0), 1, count))
         self._write(id, "online", _machines("online") if count >= processors(0) else f"0-{count - 1}\n" if count > 1 else "0\n")
 
     def renew(self) -> None:
-        """What has changed since, of all that run. One that did nothing has changed nothing."""
+        """Writes what has changed since, for all containers that run. One that did nothing has changed nothing."""
         names = [path.name for path in self._home.iterdir()] if self._home.is_dir() else []
         self._loads = {id: load for id, load in self._loads.items() if id in names}
         machine = Path("/proc/meminfo").read_text()
@@ -147,11 +150,11 @@ class OwnMachines:
                 self._write(id, "stat", stat(load, tasks, file.read_text().count("\ncpu")), new=False)
 
     def forget(self, id: str) -> None:
-        """Nothing there = done."""
+        """Removes a container's files. Nothing there = done."""
         shutil.rmtree(self._home / id, ignore_errors=True)
 
     def _write(self, id: str, name: str, text: str, *, new: bool = True) -> None:
-        """In place: a container has the file itself mounted."""
+        """Writes a file in place: a container has the file itself mounted."""
         file = os.open(self._home / id / name, os.O_WRONLY | os.O_CLOEXEC | (os.O_CREAT if new else 0), 0o444)
         try:
             os.truncate(file, os.pwrite(file, text.encode(), 0))
@@ -160,30 +163,32 @@ class OwnMachines:
 
 
 def is_own(mount: Mapping[str, Any]) -> bool:
-    """Whether this mount of a specification is one of these files."""
+    """True if this mount of a specification is one of these files."""
     return mount["type"] == "bind" and mount["destination"] in PLACES.values()
 
 
 def processors(cpu_milli: int) -> int:
-    """How many a container can keep busy; 0 for no limit."""
+    """Returns how many processors a container can keep busy; ``cpu_milli`` is 0 for no limit."""
     here = len(os.sched_getaffinity(0))
     return min(here, -(-cpu_milli // 1000)) if cpu_milli else here
 
 
 def cpuinfo(machine: str, count: int) -> str:
-    """The first ``count`` processors of the machine's file, and what is not of one. Pure."""
+    """Returns the first ``count`` processors of the machine's file, and what is not of one. Pure."""
     parts = machine.split("\n\n")
     own = [part for part in parts if part.startswith("processor")]
     return "\n\n".join(part for part in parts if part not in own[count:])
 
 
 def loadavg(load: Load, tasks: int) -> str:
-    """Pure. Whoever reads it runs."""
+    """Returns a /proc/loadavg in which one task runs: the one that reads it. Pure."""
     return f"{' '.join(f'{average:.2f}' for average in load.averages)} 1/{tasks} {tasks}\n"
 
 
 def stat(load: Load, tasks: int, count: int) -> str:
-    """Of ``count`` processors that share what it used, and rested else since the machine began. Programs count the "cpu" lines.
+    """Returns a /proc/stat of ``count`` processors that share what the container used, and rested else since the machine began.
+
+    Programs count the "cpu" lines.
 
     When that was is the truth: programs find out by it when another one started.
     """
@@ -208,7 +213,7 @@ def stat(load: Load, tasks: int, count: int) -> str:
 
 
 def meminfo(memory: Memory | None, machine: str | None = None) -> str:
-    """Of the machine's file the names, and the figures of a cgroup; the machine's own where there is no limit."""
+    """Returns a /proc/meminfo with the machine's names and a cgroup's figures; the machine's own where there is no limit."""
     machine = Path("/proc/meminfo").read_text() if machine is None else machine
     if memory is None:
         return machine
@@ -233,7 +238,7 @@ def _line(line: str, own: dict[str, int]) -> str:
 
 
 def memory_of(roots: Sequence[Path], group: str) -> Memory | None:
-    """Of ``group``, or of the next above it that has a limit; None where nothing has one."""
+    """Returns the memory of ``group``, or of the next above it that has a limit; None where nothing has one."""
     for root in roots:
         for limit_file, usage_file in _LIMITS:
             directory = root / group.lstrip("/")
@@ -261,7 +266,7 @@ def _memory(directory: Path, limit: int, usage_file: str) -> Memory:
 
 
 def used_cpu_s(roots: Sequence[Path], group: str) -> tuple[float, float] | None:
-    """All, and the kernel's part of it. None for no such group."""
+    """Returns the processor time that a group has used, and the kernel's part of it. None for no such group."""
     for root in roots:
         directory = root / group.lstrip("/")
         if (file := directory / "cpuacct.usage").exists():

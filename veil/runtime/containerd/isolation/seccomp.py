@@ -1,4 +1,4 @@
-"""The system calls a container may make: an allow list, everything else is refused with EPERM.
+"""Lists the system calls that a container may make; everything else is refused with EPERM.
 
 The list (``seccomp.json``, grouped by purpose) leaves out what a container without privileges has no use for and what has been
 the way out of one before: mounting, namespaces, modules, bpf, perf, keyrings, ptrace, userfaultfd, io_uring, handles to
@@ -18,13 +18,13 @@ _AF_ALG, _AF_VSOCK = 38, 40
 """The kernel's cryptography, which has been a way out; the hypervisor, past every network namespace."""
 _PERSONALITIES = (0x0, 0x8, 0x20000, 0x20008, 0xFFFFFFFF)
 _ARCHITECTURES = {"x86_64": ["SCMP_ARCH_X86_64"], "aarch64": ["SCMP_ARCH_AARCH64"]}
-"""The machine's own alone: a program of another (32 bits, x32) is killed at its first call. Those have been a way out as well,
-and each makes runc compile the whole list once more, at every start."""
+"""Only the machine's own architecture is allowed: a program of another (32 bits, x32) is killed at its first call. Those have
+been a way out as well, and each makes runc compile the whole list once more, at every start."""
 
 
 @functools.cache
 def default_profile() -> dict[str, Any]:
-    """``linux.seccomp`` of the OCI runtime specification, for this machine."""
+    """Returns ``linux.seccomp`` of the OCI runtime specification, for this machine."""
     groups = json.loads(resources.files(__package__).joinpath("seccomp.json").read_text())
     names = sorted(name for group in groups.values() for name in group)
     return {

@@ -1,4 +1,5 @@
-"""Containers whose root is nobody outside: what changes in their specification, and what is mounted for the time they are made.
+"""Puts containers into a user namespace, whose root has no rights outside: changes their specification, and mounts what they
+need.
 
 Such a container is in a user namespace, and its ids stand for others outside. For all containers these are the same: that keeps
 them from the machine, not from one another. Containers that share a network are in the user namespace that it belongs to: nobody
@@ -25,7 +26,7 @@ from veil.runtime.machine.userns import FIRST, IDS, owner_of
 from veil.runtime.ports import ContainerSpec
 
 _ANNOTATION = "veil.dev/mounts"
-"""In the specification: the directory, what is mounted in it as [source, whether its ids are mapped], and a shared network."""
+"""This annotation holds the directory, what is mounted in it as [source, whether its ids are mapped], and a shared network."""
 
 _OWNER = "owner"
 """Where the user namespace of the container's network is mounted."""
@@ -34,7 +35,7 @@ _OPEN_TO_ALL = 0o006
 
 
 def suits(spec: ContainerSpec, user: User) -> bool:
-    """Whether it can run so. Blocks for a moment. Raises OSError.
+    """True if the container can run in a user namespace. Blocks for a moment. Raises OSError.
 
     Not with the machine's own network, whose low ports are for the machine's root, or one that belongs to the machine's root; nor
     with the machine's processes or shared memory, a file system whose ids cannot be mapped, or devices that are not open to
@@ -63,7 +64,7 @@ def _has_owner(network: Path) -> bool:
 
 
 def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
-    """The specification ``plain`` with a user namespace; ``home`` is where its mounts will be. Pure."""
+    """Returns the specification ``plain`` with a user namespace; ``home`` is where its mounts will be. Pure."""
     linux, sources = plain["linux"], list[tuple[str, bool]]()
 
     def staged(source: str, mapped: bool) -> str:
@@ -99,12 +100,12 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
 
 
 def root_outside(spec: Mapping[str, Any]) -> int:
-    """Who the container's root is outside, by its specification."""
+    """Returns the id that the container's root has outside, by its specification."""
     return int(next((ids["hostID"] for ids in spec["linux"].get("uidMappings") or ()), 0))
 
 
 def laid(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
-    """Put everything in its place, for as long as the container is made; gives the mounts of its root.
+    """Mounts all that the container needs while it is made, and returns the mounts of its root.
 
     Blocks. Raises ContainerFailed. :func:`clear` ends it.
     """
@@ -127,7 +128,7 @@ def laid(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
 
 
 def clear(home: Path) -> None:
-    """Also what a node that was killed left. Nothing there = done."""
+    """Removes the mounts of :func:`laid`, also what a node that was killed left. Nothing there = done."""
     if home.exists():
         if home.is_mount():
             unmount(home)  # with all below it

@@ -1,4 +1,4 @@
-"""Whether containers can have a user namespace here: one is made as all others are, of an empty file, and removed unstarted.
+"""Finds out whether this machine can run containers in user namespaces: creates one from an empty file and removes it unstarted.
 
 Asking for versions would not tell. Besides the kernel it depends on the file systems of layers and volumes, on runc, on who may
 enter containerd's directories, and on what a sandbox around all this refuses.
@@ -27,7 +27,7 @@ from veil.runtime.ports import ContainerSpec, Mount
 log = logging.getLogger(__name__)
 
 NAMESPACE = "veil-trial"
-"""containerd's; of its own, so that no node takes the container for one of its own."""
+"""The trial has a namespace of its own in containerd, so that no node takes its container for one of its own."""
 
 KILL_DEADLINE_S = 10.0
 
@@ -44,7 +44,7 @@ _PROGRAM = "trial"
 
 
 async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgroup_parent: str) -> str:
-    """What prevents it, in containerd's or the kernel's words; empty when it works."""
+    """Returns what prevents user namespaces, in containerd's or the kernel's words; empty when they work."""
     if snapshotter not in _SNAPSHOTTERS:
         return f"this was never tried with the snapshotter {snapshotter}"
     connection = ContainerdConnection(socket, NAMESPACE)
@@ -78,7 +78,7 @@ async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgr
 
 
 async def remember(connection: ContainerdConnection, reason: str) -> None:
-    """Leave the answer with containerd's namespace, for whoever asks about the node."""
+    """Stores the trial's answer with containerd's namespace, for commands that ask about the node."""
     labels = {_ANSWER: reason[:REASON_MAX_CHARS] or _YES}
     mask = message("google.protobuf.FieldMask")(paths=[f"labels.{_ANSWER}"])
     named = _namespace(name=connection.namespace, labels=labels)
@@ -86,7 +86,7 @@ async def remember(connection: ContainerdConnection, reason: str) -> None:
 
 
 async def remembered(socket: Path, namespace: str) -> str | None:
-    """The last answer there; None when nobody has tried. Raises RuntimeUnavailable."""
+    """Returns the stored answer of the last trial; None when there was none. Raises RuntimeUnavailable."""
     connection = ContainerdConnection(socket, namespace)
     try:
         answer = (await connection.call("namespaces", "Get", name=namespace)).namespace.labels.get(_ANSWER)
