@@ -131,7 +131,7 @@ class Bench:
 
     async def _signed(self, chain_id: int, nonce: int, function: str, args: tuple[Any, ...]) -> bytes:
         fees = {"maxFeePerGas": 100 * 10**9, "maxPriorityFeePerGas": 1, "gas": 400_000}
-        call = {"to": self.registry, "value": 0, "data": self.chain._binding.encode(function, *args), "type": 2}
+        call = {"to": self.registry, "value": 0, "data": self.chain.encode(function, *args), "type": 2}
         return await self.signer.sign_transaction({**call, **fees, "chainId": chain_id, "nonce": nonce})
 
     async def fill(self, count: int) -> None:

@@ -14,6 +14,7 @@ from bench.mesh.wires import Wire, Wires
 from veil.identity import Identity
 from veil.mesh.capture import read_capture
 from veil.mesh.client import LibP2PMesh
+from veil.mesh.listening import Addressing
 from veil.mesh.messages import SWIM_PROTOCOL
 from veil.mesh.ports import PeerState
 from veil.types import ClusterId, PeerId
@@ -48,7 +49,7 @@ class Cluster:
             Identity.generate(),
             CLUSTER,
             blobs=home / "blobs",
-            listen=(f"/ip4/{wire.address if wire else '127.0.0.1'}/tcp/0",),
+            addressing=Addressing(listen=(f"/ip4/{wire.address if wire else '127.0.0.1'}/tcp/0",)),
             preset=self._preset,
             capture=home / "capture",
         )

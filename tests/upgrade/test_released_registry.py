@@ -20,6 +20,7 @@ from veil.chain import artifacts
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
 from veil.chain.devchain import DevChain
+from veil.chain.events.pace import PollIntervals
 from veil.chain.governance.deploy import deploy_code, sending
 from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade
 from veil.chain.records import Right, StakeTerms, role_id
@@ -77,7 +78,9 @@ class Old:
     block: int
 
     async def client(self) -> RegistryChain:
-        client = RegistryChain(self.chain.rpc_url, self.registry, self.signer, deploy_block=self.block, poll_s=0.02)
+        client = RegistryChain(
+            self.chain.rpc_url, self.registry, self.signer, deploy_block=self.block, intervals=PollIntervals(poll_s=0.02)
+        )
         await client.start()
         return client
 

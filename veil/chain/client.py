@@ -12,7 +12,7 @@ from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import RpcAnswer, RpcRefused
 from veil.chain.events.informer import Informer
 from veil.chain.events.logs import STATUSES
-from veil.chain.events.pace import POLL_S, PollPace
+from veil.chain.events.pace import PollIntervals, PollPace
 from veil.chain.ports import (
     ENVELOPE_MAX_BYTES,
     INFO_MAX_BYTES,
@@ -39,9 +39,8 @@ class RegistryChain(AdministrationClient):
     """Implements :class:`veil.chain.ports.Registry`.
 
     ``rpc``: one endpoint or several of the same chain. ``deploy_block``: the registry's first block, where reading starts.
-    ``idle_s``, ``compare_s``: between looks while nothing is expected, and between comparisons of endpoints; 0 leaves it to the
-    chain. ``levels``: how deep blocks are, as far as anybody here wants to know. ``unproven``: a file for what is read of a
-    first sync, so that a restart goes on with it.
+    ``levels``: the levels of finality that :meth:`follow` reports. ``unproven``: a file for the logs that a first sync has read,
+    so that a restart goes on from there.
     """
 
     cluster: ClusterId
@@ -53,22 +52,21 @@ class RegistryChain(AdministrationClient):
         signer: Signer,
         *,
         deploy_block: int = 0,
-        poll_s: float = POLL_S,
-        idle_s: float = 0,
-        compare_s: float = 0,
+        intervals: PollIntervals | None = None,
         levels: Sequence[Finality] = (Finality.SAFE, Finality.FINALIZED),
         unproven: Path | None = None,
         clock: Clock | None = None,
     ) -> None:
+        intervals = intervals or PollIntervals()
         self.operator = signer.address
         self.registry = registry
         self.deploy_block = deploy_block
         self._signer = signer
-        self.endpoints = Endpoints([rpc] if isinstance(rpc, str) else rpc, registry, compare_s=compare_s, clock=clock)
-        self._binding = Contract(self.endpoints, registry)
+        self.endpoints = Endpoints([rpc] if isinstance(rpc, str) else rpc, registry, compare_s=intervals.compare_s, clock=clock)
+        self._contract = Contract(self.endpoints, registry)
         self._sender = Sender(self.endpoints, signer, clock=clock)
         self._applying = Applying(ask=self._ask, send=self._apply)
-        self._pace = PollPace(poll_s, idle_s, far=not self.endpoints.are_local, clock=clock)
+        self._pace = PollPace(intervals.poll_s, intervals.idle_s, far=not self.endpoints.are_local, clock=clock)
         self._informer = Informer(
             self.endpoints, registry, deploy_block=deploy_block, pace=self._pace, levels=levels, unproven=unproven
         )
@@ -109,18 +107,18 @@ class RegistryChain(AdministrationClient):
 
     def encode(self, function: str, *args: Any) -> bytes:
         """The calldata of one of the registry's functions, for whoever calls it instead of this account."""
-        return self._binding.encode(function, *args)
+        return self._contract.encode(function, *args)
 
     async def read(self, function: str, *args: Any) -> Any:
         """The value of one of the registry's views."""
-        return await self._binding.read(function, *args)
+        return await self._contract.read(function, *args)
 
     def expect(self, reason: str) -> None:
         self._pace.expect(reason)
 
     async def _send(self, function: str, *args: Any, value_wei: int = 0) -> SentReceipt:
         with self._counted(function):
-            return await self._sender.send(self.registry, self._binding.encode(function, *args), value_wei=value_wei)
+            return await self._sender.send(self.registry, self._contract.encode(function, *args), value_wei=value_wei)
 
     @contextlib.contextmanager
     def _counted(self, function: str) -> Iterator[None]:
@@ -162,7 +160,7 @@ class RegistryChain(AdministrationClient):
         await self._send("deleteObject", kind, object_id, expected)
 
     async def object_state(self, kind: int, object_id: ObjectId) -> ObjectState:
-        _, owner, generation, finalizers, _, _ = await self._binding.read("getObject", kind, object_id)
+        _, owner, generation, finalizers, _, _ = await self._contract.read("getObject", kind, object_id)
         return ObjectState(int(generation), exists=int(owner, 16) != 0, finalizers=int(finalizers))
 
     async def apply_in_order(
@@ -185,10 +183,10 @@ class RegistryChain(AdministrationClient):
         return await self._send("appendPlacements", shard, sequence, root, count, data)
 
     async def placement_sequence(self, shard: Shard) -> int:
-        return int(await self._binding.read("placementSequence", shard))
+        return int(await self._contract.read("placementSequence", shard))
 
     async def verify_placement(self, shard: Shard, sequence: int, leaf: Digest, proof: Sequence[Digest]) -> bool:
-        return bool(await self._binding.read("verifyPlacement", shard, sequence, leaf, list(proof)))
+        return bool(await self._contract.read("verifyPlacement", shard, sequence, leaf, list(proof)))
 
     async def anchor_deployment(self, assignment: Digest) -> bool:
         await self._send("anchorDeployment", assignment)
@@ -225,10 +223,10 @@ class RegistryChain(AdministrationClient):
         return signer_of(self._accusation(peer, incarnation), signature)
 
     async def down_floor(self, peer: PeerId) -> int:
-        return int((await self._binding.read("getNode", peer))[-1])
+        return int((await self._contract.read("getNode", peer))[-1])
 
     async def down_signers(self) -> int:
-        return int(await self._binding.read("downSigners"))
+        return int(await self._contract.read("downSigners"))
 
     async def mark_down(self, peer: PeerId, incarnation: int, signatures: Sequence[bytes]) -> None:
         ordered = by_signer(self._accusation(peer, incarnation), signatures)
@@ -249,7 +247,7 @@ class RegistryChain(AdministrationClient):
         await self._send("setClusterPolicy", policy)
 
     async def get_policy(self) -> bytes:
-        return bytes(await self._binding.read("getClusterPolicy"))
+        return bytes(await self._contract.read("getClusterPolicy"))
 
     async def set_down_signers(self, count: int) -> None:
         await self._send("setDownSigners", count)
@@ -266,7 +264,7 @@ class RegistryChain(AdministrationClient):
         return self._informer.missing_levels
 
     async def head(self) -> RegistryHead:
-        rv, accumulator = await self._binding.read("head")
+        rv, accumulator = await self._contract.read("head")
         return RegistryHead(int(rv), bytes(accumulator))
 
     def follow(

@@ -18,7 +18,7 @@ EPOCH_STATUSES = tuple(EpochStatus)
 class AdministrationClient:
     """Implements :class:`veil.chain.administration.Administration`."""
 
-    _binding: Contract
+    _contract: Contract
 
     @abstractmethod
     async def _send(self, function: str, *args: Any, value_wei: int = 0) -> SentReceipt: ...
@@ -29,55 +29,66 @@ class AdministrationClient:
         await self._send("setAccess", namespace, account, int(rights))
 
     async def rights_of(self, namespace: bytes, account: Address) -> Right:
-        return Right(await self._binding.read("rightsOf", namespace, account))
+        return Right(await self._contract.read("rightsOf", namespace, account))
 
     async def set_namespace_owner(self, namespace: bytes, owner: Address) -> None:
+        """By the owner or an administrator. Rights that it gave end, and its home nodes."""
         await self._send("setNamespaceOwner", namespace, owner)
 
     async def set_namespace_owner_role(self, namespace: bytes, role: bytes) -> None:
+        """Everybody who holds ``role`` (32 bytes) owns it then."""
         await self._send("setNamespaceOwnerRole", namespace, role)
 
     async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
-        address, role = await self._binding.read("ownerOf", namespace)
+        address, role = await self._contract.read("ownerOf", namespace)
         return NamespaceOwner(Address(address), bytes(role) if any(role) else b"")
 
     async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
         await self._send("setHomePeers", namespace, list(peers))
 
     async def home_peers_digest(self, namespace: bytes) -> Digest:
-        return Digest(bytes(await self._binding.read("homePeersDigest", namespace)))
+        """Keccak-256 over the ABI encoding of the list, zero for none."""
+        return Digest(bytes(await self._contract.read("homePeersDigest", namespace)))
 
     async def set_decision_limit(self, namespace: bytes, per_epoch: int) -> None:
+        """Decisions of one key epoch for ``namespace`` (16 zero bytes: each that has no limit of its own); 0 for no limit.
+        Members of committees count in their journals."""
         await self._send("setDecisionLimit", namespace, per_epoch)
 
     async def decision_limit(self, namespace: bytes) -> int:
-        return int(await self._binding.read("decisionLimit", namespace))
+        return int(await self._contract.read("decisionLimit", namespace))
 
     async def set_restricted(self, restricted: bool) -> None:
+        """Whether only holders of REQUESTER create namespaces."""
         await self._send("setRestricted", restricted)
 
     async def is_restricted(self) -> bool:
-        return bool(await self._binding.read("isRestricted"))
+        return bool(await self._contract.read("isRestricted"))
 
     # nodes and stakes
 
     async def set_node_labels(self, peer: PeerId, labels: Digest) -> None:
+        """By an administrator or the node's operator; the event says who."""
         await self._send("setNodeLabels", peer, labels)
 
     async def node_labels(self, peer: PeerId) -> Digest:
-        return Digest(bytes(await self._binding.read("nodeLabels", peer)))
+        return Digest(bytes(await self._contract.read("nodeLabels", peer)))
 
     async def approve_node_of(self, peer: PeerId, operator: Address) -> None:
-        """A registry of a release before this function approves by the node alone, after a look at its operator."""
+        """Pending to Active, if it is still ``operator`` that speaks for the node: Conflict otherwise.
+
+        A registry of a release before this function approves by the node alone, after a look at its operator.
+        """
         if await self._knows_payees():
             await self._send("approveNodeOf", peer, operator)
             return
-        found = Address((await self._binding.read("getNode", peer))[0])
+        found = Address((await self._contract.read("getNode", peer))[0])
         if found != operator:
             raise Conflict(f"the node is operated by {found} now", hint="verify its proof and approve that")
         await self._send("approveNode", peer)
 
     async def set_operator(self, peer: PeerId, operator: Address, proof: bytes) -> None:
+        """By the node's payee, or by its operator where there is none. ``proof`` as for a registration."""
         await self._require_payees()
         await self._send("setOperator", peer, operator, proof)
 
@@ -86,13 +97,17 @@ class AdministrationClient:
         return int.from_bytes(_log_of(receipt, "TurnTaken").data, "big")
 
     async def set_payee(self, peer: PeerId, payee: Address) -> None:
+        """Who gets the stake back in place of the operator; by the operator, and once there is one by the payee alone."""
         await self._require_payees()
         await self._send("setPayee", peer, payee)
 
     async def payee_of(self, peer: PeerId) -> Address | None:
-        """A registry of a release before payees pays operators."""
+        """None for the operator.
+
+        A registry of a release before payees pays operators.
+        """
         try:
-            payee = await self._binding.read("payeeOf", peer)
+            payee = await self._contract.read("payeeOf", peer)
         except Refused:
             return None
         return Address(payee) if int(payee, 16) else None
@@ -100,7 +115,7 @@ class AdministrationClient:
     async def _knows_payees(self) -> bool:
         """The functions of that release came together: payees, other operators, approvals of a node's operator."""
         try:
-            await self._binding.read("payeeOf", bytes(32))
+            await self._contract.read("payeeOf", bytes(32))
         except Refused:
             return False
         return True
@@ -113,36 +128,42 @@ class AdministrationClient:
             )
 
     async def stake(self, peer: PeerId, amount_wei: int) -> None:
+        """From this account. It is the node's operator's, or payee's, to withdraw after the node has left."""
         await self._send("stake", peer, value_wei=amount_wei)
 
     async def slash(self, peer: PeerId, amount_wei: int, reason: Digest) -> None:
         await self._send("slash", peer, amount_wei, reason)
 
     async def pay_pool(self, to: Address, amount_wei: int) -> None:
+        """Credit ``to`` with a part of what was forfeited; by an administrator."""
         await self._send("payPool", to, amount_wei)
 
     async def withdraw(self, to: Address) -> None:
+        """Everything that this account is credited with."""
         await self._send("withdraw", to)
 
     async def set_stake_terms(self, terms: StakeTerms) -> None:
+        """Where there are stakes the periods count only once the present unbonding period is over."""
         values = (terms.min_stake_wei, terms.dispute_bond_wei, terms.unbond_period_s, terms.resolve_period_s)
         await self._send("setStakeTerms", values)
 
     async def stake_terms(self) -> StakeTerms:
-        stake, bond, unbond, resolve = await self._binding.read("stakeTerms")
+        stake, bond, unbond, resolve = await self._contract.read("stakeTerms")
         return StakeTerms(
             min_stake_wei=int(stake), dispute_bond_wei=int(bond), unbond_period_s=int(unbond), resolve_period_s=int(resolve)
         )
 
     async def stake_of(self, peer: PeerId) -> Bond:
-        amount, unbond_at, disputes = await self._binding.read("stakeOf", peer)
+        amount, unbond_at, disputes = await self._contract.read("stakeOf", peer)
         return Bond(int(amount), int(unbond_at), int(disputes))
 
     async def credit_of(self, account: Address) -> int:
-        return int(await self._binding.read("creditOf", account))
+        """In wei."""
+        return int(await self._contract.read("creditOf", account))
 
     async def slashed_pool(self) -> int:
-        return int(await self._binding.read("slashedPool"))
+        """In wei."""
+        return int(await self._contract.read("slashedPool"))
 
     # disputes
 
@@ -157,28 +178,34 @@ class AdministrationClient:
         evidence: Digest,
         bond_wei: int,
     ) -> Digest:
+        """Over a leaf of the log; gives back the dispute's id. NotFound when it is not in the log."""
         arguments = (shard, sequence, leaf, list(proof), accused, evidence)
         return _dispute_of(await self._send("disputePlacement", *arguments, value_wei=bond_wei))
 
     async def dispute_append(self, shard: Shard, sequence: int, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
+        """Over an append as a whole; gives back the dispute's id. NotFound when it is not in the log."""
         return _dispute_of(await self._send("disputeAppend", shard, sequence, accused, evidence, value_wei=bond_wei))
 
     async def dispute_deployment(self, assignment: Digest, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
+        """Over a note of ``anchor_deployment``; gives back the dispute's id."""
         return _dispute_of(await self._send("disputeDeployment", assignment, accused, evidence, value_wei=bond_wei))
 
     async def resolve_dispute(self, dispute: Digest, *, upheld: bool, slash_wei: int, reason: Digest) -> None:
+        """By an arbiter. ``slash_wei`` counts where it is upheld."""
         await self._send("resolveDispute", dispute, upheld, slash_wei, reason)
 
     async def lapse_dispute(self, dispute: Digest) -> None:
+        """By anybody, after its deadline."""
         await self._send("lapseDispute", dispute)
 
     async def get_dispute(self, dispute: Digest) -> Dispute:
-        accused, by, deadline, status, bond = await self._binding.read("getDispute", dispute)
+        accused, by, deadline, status, bond = await self._contract.read("getDispute", dispute)
         return Dispute(PeerId(bytes(accused)), Address(by), int(deadline), logs.DISPUTE_STATUSES[status], int(bond))
 
     # key epochs
 
     async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochDigests) -> None:
+        """Prepared, or active at once if no other is."""
         await self._send("publishEpoch", epoch, digest, _words(parts))
 
     async def activate_epoch(self, epoch: Epoch) -> None:
@@ -188,42 +215,49 @@ class AdministrationClient:
         await self._send("retireEpoch", epoch)
 
     async def get_epoch(self, epoch: Epoch) -> EpochRecord:
-        digest, status, words = await self._binding.read("getEpoch", epoch)
+        digest, status, words = await self._contract.read("getEpoch", epoch)
         found = EPOCH_STATUSES[status]
         return EpochRecord(found, Digest(bytes(digest)), None if found is EpochStatus.NONE else _parts(words))
 
     async def active_epoch(self) -> Epoch:
-        return Epoch(int(await self._binding.read("activeEpoch")))
+        """0 for none."""
+        return Epoch(int(await self._contract.read("activeEpoch")))
 
     # images
 
     async def set_image_root(self, root: Digest, images: Digest) -> None:
+        """Allow the images under ``root`` and no others (zero: all). ``images`` is the digest of their list."""
         await self._send("setImageRoot", root, images)
 
     async def is_image_allowed(self, manifest: Digest, proof: Sequence[Digest]) -> bool:
-        return bool(await self._binding.read("isImageAllowed", manifest, list(proof)))
+        return bool(await self._contract.read("isImageAllowed", manifest, list(proof)))
 
     async def commit_image(self, name: Digest, manifest: Digest) -> None:
+        """``name``: Keccak-256 of the reference without a digest. A zero manifest takes it back."""
         await self._send("commitImage", name, manifest)
 
     async def image_manifest(self, name: Digest) -> Digest:
-        return Digest(bytes(await self._binding.read("imageManifest", name)))
+        """Zero for no commitment."""
+        return Digest(bytes(await self._contract.read("imageManifest", name)))
 
     # roles and pause
 
     async def grant_role(self, role: str, account: Address) -> None:
+        """``role`` by its name, ``DEFAULT_ADMIN_ROLE`` for the one over all others."""
         await self._send("grantRole", role_id(role), account)
 
     async def revoke_role(self, role: str, account: Address) -> None:
         await self._send("revokeRole", role_id(role), account)
 
     async def set_role_admin(self, role: str, admin_role: str) -> None:
+        """Holders of ``admin_role`` grant and revoke ``role`` from now on."""
         await self._send("setRoleAdmin", role_id(role), role_id(admin_role))
 
     async def has_role(self, role: str, account: Address) -> bool:
-        return bool(await self._binding.read("hasRole", role_id(role), account))
+        return bool(await self._contract.read("hasRole", role_id(role), account))
 
     async def set_paused(self, paused: bool) -> None:
+        """A guardian pauses, once and for PAUSE_MAX_S; an administrator ends it."""
         await self._send("pause" if paused else "unpause")
 
 

@@ -8,19 +8,24 @@ from collections.abc import Sequence
 from typing import Any
 
 from eth_abi.abi import encode as abi_encode
+from eth_abi.exceptions import DecodingError
 from eth_account import Account
 from eth_account.messages import encode_typed_data
 from eth_hash.auto import keccak
 from eth_keys.exceptions import BadSignature
-from eth_utils.abi import collapse_if_tuple
+from eth_typing import HexStr
+from eth_utils.abi import collapse_if_tuple, get_abi_output_types
 from eth_utils.address import to_checksum_address
+from eth_utils.conversions import to_bytes
 from eth_utils.exceptions import ValidationError
-from web3.exceptions import BadFunctionCallOutput
+from web3 import Web3
+from web3._utils.abi import map_abi_data
+from web3._utils.normalizers import BASE_RETURN_NORMALIZERS
+from web3.providers import BaseProvider
 
 from veil.chain import artifacts
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
-from veil.chain.endpoints.provider import connect
 from veil.errors import ChainUnavailable, Forbidden
 from veil.types import Address, PeerId
 
@@ -28,6 +33,9 @@ SIGNATURE_BYTES = 65
 """(r, s, v)."""
 
 ADDRESS_BYTES = 20
+
+_CODER = Web3(BaseProvider())
+"""web3 encodes calls of views and decodes their values. It has no connection: requests go through :func:`reach`."""
 
 
 class Contract:
@@ -38,21 +46,24 @@ class Contract:
         self._endpoints = endpoints
         self._artifact = artifact
         abi = artifacts.load(artifact).abi
-        self._contract: Any = connect(endpoints).eth.contract(address=address, abi=abi)  # type: ignore[call-overload]
+        self._web3: Any = _CODER.eth.contract(address=address, abi=abi)  # type: ignore[call-overload]
 
     def encode(self, function: str, *args: Any) -> bytes:
-        """The calldata of a call."""
+        """Returns the calldata of a call."""
         return calldata(function, *args, artifact=self._artifact)
 
     async def read(self, function: str, *args: Any) -> Any:
-        """The value of a view now, a tuple when there are several. Raises what the contract says, or ChainUnavailable."""
-        view = self._contract.functions[function](*args)
+        """Returns the present value of a view, a tuple if it has several. Raises what the contract says, or ChainUnavailable."""
+        data = self._web3.encode_abi(function, args)
+        call, types = {"to": self.address, "data": data}, get_abi_output_types(self._web3.functions[function].abi)
+        answer = await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_call", call, "latest"), call=to_bytes(hexstr=data))
         try:
-            return await reach(self._endpoints, lambda _: view.call(), call=self.encode(function, *args))
-        except BadFunctionCallOutput as error:
+            values = map_abi_data(BASE_RETURN_NORMALIZERS, types, _CODER.codec.decode(types, to_bytes(hexstr=HexStr(answer))))
+        except (DecodingError, ValueError) as error:
             raise ChainUnavailable(
                 f"{self.address} gave no value of {function}", hint="is there such a contract on this chain?"
             ) from error
+        return values[0] if len(values) == 1 else values
 
 
 def calldata(function: str, *args: Any, artifact: str = "VeilRegistry") -> bytes:

@@ -3,6 +3,7 @@
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable
+from dataclasses import dataclass
 from pathlib import Path
 
 from veil.chain.ports import ObjectChain
@@ -22,6 +23,7 @@ from veil.channel.proposing import Proposing
 from veil.channel.settling import Settling
 from veil.channel.signatures import ChannelSignatures
 from veil.channel.spreading import Spreading
+from veil.channel.state import ChannelState
 from veil.channel.writing import Writing
 from veil.errors import Conflict, VeilError
 from veil.mesh.ports import Mesh
@@ -38,64 +40,58 @@ SETTLED_AT_ONCE = 16
 """Objects that are written to the chain at a time once the cluster has given its channel up."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChannelChain:
+    """Holds what a channel needs of the chain: the registry, the channel's contract at ``address``, and the operator's key."""
+
+    chain_id: int
+    registry: ObjectChain
+    address: Address
+    contract: AnchorContract
+    signer: Signer
+
+
 class Channel:
-    """``address``: that of the contract; a journal with another one's signatures keeps to that until nothing of it is left."""
+    """Runs a node's channel. A journal with signatures for another contract keeps to that one until nothing of it is left."""
 
     def __init__(
         self,
         *,
         path: Path,
-        address: Address,
-        chain_id: int,
-        chain: ObjectChain,
-        contract: AnchorContract,
-        signer: Signer,
+        chain: ChannelChain,
         mesh: Mesh,
         projection: Projection,
         clock: Clock,
     ) -> None:
         self._clock = clock
         self._projection = projection
-        self._journal = ChannelJournal(path, address)
+        self._journal = ChannelJournal(path, chain.address)
         self.address = self._journal.channel
         self.ledgers = Ledgers(self._journal, projection)
         self._members = members = Members(mesh, projection)
-        signatures = ChannelSignatures(chain_id, self.address, signer)
+        signatures = ChannelSignatures(chain.chain_id, self.address, chain.signer)
         self._checking = checking = Checking(projection, signatures)
         self.forks = forks = Forks(signatures)
         self._catching_up = catching_up = CatchingUp(
             mesh=mesh, members=members, journal=self._journal, ledgers=self.ledgers, checking=checking
         )
-        self.home = Home(
-            mesh=mesh,
-            projection=projection,
-            members=members,
-            journal=self._journal,
-            ledgers=self.ledgers,
-            checking=checking,
-            signatures=signatures,
-            forks=forks,
-            catch_up=catching_up.read,
-        )
+        state = ChannelState(projection=projection, members=members, ledgers=self.ledgers, signatures=signatures, forks=forks)
+        self.home = Home(mesh=mesh, state=state, journal=self._journal, checking=checking, catch_up=catching_up.read)
         catching_up.confirm = self.home.confirm
         self._spreading = Spreading(
             mesh=mesh, members=members, ledgers=self.ledgers, checking=checking, catching_up=catching_up, forks=forks
         )
-        self._chain = chain
+        self._chain = chain.registry
         self._proposing = Proposing(
-            projection=projection,
-            members=members,
-            ledgers=self.ledgers,
-            signatures=signatures,
+            state=state,
             collecting=Collecting(mesh, members, checking, signatures),
             catching_up=catching_up,
-            forks=forks,
             spread=self._spreading.tell,
             used=self._used,
         )
-        self.settling = Settling(chain, projection)
+        self.settling = Settling(chain.registry, projection)
         self.writing = Writing(
-            chain=chain, projection=projection, ledgers=self.ledgers, proposing=self._proposing, settling=self.settling
+            chain=chain.registry, projection=projection, ledgers=self.ledgers, proposing=self._proposing, settling=self.settling
         )
         self.anchoring = Anchoring(
             mesh=mesh,
@@ -104,7 +100,7 @@ class Channel:
             ledgers=self.ledgers,
             catching_up=catching_up,
             forks=forks,
-            contract=contract,
+            contract=chain.contract,
             clock=clock,
         )
         self._unfinished: dict[bytes, tuple[int, float]] = {}

@@ -92,10 +92,10 @@ class ChannelContract:
     def __init__(self, chain: RegistryChain, address: Address) -> None:
         self._chain = chain
         self._address = address
-        self._binding = Contract(chain.endpoints, address, ARTIFACT)
+        self._contract = Contract(chain.endpoints, address, ARTIFACT)
 
     async def last(self) -> int:
-        return int((await self._binding.read("head"))[0])
+        return int((await self._contract.read("head"))[0])
 
     async def newest(self) -> Anchor | None:
         async def read(rpc: Rpc) -> list[LogEntry]:

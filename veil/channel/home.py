@@ -11,14 +11,10 @@ from collections.abc import Awaitable, Callable
 from veil.channel.authority import Authority
 from veil.channel.checking import Checking
 from veil.channel.drafting import is_drafted
-from veil.channel.forks import Forks
 from veil.channel.journal import ChannelJournal
-from veil.channel.ledgers import Ledgers
-from veil.channel.members import Members
-from veil.channel.signatures import ChannelSignatures
+from veil.channel.state import ChannelState
 from veil.errors import Conflict, DeadlineExceeded, Untrusted, VeilError
 from veil.mesh.ports import Mesh
-from veil.store.projection import Projection
 from veil.types import PeerId
 from veil.wire.channel import Attested, ReceiptAnswer
 from veil.wire.codec import decode, digest, encode
@@ -54,22 +50,18 @@ class Home:
         self,
         *,
         mesh: Mesh,
-        projection: Projection,
-        members: Members,
+        state: ChannelState,
         journal: ChannelJournal,
-        ledgers: Ledgers,
         checking: Checking,
-        signatures: ChannelSignatures,
-        forks: Forks,
         catch_up: CatchUp,
     ) -> None:
-        self._projection = projection
-        self._members = members
+        self._projection = state.projection
+        self._members = state.members
         self._journal = journal
-        self._ledgers = ledgers
+        self._ledgers = state.ledgers
         self._checking = checking
-        self._signatures = signatures
-        self._forks = forks
+        self._signatures = state.signatures
+        self._forks = state.forks
         self._catch_up = catch_up
         mesh.serve(RECEIPT, self._serve)
 

@@ -10,13 +10,9 @@ from veil.chain.transactions.batching import Batcher
 from veil.channel.catching_up import CatchingUp
 from veil.channel.collecting import Collecting, LedgerBehind, Taken, TooFewReceipts
 from veil.channel.drafting import ObjectChange, draft
-from veil.channel.forks import Forks
 from veil.channel.ledger import Key
-from veil.channel.ledgers import Ledgers
-from veil.channel.members import Members
-from veil.channel.signatures import ChannelSignatures
+from veil.channel.state import ChannelState
 from veil.errors import Refused, VeilError
-from veil.store.projection import Projection
 from veil.types import Generation
 from veil.wire.channel import ROWS_MAX, Attested
 from veil.wire.codec import digest
@@ -39,23 +35,19 @@ class Proposing:
     def __init__(
         self,
         *,
-        projection: Projection,
-        members: Members,
-        ledgers: Ledgers,
-        signatures: ChannelSignatures,
+        state: ChannelState,
         collecting: Collecting,
         catching_up: CatchingUp,
-        forks: Forks,
         spread: Callable[[Attested], None],
         used: Callable[[Key], Awaitable[int]],
     ) -> None:
-        self._projection = projection
-        self._members = members
-        self._ledgers = ledgers
-        self._signatures = signatures
+        self._projection = state.projection
+        self._members = state.members
+        self._ledgers = state.ledgers
+        self._signatures = state.signatures
         self._collecting = collecting
         self._catching_up = catching_up
-        self._forks = forks
+        self._forks = state.forks
         self._spread = spread
         self._used = used
         self._together: dict[bytes, Batcher[ObjectChange, Generation]] = {}

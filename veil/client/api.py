@@ -95,6 +95,7 @@ class ApiClient:
     async def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "") -> Obj:
         return await self.send(requests.delete(resource, name, namespace, uid=uid))
 
+    # Many arguments: programs call it with these keywords, and `veil.client` stays compatible.
     async def logs(
         self,
         resource: Resource,

@@ -145,6 +145,7 @@ class BlockingClient:
     def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", dry_run: bool = False) -> Obj:
         return self.send(requests.delete(resource, name, namespace, uid=uid, dry_run=dry_run))
 
+    # Many arguments: programs call it with these keywords, and `veil.client` stays compatible.
     def logs(
         self,
         resource: Resource,

@@ -138,6 +138,7 @@ def subresource(resource: Resource, name: str, what: str, namespace: str = "", *
     return Call(method="POST", path=resource.path(namespace, name, what), query=_options(now=now))
 
 
+# Many arguments: it takes the keywords of both clients' `logs`, and `veil.client` stays compatible.
 def logs(
     resource: Resource,
     name: str,

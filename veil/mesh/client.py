@@ -37,7 +37,7 @@ from veil.mesh.control import (
     Setup,
 )
 from veil.mesh.feed import Feed
-from veil.mesh.listening import ListenPorts
+from veil.mesh.listening import Addressing, ListenPorts
 from veil.mesh.messages import PROTOCOL_NAME_MAX
 from veil.mesh.ports import BLOB_MAX_BYTES, METADATA_MAX_BYTES, REQUEST_MAX_BYTES, Handler, Member, PeerState, Reach, Trial
 from veil.mesh.sealing import open_reply, open_request, seal_reply, seal_request
@@ -65,10 +65,7 @@ _ERRORS: dict[str, type[VeilError]] = {
 class LibP2PMesh:
     """One node's mesh.
 
-    ``listen`` are the multiaddrs to bind; a port 0 becomes, and over restarts of meshd stays, a free one. The file ``ports``
-    keeps it over restarts of the node. ``preset`` names the SWIM figures (:mod:`veil.mesh.swim.preset`). ``mdns`` looks for
-    registered peers on this network segment. ``announce`` are the multiaddrs at which others reach this node, none for those
-    that it listens on; ``local``: all nodes are on this machine. ``limits`` bound what others cost. ``capture`` records all
+    ``preset`` names the SWIM figures (:mod:`veil.mesh.swim.preset`). ``limits`` bound what others cost. ``capture`` records all
     that is given to receivers (:mod:`veil.mesh.capture`).
     """
 
@@ -78,28 +75,21 @@ class LibP2PMesh:
         cluster: ClusterId,
         *,
         blobs: Path,
-        listen: Sequence[str] = ("/ip4/127.0.0.1/tcp/0",),
+        addressing: Addressing | None = None,
         preset: str = "lan",
         capture: Path | None = None,
-        mdns: bool = False,
-        announce: Sequence[str] = (),
-        local: bool = True,
         limits: MeshLimits | None = None,
         rng: Random | None = None,
-        ports: Path | None = None,
     ) -> None:
         self.peer_id = identity.peer_id
         self._identity = identity
         self._cluster = cluster
         self._directory = blobs
         self._store = BlobStore(blobs)
-        self._listen = tuple(listen)
-        self._ports = ListenPorts(self._listen, ports)
+        self._addressing = addressing or Addressing()
+        self._ports = ListenPorts(self._addressing.listen, self._addressing.ports)
         self._preset = preset
         self._capture = capture
-        self._mdns = mdns
-        self._announce = tuple(announce)
-        self._local = local
         self._reach = Reach()
         self._limits = limits or MeshLimits()
         self._opened = Capture(capture) if capture else None
@@ -341,13 +331,13 @@ class LibP2PMesh:
         return Setup(
             cluster=self._cluster,
             # Peers know the port from the registry: a meshd started again must come back on the same one.
-            listen=tuple(self._child.addresses) or self._ports.wanted or self._listen,
+            listen=tuple(self._child.addresses) or self._ports.wanted or tuple(self._addressing.listen),
             preset=self._preset,
             blobs=str(self._directory),
             capture=str(self._capture or ""),
-            mdns=self._mdns,
-            announce=self._announce,
-            local=self._local,
+            mdns=self._addressing.mdns,
+            announce=tuple(self._addressing.announce),
+            local=self._addressing.local,
             limits=asdict(self._limits),
         )
 

@@ -1,11 +1,28 @@
-"""The free ports that a node was given when it first listened: it comes back on them, and peers need not be told anew."""
+"""Says where a node listens, and keeps the free ports that it first got, so that peers find it there after a restart."""
 
 from collections.abc import Sequence
 from contextlib import suppress
+from dataclasses import dataclass
 from pathlib import Path
 
 from veil.errors import ConfigInvalid
 from veil.mesh.addresses import parse_place
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Addressing:
+    """Says where a node's mesh listens, and how other nodes find it."""
+
+    listen: Sequence[str] = ("/ip4/127.0.0.1/tcp/0",)
+    """The multiaddrs to bind. Port 0 becomes a free port, which stays the same over restarts of meshd."""
+    ports: Path | None = None
+    """The file that keeps those ports over restarts of the node."""
+    announce: Sequence[str] = ()
+    """The multiaddrs at which others reach this node. Without any, they are those that it listens on."""
+    mdns: bool = False
+    """True if the node looks for registered peers on its network segment."""
+    local: bool = True
+    """True if all nodes are on this machine."""
 
 
 class ListenPorts:

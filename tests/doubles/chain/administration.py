@@ -22,7 +22,7 @@ NOBODY = Address("0x" + "0" * 40)
 
 
 class FakeAdministration(FakeLiability):
-    """Implements :class:`veil.chain.administration.Administration`."""
+    """Does what :class:`veil.chain.client_administration.AdministrationClient` does."""
 
     # namespaces
 

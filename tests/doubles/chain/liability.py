@@ -19,7 +19,7 @@ NOBODY = Address("0x" + "0" * 40)
 
 
 class FakeLiability:
-    """The part of :class:`veil.chain.administration.Administration` that is about stakes, disputes and pauses."""
+    """The part of :class:`veil.chain.client_administration.AdministrationClient` that is about stakes, disputes and pauses."""
 
     ledger: Ledger
     operator: Address

@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.rpc import Header, Rpc
+from veil.chain.events.pace import PollIntervals
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.transactions.signer import LocalSigner
 from veil.types import Address
@@ -34,7 +35,7 @@ class Deployed:
             self.registry,
             self.signers[index],
             deploy_block=self.block,
-            poll_s=0.02,
+            intervals=PollIntervals(poll_s=0.02),
             **options,
         )
         self._open.append(client)

@@ -13,7 +13,7 @@ from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.client import RegistryChain
 from veil.chain.events.projector import follow
 from veil.chain.records import Right
-from veil.channel.channel import Channel
+from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract, channel_creation
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
@@ -77,11 +77,13 @@ async def nodes(deployed: Any, tmp_path: Path) -> AsyncIterator[list[Node]]:
         await mesh.start()
         channel = Channel(
             path=tmp_path / f"{index}.db",
-            address=contract,
-            chain_id=client.chain_id,
-            chain=client,
-            contract=ChannelContract(client, contract),
-            signer=deployed.signers[index],
+            chain=ChannelChain(
+                address=contract,
+                chain_id=client.chain_id,
+                registry=client,
+                contract=ChannelContract(client, contract),
+                signer=deployed.signers[index],
+            ),
             mesh=mesh,
             projection=projection,
             clock=SystemClock(),

@@ -14,6 +14,7 @@ import pytest
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.rpc import Rpc
+from veil.chain.events.pace import PollIntervals
 from veil.chain.governance.deploy import deploy_registry
 from veil.chain.ports import EMPTY_HEAD, BlockEvents, Rollback
 from veil.chain.transactions.signer import LocalSigner
@@ -47,7 +48,7 @@ async def test_it_survives_kill_and_its_launcher(tmp_path: Path) -> None:
     try:
         await chain.fund(signer.address, 5)
         registry, block = await deploy_registry(chain.rpc_url, signer, signer.address)
-        client = RegistryChain(chain.rpc_url, registry, signer, deploy_block=block, poll_s=0.02)
+        client = RegistryChain(chain.rpc_url, registry, signer, deploy_block=block, intervals=PollIntervals(poll_s=0.02))
         await client.start()
         first = (await client.head()).rv
         await client.apply_object(1, object_id("default", ""), Generation(0), b"kept")
@@ -118,7 +119,9 @@ async def test_a_busy_chain_that_keeps_no_old_states(tmp_path: Path) -> None:
             await chain.fund(signer.address)
         registry, block = await deploy_registry(chain.rpc_url, signers[0], signers[0].address)
         for signer in signers:
-            clients.append(RegistryChain(chain.rpc_url, registry, signer, deploy_block=block, poll_s=0.02))
+            clients.append(
+                RegistryChain(chain.rpc_url, registry, signer, deploy_block=block, intervals=PollIntervals(poll_s=0.02))
+            )
             await clients[-1].start()
 
         async def write(client: RegistryChain, space: str) -> None:

@@ -12,6 +12,7 @@ from veil.chain.client import RegistryChain
 from veil.chain.endpoints import failover as module
 from veil.chain.events import logs
 from veil.chain.events.history import read_registry
+from veil.chain.events.pace import PollIntervals
 from veil.chain.events.projector import follow
 from veil.chain.ports import RegistryHead
 from veil.errors import ChainUnavailable, ConfigInvalid, HeadMismatch
@@ -61,7 +62,11 @@ class World:
     async def reader(self, *order: int, poll_s: float = 0.02) -> RegistryChain:
         urls = [self.urls[index] for index in order] if order else self.urls
         chain = RegistryChain(
-            urls, self.deployed.registry, self.deployed.signers[0], deploy_block=self.deployed.block, poll_s=poll_s
+            urls,
+            self.deployed.registry,
+            self.deployed.signers[0],
+            deploy_block=self.deployed.block,
+            intervals=PollIntervals(poll_s=poll_s),
         )
         await chain.start()
         return chain
@@ -259,7 +264,9 @@ async def test_one_that_lags_is_left_and_comes_back(deployed: Any) -> None:
         return {**answer, "result": stuck[0]}
 
     async with world(deployed, lag, honest) as found:
-        chain = RegistryChain(found.urls, deployed.registry, deployed.signers[0], deploy_block=deployed.block, poll_s=0.02)
+        chain = RegistryChain(
+            found.urls, deployed.registry, deployed.signers[0], deploy_block=deployed.block, intervals=PollIntervals(poll_s=0.02)
+        )
         chain.endpoints._lag_max_s = 1.0
         await chain.start()
         async with projecting(chain) as projection:

@@ -9,9 +9,11 @@ import pytest
 
 from tests.integration.chain.liar import liar
 from veil.chain.client import RegistryChain
+from veil.chain.contract import Contract
 from veil.chain.endpoints import rpc
 from veil.chain.endpoints.rpc import LogEntry
 from veil.chain.events import logs, ranges
+from veil.chain.events.pace import PollIntervals
 from veil.chain.governance import upgrades
 from veil.chain.governance.disputes import read_disputes
 from veil.chain.ports import (
@@ -157,7 +159,9 @@ async def test_an_endpoint_that_leaves_is_waited_for(deployed: Any) -> None:
         return None if left[0] % 2 == 0 and left[0] > -20 else answer
 
     async with liar(deployed.chain.rpc_url, leave) as url:
-        flaky = RegistryChain(url, deployed.registry, deployed.signers[0], deploy_block=deployed.block, poll_s=0.01)
+        flaky = RegistryChain(
+            url, deployed.registry, deployed.signers[0], deploy_block=deployed.block, intervals=PollIntervals(poll_s=0.01)
+        )
         assert len(await collect(flaky, await chain.head())) == 5
         await flaky.close()
 
@@ -374,7 +378,7 @@ async def test_out_of_gas_is_tried_once_with_more(deployed: Any) -> None:
 async def test_a_fixed_gas_limit_is_not_raised(deployed: Any) -> None:
     chain = await deployed.client()
     with pytest.raises(Refused):
-        await chain._sender.send(deployed.registry, chain._binding.encode("applyObject", 1, SPACE, 0, b"y", 0), gas=60_000)
+        await chain._sender.send(deployed.registry, chain._contract.encode("applyObject", 1, SPACE, 0, b"y", 0), gas=60_000)
 
 
 async def test_a_revert_after_the_estimate_says_why(deployed: Any) -> None:
@@ -382,7 +386,7 @@ async def test_a_revert_after_the_estimate_says_why(deployed: Any) -> None:
     chain = await deployed.client()
     await chain.apply_object(1, SPACE, Generation(0), b"x")
     with pytest.raises(Conflict, match="at generation 1, not 7"):
-        await chain._sender.send(deployed.registry, chain._binding.encode("applyObject", 1, SPACE, 7, b"y", 0), gas=200_000)
+        await chain._sender.send(deployed.registry, chain._contract.encode("applyObject", 1, SPACE, 7, b"y", 0), gas=200_000)
 
 
 async def test_the_contract_itself_counts_each_signer_once(deployed: Any) -> None:
@@ -444,3 +448,9 @@ async def test_follow_reports_within_the_promise(deployed: Any) -> None:
             if isinstance(item, BlockEvents) and any(isinstance(event, ObjectApplied) for event in item.events):
                 break
     await writing
+
+
+async def test_a_view_of_an_address_without_code_gives_no_value(deployed) -> None:
+    chain = await deployed.client()
+    with pytest.raises(ChainUnavailable, match="gave no value of head"):
+        await Contract(chain.endpoints, Address("0x" + "77" * 20)).read("head")

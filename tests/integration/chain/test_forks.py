@@ -11,7 +11,7 @@ import pytest
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import Rpc
-from veil.chain.governance.deploy import BLOCK_GAS_MIN, deploy_governed
+from veil.chain.governance.deploy import BLOCK_GAS_MIN, Governance, deploy_governed
 from veil.chain.governance.upgrades import status
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import ChainUnavailable, ConfigInvalid
@@ -57,7 +57,9 @@ async def test_a_registry_on_a_chain_of_that_fork(tmp_path: Path, fork: str) -> 
     async with anvil(tmp_path, "--hardfork", fork) as url:
         signer = await funded(url)
         who = signer.address
-        made = await deploy_governed([url], signer, admin=who, guardian=who, proposers=[who], delay_s=60, finality="latest")
+        made = await deploy_governed(
+            [url], signer, governance=Governance(admin=who, guardian=who, proposers=[who], delay_s=60), finality="latest"
+        )
         chain = RegistryChain(url, made.registry, signer, deploy_block=made.block)
         await chain.start()
         assert await chain.apply_object(1, object_id("default", ""), Generation(0), b"x") == 1
@@ -70,7 +72,9 @@ async def test_the_least_blocks_have_room_for_a_registry(tmp_path: Path) -> None
     async with anvil(tmp_path, "--gas-limit", str(BLOCK_GAS_MIN)) as url:
         signer = await funded(url)
         who = signer.address
-        assert (await deploy_governed([url], signer, admin=who, guardian=who, proposers=[who], delay_s=60)).block
+        assert (
+            await deploy_governed([url], signer, governance=Governance(admin=who, guardian=who, proposers=[who], delay_s=60))
+        ).block
 
 
 @pytest.mark.parametrize(
@@ -85,7 +89,7 @@ async def test_what_a_chain_lacks_is_named(tmp_path: Path, arguments: tuple[str,
         signer = await funded(url)
         who = signer.address
         with pytest.raises(ConfigInvalid, match=said):
-            await deploy_governed([url], signer, admin=who, guardian=who, proposers=[who], delay_s=60)
+            await deploy_governed([url], signer, governance=Governance(admin=who, guardian=who, proposers=[who], delay_s=60))
         rpc = Rpc(url)
         assert int(await rpc.call(str, "eth_getTransactionCount", who, "latest"), 16) == 0
         await rpc.close()

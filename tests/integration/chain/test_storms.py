@@ -215,7 +215,7 @@ class Storm:
             await self._writers[0]._send("unpause")
 
     async def out_of_gas(self) -> None:
-        call = self._writers[0]._binding.encode("setClusterPolicy", self._random.randbytes(200))
+        call = self._writers[0]._contract.encode("setClusterPolicy", self._random.randbytes(200))
         with pytest.raises(Refused):
             await self._writers[0]._sender.send(self._deployed.registry, call, gas=60_000)
 
@@ -224,7 +224,7 @@ async def transaction_after_a_gap(deployed: Any, chain: RegistryChain, key: Any)
     """Into the pool, where it waits for the nonce before its own."""
     signer = deployed.signers[0]
     nonce = int(await deployed.rpc.call(str, "eth_getTransactionCount", signer.address, "pending"), 16) + 1
-    call = chain._binding.encode("applyObject", 2, key, 0, b"after a gap", 0)
+    call = chain._contract.encode("applyObject", 2, key, 0, b"after a gap", 0)
     fees = {"maxFeePerGas": 100 * 10**9, "maxPriorityFeePerGas": 10**9, "gas": 400_000, "type": 2}
     chain_id = int(await deployed.rpc.call(str, "eth_chainId"), 16)
     raw = await signer.sign_transaction(

@@ -5,6 +5,7 @@ import pytest
 from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import ManifestInvalid
 from veil.gitops.fetch.address import Remote
+from veil.gitops.fetch.fetchd import BuildScope
 from veil.gitops.fetch.remote import Ref, resolve
 
 WEB = """\
@@ -24,7 +25,7 @@ async def test_a_kustomization_is_built_and_a_broken_one_is_told(work: Work, ses
     work.text("live/kustomization.yaml", "resources: [../base]\nimages: [{name: veil.dev/busybox, newTag: '2'}]\n")
     work.push(base__web="web")
     resolved = await resolve(remote, Ref(branch="main"), session=session)
-    [built] = (await fetched(remote, resolved, path="live", namespace="shop")).objects
+    [built] = (await fetched(remote, resolved, scope=BuildScope(path="live", namespace="shop"))).objects
     assert (built.file, built.line, built.obj["metadata"]) == ("base/web.yaml", 1, {"name": "web", "namespace": "shop"})
     assert built.obj["spec"]["template"]["containers"][0]["image"] == "veil.dev/busybox:2"
     work.text("live/kustomization.yaml", "resources: [../base]\nvars: [{name: x}]\n")
@@ -32,7 +33,7 @@ async def test_a_kustomization_is_built_and_a_broken_one_is_told(work: Work, ses
     work.push()
     resolved = await resolve(remote, Ref(branch="main"), session=session)
     with pytest.raises(ManifestInvalid) as refused:
-        await fetched(remote, resolved, path="live")
+        await fetched(remote, resolved, scope=BuildScope(path="live"))
     places = [(error.file, error.line) for error in refused.value.errors]
     assert places == [("base/web.yaml", 2), ("live/kustomization.yaml", 2)]
 
@@ -43,7 +44,7 @@ async def test_kubernetes_own_kinds_are_built_and_needless_ones_counted(work: Wo
     work.text("live/web.yaml", f"{WEB}---\napiVersion: v1\nkind: ServiceAccount\nmetadata: {{name: web}}\n")
     work.push()
     resolved = await resolve(remote, Ref(branch="main"), session=session)
-    answer = await fetched(remote, resolved, path="live", namespace="shop")
+    answer = await fetched(remote, resolved, scope=BuildScope(path="live", namespace="shop"))
     [built] = answer.objects
     assert (built.obj["kind"], built.obj["metadata"]["name"], built.file) == ("Workload", "big-web", "live/web.yaml")
     assert answer.left_out == ["live/web.yaml:11: kind: ServiceAccount big-web is left out: containers get no token of an API"]

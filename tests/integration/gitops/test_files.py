@@ -6,6 +6,7 @@ import pytest
 
 from tests.integration.gitops.git_servers import Work, workload
 from veil.errors import LimitExceeded, ManifestInvalid, RepositoryNotFound
+from veil.gitops.fetch.fetchd import BuildScope, FetchLimits
 from veil.gitops.fetch.remote import Ref, Remote, resolve
 
 MAIN = Ref(branch="main")
@@ -16,7 +17,7 @@ async def built(work: Work, fetched, path: str = "", **options: object) -> list[
     """Pushes what is there; the files that objects came from."""
     work.push()
     remote = Remote(url=f"file://{work.bare}")
-    answer = await fetched(remote, await resolve(remote, MAIN), path=path, **options)
+    answer = await fetched(remote, await resolve(remote, MAIN), scope=BuildScope(path=path), **options)
     return [one.file for one in answer.objects]
 
 
@@ -63,7 +64,7 @@ async def test_what_is_left_out_is_named_and_what_is_wrong_has_its_line(work: Wo
     work.text(".hidden/c.yaml", "c")
     work.push()
     remote = Remote(url=f"file://{work.bare}")
-    answer = await fetched(remote, await resolve(remote, MAIN), ignore=["ci"], namespace="shop")
+    answer = await fetched(remote, await resolve(remote, MAIN), scope=BuildScope(ignore=["ci"], namespace="shop"))
     assert [one.obj["metadata"] for one in answer.objects] == [{"name": "1", "namespace": "shop"}]
     assert sorted(answer.left_out) == [".hidden", "ci"]
     work.text("a.yaml", workload("1").replace("kind", "   kind"))
@@ -84,7 +85,7 @@ async def test_a_commit_that_needs_more_memory_than_it_may_have(work: Work, fetc
     for number in range(30):
         work.text(f"{number}.yaml", workload(f"{number}") + "#" * 1_000_000)
     with pytest.raises(LimitExceeded, match="40 MB of memory"):
-        await built(work, fetched, memory_bytes=40 << 20)
+        await built(work, fetched, limits=FetchLimits(memory_bytes=40 << 20))
 
 
 async def test_no_repository(tmp_path: Path) -> None:

@@ -4,6 +4,7 @@ import pytest
 
 from tests.integration.gitops.git_hosts import HOSTS, Host
 from tests.integration.gitops.git_servers import HttpsServer, Work, names
+from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope
 from veil.gitops.fetch.refs import Ref
 from veil.gitops.fetch.remote import resolve
 
@@ -19,8 +20,10 @@ async def test_each_host_shows_its_repositories(work: Work, https: HttpsServer, 
     first = work.push(a="1", deploy__b="2")
     resolved = await resolve(https.remote(path), MAIN, session=session)
     assert resolved.commit == first
-    assert names(await fetched(https.remote(path), resolved, path="deploy")) == {"deploy/b.yaml": "2"}
+    assert names(await fetched(https.remote(path), resolved, scope=BuildScope(path="deploy"))) == {"deploy/b.yaml": "2"}
     work.push(deploy__b="3")
     resolved = await resolve(https.remote(path), MAIN, session=session)
-    answer = await fetched(https.remote(path), resolved, path="deploy", applied=first, applied_ref=resolved.ref)
+    answer = await fetched(
+        https.remote(path), resolved, scope=BuildScope(path="deploy"), applied=AppliedCommit(commit=first, ref=resolved.ref)
+    )
     assert (names(answer), answer.history_rewritten) == ({"deploy/b.yaml": "3"}, False)

@@ -21,6 +21,7 @@ from veil.errors import (
     RepositoryNotFound,
     VeilError,
 )
+from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchLimits
 from veil.gitops.fetch.remote import Credentials, Ref, Remote, resolve
 from veil.types import Secret
 
@@ -35,7 +36,7 @@ async def test_a_commit_is_resolved_and_fetched(work: Work, https: HttpsServer, 
     commit = work.push(a="1", deploy__b="2")
     resolved = await resolve(https.remote(), MAIN, session=session)
     assert (resolved.commit, resolved.ref) == (commit, "refs/heads/main")
-    answer = await fetched(https.remote(), resolved, path="deploy")
+    answer = await fetched(https.remote(), resolved, scope=BuildScope(path="deploy"))
     assert names(answer) == {"deploy/b.yaml": "2"}
 
 
@@ -88,14 +89,17 @@ async def test_a_server_that_never_answers_holds_up_nobody_else(work: Work, http
     https.instead = silent(https, "/hangs")
     hangs = https.remote("hangs.git")
     hanging = [asyncio.create_task(resolve(hangs, MAIN, session=session, deadline_s=600)) for _ in range(40)]
-    hanging.append(asyncio.create_task(fetched(hangs, resolved, deadline_s=600)))
+    hanging.append(asyncio.create_task(fetched(hangs, resolved, limits=FetchLimits(deadline_s=600))))
     others = [await resolve(https.remote(), MAIN, session=session) for _ in range(3)]
     assert others == [resolved] * 3
     assert not any(task.done() for task in hanging)
     for task in hanging:
         task.cancel()
     await asyncio.gather(*hanging, return_exceptions=True)
-    for attempt in (resolve(hangs, MAIN, session=session, deadline_s=0.2), fetched(hangs, resolved, deadline_s=0.2)):
+    for attempt in (
+        resolve(hangs, MAIN, session=session, deadline_s=0.2),
+        fetched(hangs, resolved, limits=FetchLimits(deadline_s=0.2)),
+    ):
         with pytest.raises(FetchTimeout):
             await attempt
 
@@ -107,7 +111,7 @@ async def test_half_a_pack_and_then_silence_ends_at_the_deadline(
     resolved = await resolve(https.remote(), MAIN, session=session)
     https.cut_after, https.then_waits = 300, True
     with pytest.raises(FetchTimeout, match="localhost did not give the commit"):
-        await fetched(https.remote(), resolved, deadline_s=3)
+        await fetched(https.remote(), resolved, limits=FetchLimits(deadline_s=3))
     assert list(scratch_base.iterdir()) == []
 
 
@@ -239,11 +243,11 @@ async def test_a_rewritten_branch_is_told(work: Work, https: HttpsServer, sessio
     first = work.push(a="1")
     second = work.push(b="2")
     resolved = await resolve(https.remote(), MAIN, session=session)
-    assert not (await fetched(https.remote(), resolved, applied=first)).history_rewritten
+    assert not (await fetched(https.remote(), resolved, applied=AppliedCommit(commit=first))).history_rewritten
     work.commit("--amend", c="3")
     work.git("push", "-qf", "origin", "main")
     amended = await resolve(https.remote(), MAIN, session=session)
-    answer = await fetched(https.remote(), amended, applied=second)
+    answer = await fetched(https.remote(), amended, applied=AppliedCommit(commit=second))
     assert answer.history_rewritten
     assert set(names(answer)) == {"a.yaml", "b.yaml", "c.yaml"}
 
@@ -260,7 +264,7 @@ async def test_a_rewritten_branch_does_not_wait_for_its_whole_history(work: Work
     work.served("reflog", "expire", "--expire=now", "--all")
     work.served("gc", "-q", "--prune=now")
     resolved = await resolve(https.remote(), MAIN, session=session)
-    answer = await fetched(https.remote(), resolved, applied=runs, disk_bytes=8 << 20)
+    answer = await fetched(https.remote(), resolved, applied=AppliedCommit(commit=runs), limits=FetchLimits(disk_bytes=8 << 20))
     assert answer.history_rewritten
     assert names(answer) == {"a.yaml": "3"}
 
@@ -319,10 +323,10 @@ async def test_a_repository_that_is_too_large_for_the_node(work: Work, https: Ht
     (work.folder / "film.bin").write_bytes(random.Random(1).randbytes(3 << 20))
     work.push(a="1")
     resolved = await resolve(https.remote(), MAIN, session=session)
-    assert names(await fetched(https.remote(), resolved, disk_bytes=2 << 20)) == {"a.yaml": "1"}
+    assert names(await fetched(https.remote(), resolved, limits=FetchLimits(disk_bytes=2 << 20))) == {"a.yaml": "1"}
     work.served("config", "uploadpack.allowFilter", "false")
     with pytest.raises(LimitExceeded, match="2 MB on disk"):
-        await fetched(https.remote(), resolved, disk_bytes=2 << 20)
+        await fetched(https.remote(), resolved, limits=FetchLimits(disk_bytes=2 << 20))
 
 
 async def test_a_list_of_refs_that_is_very_long_holds_up_nobody_else(work: Work, https: HttpsServer, session) -> None:

@@ -7,6 +7,7 @@ import pytest
 from tests.integration.gitops.git_hosts import FILTERS_WITHOUT_LIMIT
 from tests.integration.gitops.git_servers import HttpsServer, Request, SshServer, Work, names
 from veil.errors import LimitExceeded, ManifestInvalid
+from veil.gitops.fetch.fetchd import BuildScope, FetchLimits
 from veil.gitops.fetch.partial_clone import WHOLE_MAX_BYTES
 from veil.gitops.fetch.refs import Ref
 from veil.gitops.fetch.remote import resolve
@@ -45,10 +46,16 @@ DEPLOYED = {
 async def test_only_what_is_followed_is_fetched(monorepo: Work, https: HttpsServer, session, fetched) -> None:
     resolved = await resolve(https.remote(), MAIN, session=session)
     https.seen.clear()
-    found = await fetched(https.remote(), resolved, path="deploy/production", disk_bytes=SMALLER_BYTES)
+    found = await fetched(
+        https.remote(), resolved, scope=BuildScope(path="deploy/production"), limits=FetchLimits(disk_bytes=SMALLER_BYTES)
+    )
     assert names(found) == DEPLOYED
     assert [method for method, _ in https.seen].count("GET") == 6, "all, its folders, two folders whole and two single files"
-    assert names(await fetched(https.remote(), resolved, path="deploy/base", disk_bytes=SMALLER_BYTES)).keys() == {
+    assert names(
+        await fetched(
+            https.remote(), resolved, scope=BuildScope(path="deploy/base"), limits=FetchLimits(disk_bytes=SMALLER_BYTES)
+        )
+    ).keys() == {
         "deploy/base/a.yaml",
         "deploy/base/b.yaml",
     }
@@ -61,7 +68,9 @@ async def test_too_large_a_manifest_is_named(monorepo: Work, https: HttpsServer,
     monorepo.push()
     resolved = await resolve(https.remote(), MAIN, session=session)
     with pytest.raises(ManifestInvalid) as refused:
-        await fetched(https.remote(), resolved, path="deploy/production", disk_bytes=SMALLER_BYTES)
+        await fetched(
+            https.remote(), resolved, scope=BuildScope(path="deploy/production"), limits=FetchLimits(disk_bytes=SMALLER_BYTES)
+        )
     assert {error.file for error in refused.value.errors if "MANIFEST_MAX_BYTES" in error.message} == {
         "deploy/base/b.yaml",
         "common.yaml",
@@ -71,9 +80,11 @@ async def test_too_large_a_manifest_is_named(monorepo: Work, https: HttpsServer,
 async def test_a_server_that_gives_whole_commits_only(monorepo: Work, https: HttpsServer, session, fetched) -> None:
     monorepo.served("config", "uploadpack.allowFilter", "false")
     resolved = await resolve(https.remote(), MAIN, session=session)
-    assert names(await fetched(https.remote(), resolved, path="deploy/production")) == DEPLOYED
+    assert names(await fetched(https.remote(), resolved, scope=BuildScope(path="deploy/production"))) == DEPLOYED
     with pytest.raises(LimitExceeded):
-        await fetched(https.remote(), resolved, path="deploy/production", disk_bytes=SMALLER_BYTES)
+        await fetched(
+            https.remote(), resolved, scope=BuildScope(path="deploy/production"), limits=FetchLimits(disk_bytes=SMALLER_BYTES)
+        )
 
 
 def no_limits(request: Request) -> bool:
@@ -93,7 +104,9 @@ async def test_a_server_that_leaves_files_out_but_not_by_their_size(
     else:
         https.instead = no_limits
     resolved = await resolve(https.remote(), MAIN, session=session)
-    answer = await fetched(https.remote(), resolved, path="deploy/production", disk_bytes=SMALLER_BYTES)
+    answer = await fetched(
+        https.remote(), resolved, scope=BuildScope(path="deploy/production"), limits=FetchLimits(disk_bytes=SMALLER_BYTES)
+    )
     assert names(answer) == DEPLOYED
 
 
@@ -110,4 +123,4 @@ async def test_a_server_that_takes_no_filter_though_it_offers_them(
 async def test_over_ssh(monorepo: Work, sshd: SshServer, fetched) -> None:
     """Version 0 of the protocol gives no single folder."""
     resolved = await resolve(sshd.remote(), MAIN)
-    assert names(await fetched(sshd.remote(), resolved, path="deploy/production")) == DEPLOYED
+    assert names(await fetched(sshd.remote(), resolved, scope=BuildScope(path="deploy/production"))) == DEPLOYED

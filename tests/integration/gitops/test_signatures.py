@@ -11,7 +11,7 @@ from dulwich.repo import Repo
 from bench.git_server import ENVIRONMENT
 from tests.integration.gitops.git_servers import PASSWORD, USER, HttpsServer, Work
 from veil.errors import ConfigInvalid, RewriteNeedsConfirmation, SignatureRefused
-from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.fetchd import AppliedCommit, FetchAnswer
 from veil.gitops.fetch.refs import Ref, ResolvedRef
 from veil.gitops.fetch.remote import resolve
 from veil.gitops.fetch.repositories import Repositories
@@ -187,16 +187,18 @@ async def test_a_signed_branch_only_goes_forward(work: Work, https: HttpsServer,
     work.commit("-S", a="2")
     work.git("push", "-q", "origin", "main")
     new = await resolve(https.remote(), Ref(branch="main"), session=session)
-    assert (await fetched(https.remote(), new, verify=policy, applied=old)).signers == ["ann"]
+    assert (await fetched(https.remote(), new, verify=policy, applied=AppliedCommit(commit=old))).signers == ["ann"]
     work.git("push", "-qf", "origin", f"{old}:main")
     back = await resolve(https.remote(), Ref(branch="main"), session=session)
     with pytest.raises(RewriteNeedsConfirmation):
-        await fetched(https.remote(), back, verify=policy, applied=new.commit)
-    assert (await fetched(https.remote(), back, verify=policy, applied=new.commit, confirmed=True)).history_rewritten
+        await fetched(https.remote(), back, verify=policy, applied=AppliedCommit(commit=new.commit))
+    assert (
+        await fetched(https.remote(), back, verify=policy, applied=AppliedCommit(commit=new.commit, confirmed=True))
+    ).history_rewritten
     work.push(a="3")
     unsigned = await resolve(https.remote(), Ref(branch="main"), session=session)
     with pytest.raises(SignatureRefused):
-        await fetched(https.remote(), unsigned, verify=policy, applied=old)
+        await fetched(https.remote(), unsigned, verify=policy, applied=AppliedCommit(commit=old))
 
 
 async def test_signed_versions_only_go_forward(work: Work, https: HttpsServer, ssh: Ssh, tmp_path: Path) -> None:

@@ -9,6 +9,7 @@ import pytest
 
 from tests.integration.gitops.git_servers import SshServer, Work, names
 from veil.errors import AuthenticationFailed, CommitGone, FetchTimeout, HostKeyChanged, HostKeyUnknown, RepositoryNotFound
+from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchLimits
 from veil.gitops.fetch.remote import Credentials, Ref, Remote, resolve
 from veil.types import Secret
 
@@ -32,7 +33,7 @@ async def test_a_commit_is_resolved_and_fetched(work: Work, sshd: SshServer, fet
     remote = changed(sshd.remote(), credentials=Credentials(private_key=pasted))
     resolved = await resolve(remote, MAIN)
     assert (resolved.commit, resolved.ref) == (commit, "refs/heads/main")
-    answer = await fetched(remote, resolved, path="deploy")
+    answer = await fetched(remote, resolved, scope=BuildScope(path="deploy"))
     assert names(answer) == {"deploy/b.yaml": "2"}
 
 
@@ -44,7 +45,7 @@ async def test_a_server_as_debian_installs_it(work: Work, sshd: SshServer, fetch
     old = await resolve(sshd.remote(), MAIN)
     work.push(a="2")
     new = await resolve(sshd.remote(), MAIN)
-    answer = await fetched(sshd.remote(), new, applied=first)
+    answer = await fetched(sshd.remote(), new, applied=AppliedCommit(commit=first))
     assert names(answer) == {"a.yaml": "2"}
     assert not answer.history_rewritten
     with pytest.raises(CommitGone) as caught:
@@ -59,7 +60,7 @@ async def test_a_server_that_logs_in_and_then_sleeps(work: Work, sshd: SshServer
     with pytest.raises(FetchTimeout):
         await resolve(sshd.remote(), MAIN, deadline_s=1.5)
     with pytest.raises(FetchTimeout):
-        await fetched(sshd.remote(), resolved, deadline_s=2.5)
+        await fetched(sshd.remote(), resolved, limits=FetchLimits(deadline_s=2.5))
 
 
 async def test_a_new_host_key_is_never_accepted(work: Work, sshd: SshServer, fetched) -> None:

@@ -11,6 +11,7 @@ import pytest
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
+from veil.mesh.listening import Addressing
 from veil.types import ClusterId
 
 pytestmark = [pytest.mark.mesh, pytest.mark.asyncio]
@@ -22,7 +23,10 @@ async def listening(
 ) -> AsyncIterator[LibP2PMesh]:
     cluster = ClusterId(b"c" * 32)
     mesh = LibP2PMesh(
-        Identity.generate(), cluster, blobs=directory, listen=(listen,), announce=announce, local=local, ports=ports
+        Identity.generate(),
+        cluster,
+        blobs=directory,
+        addressing=Addressing(listen=(listen,), announce=announce, local=local, ports=ports),
     )
     try:
         await mesh.start()

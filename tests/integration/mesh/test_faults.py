@@ -12,6 +12,7 @@ import pytest
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
+from veil.mesh.listening import Addressing
 from veil.mesh.ports import PeerState
 from veil.types import ClusterId
 
@@ -113,7 +114,7 @@ async def test_meshd_ends_with_its_parent(tmp_path, loopback):
 
 
 async def test_a_mesh_that_cannot_start_says_why(tmp_path):
-    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path, listen=["not an address"])
+    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path, addressing=Addressing(listen=["not an address"]))
     with pytest.raises(MeshUnavailable, match="not an address"):
         await mesh.start()
     assert mesh.pid is None

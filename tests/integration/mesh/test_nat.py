@@ -14,6 +14,7 @@ from bench.mesh.wires import Wire
 from veil.errors import Unavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
+from veil.mesh.listening import Addressing
 from veil.mesh.ports import PeerState
 from veil.types import ClusterId
 
@@ -44,10 +45,12 @@ async def members(directory: Path) -> AsyncIterator[tuple[dict[str, LibP2PMesh],
                     Identity.generate(),
                     ClusterId(b"c" * 32),
                     blobs=directory / place,
-                    listen=(f"/ip6/{wire.address}/tcp/4001" if place == "ipv6" else "/ip4/0.0.0.0/tcp/4001",),
-                    announce=(f"/ip4/{wire.address}/tcp/4001",) if place == "cloud" else (),
+                    addressing=Addressing(
+                        listen=(f"/ip6/{wire.address}/tcp/4001" if place == "ipv6" else "/ip4/0.0.0.0/tcp/4001",),
+                        announce=(f"/ip4/{wire.address}/tcp/4001",) if place == "cloud" else (),
+                        local=False,
+                    ),
                     preset="lan",
-                    local=False,
                 )
                 with wire.inside():
                     starting = asyncio.create_task(meshes[place].start())

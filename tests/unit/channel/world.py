@@ -15,7 +15,7 @@ from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from veil.chain.events.projector import follow
 from veil.chain.records import Right
 from veil.chain.transactions.signer import LocalSigner
-from veil.channel.channel import Channel
+from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import Anchor
 from veil.channel.forks import UpdateReceipt
 from veil.errors import Conflict
@@ -92,11 +92,7 @@ class Node:
     def new_channel(self, path: Path, address: Address) -> Channel:
         return Channel(
             path=path,
-            address=address,
-            chain_id=31337,
-            chain=self.chain,
-            contract=self.contract,
-            signer=self.signer,
+            chain=ChannelChain(address=address, chain_id=31337, registry=self.chain, contract=self.contract, signer=self.signer),
             mesh=self.mesh,
             projection=self.projection,
             clock=LoopClock(1_800_000_000.0),

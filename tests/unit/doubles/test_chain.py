@@ -1,5 +1,6 @@
 """The fake does what every Chain must, and its faults are what they say."""
 
+import inspect
 from collections.abc import Awaitable, Callable
 from typing import Any
 
@@ -8,6 +9,7 @@ import pytest
 from tests.doubles.chain.ledger import REORG_MAX_BLOCKS, Ledger
 from tests.doubles.chain.registry import FakeChain
 from tests.integration.chain.conformance import CASES
+from veil.chain.client_administration import AdministrationClient
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.errors import ChainUnavailable, HeadMismatch, Refused
 from veil.types import Address, Generation
@@ -71,3 +73,10 @@ def test_a_reorg_deeper_than_the_chain_is_refused() -> None:
     ledger = Ledger(ACCOUNTS[0])
     with pytest.raises(ValueError, match="a reorg of"):
         ledger.reorg(REORG_MAX_BLOCKS + 1)
+
+
+def test_the_double_administers_with_the_signatures_of_the_client() -> None:
+    names = [name for name in vars(AdministrationClient) if not name.startswith("_")]
+    assert "set_paused" in names
+    doubled = {name: inspect.signature(getattr(FakeChain, name)) for name in names}
+    assert doubled == {name: inspect.signature(getattr(AdministrationClient, name)) for name in names}

@@ -21,7 +21,7 @@ from collections.abc import AsyncIterator, Sequence
 from itertools import groupby
 from pathlib import Path
 
-from veil.chain.endpoints import finality as levels
+from veil.chain.endpoints import finality
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Header, RpcAnswer
 from veil.chain.events import logs
@@ -137,7 +137,7 @@ class Informer:
     async def _step(self, cursor: LogCursor) -> list[Item]:
         """One look at the chain: a rollback, or the next blocks, or nothing."""
         wanted = self._wanted_levels(cursor)
-        latest_answer, *told = await cursor.rpc.batch([levels.ask(level) for level in (Finality.LATEST, *wanted)])
+        latest_answer, *told = await cursor.rpc.batch([finality.ask(level) for level in (Finality.LATEST, *wanted)])
         latest = latest_answer.value(Header)
         cursor.newest = int(latest.number, 16)
         if not self._pace.knows_the_chain and cursor.newest > MEASURED_BLOCKS:
@@ -333,7 +333,7 @@ class Informer:
     def _finalized(self, cursor: LogCursor, asked: Sequence[Finality], answers: Sequence[RpcAnswer]) -> list[Item]:
         items: list[Item] = []
         for level, answer in zip(asked, answers, strict=True):
-            reached = levels.block_of(answer, cursor.newest)
+            reached = finality.block_of(answer, cursor.newest)
             if reached != 0:
                 self._without[level] = 0 if reached else self._without[level] + 1
             if self._without[level] == LEVEL_LOOKS:

@@ -14,6 +14,7 @@ import logging
 import statistics
 from collections import deque
 from contextlib import suppress
+from dataclasses import dataclass
 
 from veil.types import Clock, SystemClock
 
@@ -53,6 +54,18 @@ GAPS_KEPT = 15
 REGULAR_SHARE, REGULAR_SHARE_FAR = 0.9, 0.5
 """Of the blocks of a chain that has a rhythm, which come after the same time, to a second. Where looks cost nothing it is not
 believed in soon, since a block that comes out of turn would be seen late."""
+
+
+@dataclass(frozen=True, slots=True)
+class PollIntervals:
+    """Says how often a client asks its endpoints."""
+
+    poll_s: float = POLL_S
+    """The shortest pause between two polls."""
+    idle_s: float = 0
+    """The shortest pause while nothing is expected. With 0 it follows from the chain's block time."""
+    compare_s: float = 0
+    """The pause between two comparisons of the endpoints. With 0 the client chooses it."""
 
 
 class PollPace:

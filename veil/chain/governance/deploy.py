@@ -39,6 +39,23 @@ DAILY_ROLES = ("NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN")
 """What those who run a cluster do every day, without the timelock."""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Governance:
+    """Says which accounts govern a new registry."""
+
+    admin: Address
+    """This account gets DAILY_ROLES."""
+    guardian: Address
+    """This account may pause."""
+    proposers: Sequence[Address]
+    """These accounts schedule operations at the timelock, and execute them after ``delay_s``."""
+    delay_s: int
+    arbiter: Address | None = None
+    """This account decides disputes and takes stakes. Without one, ``admin`` does."""
+    voters: Sequence[Address] = ()
+    """These accounts have a vote each. A Governor then proposes what they accept, instead of ``proposers``."""
+
+
 @dataclass(frozen=True, slots=True)
 class Deployment:
     """A new registry; ``block`` is that of its first event, where reading starts."""
@@ -64,40 +81,34 @@ async def deploy_governed(
     rpc: Sequence[str],
     signer: Signer,
     *,
-    admin: Address,
-    guardian: Address,
-    proposers: Sequence[Address],
-    delay_s: int,
-    arbiter: Address | None = None,
-    voters: Sequence[Address] = (),
+    governance: Governance,
     finality: Literal["latest", "safe", "finalized"] | None = None,
     channel: Callable[[Address], bytes] | None = None,
 ) -> Deployment:
-    """A registry whose upgrades and roles are a timelock's alone: ``proposers`` schedule, and after ``delay_s`` execute.
+    """Deploys a registry whose upgrades and roles only a timelock can change.
 
-    ``admin`` gets DAILY_ROLES, ``arbiter`` (or else ``admin``) decides disputes and takes stakes, ``guardian`` may pause.
-    ``voters``: have a vote each, and a Governor proposes what they accept, instead of ``proposers``.
     ``signer`` pays, and keeps nothing. ``finality``: what the cluster's policy has all nodes wait for, None: what each says.
     ``channel``: what makes the contract of a registry's state channel (:func:`veil.channel.contract.channel_creation`).
     """
+    admin, voters, delay_s = governance.admin, governance.voters, governance.delay_s
     async with sending(rpc, signer) as sender:
         code = await deploy_code(sender)
-        creation = timelock_creation(delay_s, (), signer.address) if voters else timelock_creation(delay_s, proposers)
+        creation = timelock_creation(delay_s, (), signer.address) if voters else timelock_creation(delay_s, governance.proposers)
         timelock, _ = _created(await sender.send(None, creation))
         registry, block = await _deploy_proxy(sender, code, signer.address)
-        binding = Contract(sender.endpoints, registry)
-        beside = await _deploy_beside(sender, binding, channel(registry)) if channel is not None else None
+        contract = Contract(sender.endpoints, registry)
+        beside = await _deploy_beside(sender, contract, channel(registry)) if channel is not None else None
         named = bytes.fromhex(beside[2:]) if beside is not None else b""
         policy = changed(NEW_CLUSTER, {"finality": finality or "", "channel": named})
-        await sender.send(registry, binding.encode("setClusterPolicy", write_policy(policy)))
-        others = [("ARBITER", arbiter or admin), ("GUARDIAN", guardian), (ADMIN, timelock)]
+        await sender.send(registry, contract.encode("setClusterPolicy", write_policy(policy)))
+        others = [("ARBITER", governance.arbiter or admin), ("GUARDIAN", governance.guardian), (ADMIN, timelock)]
         grants = [*((role, admin) for role in DAILY_ROLES), *others]
         for role, account in grants:
             if account != signer.address:
-                await sender.send(registry, binding.encode("grantRole", role_id(role), account))
+                await sender.send(registry, contract.encode("grantRole", role_id(role), account))
         for role, account in grants:
             if account != signer.address:
-                await sender.send(registry, binding.encode("renounceRole", role_id(role), signer.address))
+                await sender.send(registry, contract.encode("renounceRole", role_id(role), signer.address))
         governor = await _deploy_governor(sender, signer.address, timelock, voters) if voters else None
         return Deployment(registry, block, code, timelock, governor, beside)
 

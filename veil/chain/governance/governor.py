@@ -57,11 +57,11 @@ class Governor:
     def __init__(self, endpoints: Endpoints, address: Address) -> None:
         self.address = address
         self._endpoints = endpoints
-        self._binding = Contract(endpoints, address, "VeilGovernor")
+        self._contract = Contract(endpoints, address, "VeilGovernor")
 
     async def votes(self) -> Contract:
         """The VeilVotes that say who has one."""
-        return Contract(self._endpoints, Address(await self._binding.read("token")), "VeilVotes")
+        return Contract(self._endpoints, Address(await self._contract.read("token")), "VeilVotes")
 
     async def voters(self, near_block: int) -> list[Address]:
         """Who has a vote. ``near_block``: no later than the Governor's own."""
@@ -87,42 +87,42 @@ class Governor:
         return [_proposal(event.data) for event in events if event.topics[0] == _PROPOSED]
 
     async def exists(self, proposal: bytes) -> bool:
-        return bool(await self._binding.read("proposalSnapshot", _number(proposal)))
+        return bool(await self._contract.read("proposalSnapshot", _number(proposal)))
 
     async def state(self, proposal: bytes) -> str:
         """One of STATES."""
-        return STATES[await self._binding.read("state", _number(proposal))]
+        return STATES[await self._contract.read("state", _number(proposal))]
 
     async def ends_at_s(self, proposal: bytes) -> int:
-        return int(await self._binding.read("proposalDeadline", _number(proposal)))
+        return int(await self._contract.read("proposalDeadline", _number(proposal)))
 
     async def tally(self, proposal: bytes) -> dict[str, int]:
         """How many voted for each of CHOICES."""
-        return dict(zip(CHOICES, await self._binding.read("proposalVotes", _number(proposal)), strict=True))
+        return dict(zip(CHOICES, await self._contract.read("proposalVotes", _number(proposal)), strict=True))
 
     async def has_voted(self, proposal: bytes, account: Address) -> bool:
-        return bool(await self._binding.read("hasVoted", _number(proposal), account))
+        return bool(await self._contract.read("hasVoted", _number(proposal), account))
 
     async def could_vote(self, proposal: bytes, account: Address) -> bool:
         """Whether ``account`` had a vote when that was proposed."""
-        since = await self._binding.read("proposalSnapshot", _number(proposal))
-        return bool(await self._binding.read("getVotes", account, since))
+        since = await self._contract.read("proposalSnapshot", _number(proposal))
+        return bool(await self._contract.read("getVotes", account, since))
 
     def propose(self, calls: Sequence[ContractCall], reason: str) -> bytes:
         """The calldata that proposes them."""
-        return self._binding.encode("propose", *_lists(calls), reason)
+        return self._contract.encode("propose", *_lists(calls), reason)
 
     def vote(self, proposal: bytes, choice: str) -> bytes:
         """The calldata of one vote."""
-        return self._binding.encode("castVote", _number(proposal), CHOICES.index(choice))
+        return self._contract.encode("castVote", _number(proposal), CHOICES.index(choice))
 
     def schedule(self, proposal: Proposal) -> bytes:
         """The calldata that gives what was accepted to the timelock."""
-        return self._binding.encode("queue", *_lists(proposal.calls), keccak(proposal.reason.encode()))
+        return self._contract.encode("queue", *_lists(proposal.calls), keccak(proposal.reason.encode()))
 
     def execute(self, operation: Operation) -> bytes:
         """The calldata that does it after the timelock's delay."""
-        return self._binding.encode("execute", *_lists(operation.calls), self._mixed(operation.salt))
+        return self._contract.encode("execute", *_lists(operation.calls), self._mixed(operation.salt))
 
     def operation(self, proposal: Proposal, timelock: Address) -> Operation:
         """What the timelock knows the proposal as; not when it is ready."""

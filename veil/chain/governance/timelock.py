@@ -70,18 +70,18 @@ class Timelock:
 
     def __init__(self, endpoints: Endpoints, address: Address) -> None:
         self.address = address
-        self._binding = Contract(endpoints, address, "TimelockController")
+        self._contract = Contract(endpoints, address, "TimelockController")
 
     async def delay_s(self) -> int:
-        return int(await self._binding.read("getMinDelay"))
+        return int(await self._contract.read("getMinDelay"))
 
     async def may(self, role: str, account: Address) -> bool:
         """Whether ``account`` holds a role of the timelock, or everybody does."""
-        return any([await self._binding.read("hasRole", role_id(role), one) for one in (account, NOWHERE)])
+        return any([await self._contract.read("hasRole", role_id(role), one) for one in (account, NOWHERE)])
 
     async def ready_at_s(self, operation: bytes) -> int:
         """As in :class:`Operation`."""
-        return int(await self._binding.read("getTimestamp", operation))
+        return int(await self._contract.read("getTimestamp", operation))
 
     async def newest(self, call: ContractCall) -> tuple[Operation, bool]:
         """``call`` under the first salt with which it was not executed, and whether it was executed with another."""
@@ -97,7 +97,7 @@ class Timelock:
     def schedule(self, operation: Operation, delay_s: int) -> bytes:
         """The calldata that schedules an operation of one call."""
         (call,) = operation.calls
-        return self._binding.encode(
+        return self._contract.encode(
             "schedule", call.to, call.value_wei, call.data, operation.predecessor, operation.salt, delay_s
         )
 
@@ -106,10 +106,10 @@ class Timelock:
         rest = (operation.predecessor, operation.salt)
         if operation.id == id_of(operation.calls, *rest):
             (call,) = operation.calls
-            return self._binding.encode("execute", call.to, call.value_wei, call.data, *rest)
+            return self._contract.encode("execute", call.to, call.value_wei, call.data, *rest)
         targets, values = [call.to for call in operation.calls], [call.value_wei for call in operation.calls]
-        return self._binding.encode("executeBatch", targets, values, [call.data for call in operation.calls], *rest)
+        return self._contract.encode("executeBatch", targets, values, [call.data for call in operation.calls], *rest)
 
     def cancel(self, operation: Operation) -> bytes:
         """The calldata that takes it back."""
-        return self._binding.encode("cancel", operation.id)
+        return self._contract.encode("cancel", operation.id)

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 
+# Many arguments: click passes one for each option.
 @click.command()
 @click.argument("target", metavar="INSTANCE | workload/NAME", required=False, shell_complete=completion_words.instances)
 @click.option("-f", "--follow", is_flag=True, help="go on with what comes")

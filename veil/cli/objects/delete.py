@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 POLL_S = 0.5
 
 
+# Many arguments: click passes one for each option.
 @click.command()
 @click.argument("words", nargs=-1, metavar="[KIND NAME]...", shell_complete=objects)
 @described_options

@@ -25,6 +25,7 @@ class OutputFormat(click.Choice[str]):
         return value if str(value).startswith(JSONPATH) else super().convert(value, param, ctx)
 
 
+# Many arguments: click passes one for each option.
 @click.command()
 @click.argument("words", nargs=-1, required=True, metavar="KIND [NAME]...", shell_complete=objects)
 @namespace_option

@@ -56,6 +56,7 @@ class _CallText(click.ParamType[bytes]):
             self.fail(str(error), param, ctx)
 
 
+# Many arguments: click passes one for each option.
 @cluster.command()
 @click.option("--rpc", envvar="VEIL_CHAIN_RPC", required=True, help="Ethereum JSON-RPC endpoints, comma separated")
 @click.option("--keystore", type=KEYSTORE, help="who pays: a JSON keystore, a raw key's file, or URL#ADDRESS")
@@ -91,7 +92,7 @@ def deploy(
     other the roles are a multisig's, which every command serves with --print-call. More than ten vote: --governor names them.
     """
     from veil.chain.endpoints.finality import deepest
-    from veil.chain.governance.deploy import UNBOND_PERIOD_S, deploy_governed
+    from veil.chain.governance.deploy import UNBOND_PERIOD_S, Governance, deploy_governed
     from veil.chain.governance.upgrades import too_short
     from veil.channel.contract import channel_creation
     from veil.errors import ConfigInvalid
@@ -102,16 +103,19 @@ def deploy(
         raise ConfigInvalid("--governor and --proposer: either of them proposes", hint="leave one out")
     warning = "" if alone or voters else _too_mighty(arbiter, chosen, proposers)
     finality = asyncio.run(deepest(endpoints))
+    governance = Governance(
+        admin=chosen,
+        arbiter=arbiter,
+        guardian=guardian or chosen,
+        proposers=proposers or (chosen,),
+        voters=voters or (),
+        delay_s=delay_s,
+    )
     done = asyncio.run(
         deploy_governed(
             endpoints,
             signer,
-            admin=chosen,
-            arbiter=arbiter,
-            guardian=guardian or chosen,
-            proposers=proposers or (chosen,),
-            voters=voters or (),
-            delay_s=delay_s,
+            governance=governance,
             finality="latest" if finality == "latest" else None,
             channel=channel_creation if channel else None,
         )

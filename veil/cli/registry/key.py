@@ -79,6 +79,7 @@ async def _classes(parameters: str | None, directory: Path) -> None:
     click.echo(entry(identity.peer_id, report), nl=False)
 
 
+# Many arguments: click passes one for each option.
 @key.command()
 @click.option("--committee", type=PATH, required=True, help="the members' entries, as `veil key classes` prints them")
 @click.option("--threshold", type=click.IntRange(1, 32), help="how many members decrypt: over half of them, and not all")

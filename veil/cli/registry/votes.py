@@ -51,11 +51,11 @@ def propose(
         raise ConfigInvalid("what is proposed?", hint="name a file that a command printed with --print-call, or --admit, --expel")
 
     async def act() -> dict[str, Any]:
-        from veil.chain.governance import votes as voting
+        from veil.chain.governance import votes
 
-        calls = voting.calls_of(file) if file is not None else []
+        calls = votes.calls_of(file) if file is not None else []
         async with registry(directory, keystore) as chain:
-            made = await voting.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
+            made = await votes.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
             return _shown(made, chain.registry)
 
     _show(asyncio.run(act()), output)
@@ -68,11 +68,11 @@ def proposals(output: str, directory: Path) -> None:
     """Show what was proposed: what it changes, why, until when votes are taken, and how many there are."""
 
     async def read() -> list[dict[str, Any]]:
-        from veil.chain.governance import votes as voting
+        from veil.chain.governance import votes
 
         async with registry(directory, None) as chain:
-            found = await voting.proposals(chain, first_block(directory))
-            return [{**_shown(one, chain.registry), "state": state, "votes": votes} for one, state, votes in found]
+            found = await votes.proposals(chain, first_block(directory))
+            return [{**_shown(one, chain.registry), "state": state, "votes": tally} for one, state, tally in found]
 
     found = asyncio.run(read())
     if output == "json":
@@ -96,13 +96,13 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
     """Vote on PROPOSAL, which `veil cluster proposals` names. A vote is not changed afterwards."""
 
     async def act() -> dict[str, int]:
-        from veil.chain.governance import votes as voting
+        from veil.chain.governance import votes
 
         async with registry(directory, keystore) as chain:
-            return await voting.vote(chain, first_block(directory), proposal, choice)
+            return await votes.vote(chain, first_block(directory), proposal, choice)
 
-    votes = asyncio.run(act())
-    _show({"proposal": proposal.hex(), "votes": votes if output == "json" else _said(votes)}, output)
+    tally = asyncio.run(act())
+    _show({"proposal": proposal.hex(), "votes": tally if output == "json" else _said(tally)}, output)
 
 
 @click.command()
@@ -114,10 +114,10 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
     """Give PROPOSAL, once it was accepted, to the timelock; any account can. `veil cluster execute` does it after the delay."""
 
     async def act() -> dict[str, str]:
-        from veil.chain.governance import votes as voting
+        from veil.chain.governance import votes
 
         async with registry(directory, keystore) as chain:
-            return change_fields(await voting.schedule(chain, first_block(directory), proposal), executed=False)
+            return change_fields(await votes.schedule(chain, first_block(directory), proposal), executed=False)
 
     fields = asyncio.run(act())
     _show(fields, output)

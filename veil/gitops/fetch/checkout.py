@@ -6,7 +6,6 @@ import logging
 import os
 import signal
 import sys
-from collections.abc import Sequence
 from pathlib import Path
 
 import msgspec
@@ -15,17 +14,13 @@ from veil.child import OUTSIDE, environment
 from veil.errors import FetchTimeout, GitUnavailable, VeilError
 from veil.gitops.fetch import fetchd
 from veil.gitops.fetch.address import Remote
-from veil.gitops.fetch.fetchd import FetchAnswer, FetchRequest
+from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchAnswer, FetchLimits, FetchRequest
 from veil.gitops.fetch.redaction import redacted
 from veil.gitops.fetch.refs import ResolvedRef
 from veil.gitops.fetch.scratch import scratch
 from veil.gitops.fetch.signatures import Policy
 
 log = logging.getLogger(__name__)
-
-DEADLINE_S = 120.0
-MEMORY_BYTES = 512 << 20
-DISK_BYTES = 1 << 30
 
 SAID_MAX_CHARS = 2000
 
@@ -38,47 +33,36 @@ async def checkout(
     resolved: ResolvedRef,
     *,
     folder: Path,
-    path: str = "",
-    ignore: Sequence[str] = (),
-    namespace: str = "",
+    scope: BuildScope | None = None,
     verify: Policy | None = None,
-    applied: str = "",
-    applied_ref: str = "",
-    confirmed: bool = False,
-    deadline_s: float = DEADLINE_S,
-    memory_bytes: int = MEMORY_BYTES,
-    disk_bytes: int = DISK_BYTES,
+    applied: AppliedCommit | None = None,
+    limits: FetchLimits | None = None,
 ) -> FetchAnswer:
-    """Exactly ``resolved.commit``, whatever its ref is by now, or an error.
+    """Returns the objects of exactly ``resolved.commit``, wherever its ref points by now.
 
-    ``path``, ``ignore`` and ``namespace``: see :func:`veil.gitops.build.objects.build`. ``folder``: of this node; nothing stays
-    in it. ``applied``: the commit that runs, and ``applied_ref`` what it was found by. The answer says whether a branch still
-    continues it. With ``verify``, a branch or a moved tag that does not raises RewriteNeedsConfirmation unless ``confirmed``.
+    ``folder`` is this node's own, and nothing stays in it. The answer says whether a branch still continues the ``applied``
+    commit. With ``verify``, a branch or a moved tag that does not raises RewriteNeedsConfirmation unless ``applied.confirmed``.
 
     Raises what :func:`veil.gitops.fetch.remote.resolve` raises, CommitGone, SignatureRefused, LimitExceeded and ManifestInvalid.
     """
     with scratch(folder) as own:
-        question = FetchRequest(
+        request = FetchRequest(
             remote=remote,
             resolved=resolved,
             folder=str(own),
-            path=path,
-            ignore=list(ignore),
-            namespace=namespace,
+            scope=scope or BuildScope(),
             verify=verify,
-            applied=applied,
-            applied_ref=applied_ref,
-            confirmed=confirmed,
-            memory_bytes=memory_bytes,
-            disk_bytes=disk_bytes,
+            applied=applied or AppliedCommit(),
+            limits=limits or FetchLimits(),
         )
-        answer = await _ask(question, deadline_s)
+        answer = await _ask(request)
     if answer.failure:
         raise answer.failure.error()
     return answer
 
 
-async def _ask(question: FetchRequest, deadline_s: float) -> FetchAnswer:
+async def _ask(request: FetchRequest) -> FetchAnswer:
+    deadline_s = request.limits.deadline_s
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         "-m",
@@ -86,31 +70,31 @@ async def _ask(question: FetchRequest, deadline_s: float) -> FetchAnswer:
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         stderr=asyncio.subprocess.PIPE,
-        env=environment(*OUTSIDE) | {"TMPDIR": question.folder, "HOME": question.folder, "PYTHONWARNINGS": "ignore"},
+        env=environment(*OUTSIDE) | {"TMPDIR": request.folder, "HOME": request.folder, "PYTHONWARNINGS": "ignore"},
         start_new_session=True,
     )
     try:
         async with asyncio.timeout(deadline_s):
-            data, said = await process.communicate(fetchd.encode(question))
+            data, said = await process.communicate(fetchd.encode(request))
     except TimeoutError:
         raise FetchTimeout(
-            f"{question.remote.host} did not give the commit {question.resolved.commit[:12]} in {deadline_s:.0f} s",
+            f"{request.remote.host} did not give the commit {request.resolved.commit[:12]} in {deadline_s:.0f} s",
             hint="it is tried again",
         ) from None
     finally:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)  # ssh too
         await process.wait()
-    if words := redacted(said.decode(errors="replace"), question.remote.credentials).strip():
-        log.debug("fetching from %s: %s", question.remote.host, words[-SAID_MAX_CHARS:])
+    if words := redacted(said.decode(errors="replace"), request.remote.credentials).strip():
+        log.debug("fetching from %s: %s", request.remote.host, words[-SAID_MAX_CHARS:])
     try:
         return msgspec.json.decode(data, type=FetchAnswer)
     except msgspec.DecodeError:
-        raise _death(question, process.returncode, words) from None
+        raise _death(request, process.returncode, words) from None
 
 
-def _death(question: FetchRequest, code: int | None, words: str) -> VeilError:
+def _death(request: FetchRequest, code: int | None, words: str) -> VeilError:
     if code in _BY_MEMORY:
-        return fetchd.out_of_memory(question)
+        return fetchd.out_of_memory(request)
     last = words.splitlines()[-1] if words else "without a word"
     return GitUnavailable(f"the process that fetches ended with code {code}: {last}", hint="see the node's log")

@@ -1,6 +1,6 @@
 """The child process that fetches and builds one commit (``python -m veil.gitops.fetch.fetchd``).
 
-Reads one question from standard input up to its end, writes one answer to standard output, and ends. A hostile server or hostile
+Reads one request from standard input up to its end, writes one answer to standard output, and ends. A hostile server or hostile
 YAML can hurt this process only. Its parent ends it at the deadline.
 """
 
@@ -9,6 +9,8 @@ import errno
 import resource
 import signal
 import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
@@ -40,6 +42,36 @@ HISTORY_SHARE = 1 / 16
 """Of the disk, for what is new since the commit that runs."""
 
 
+@dataclass(frozen=True, slots=True)
+class BuildScope:
+    """Says which files of a commit are built, and for which namespace: see :func:`veil.gitops.build.objects.build`."""
+
+    path: str = ""
+    ignore: Sequence[str] = ()
+    namespace: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class AppliedCommit:
+    """Names the commit that runs, which a new one has to continue."""
+
+    commit: str = ""
+    """It is empty if none runs."""
+    ref: str = ""
+    """The ref that led to the commit, or empty if that is not known."""
+    confirmed: bool = False
+    """True if a person has let a signed branch be rewritten to the new commit."""
+
+
+@dataclass(frozen=True, slots=True)
+class FetchLimits:
+    """Says how much time, memory and disk the child may use."""
+
+    deadline_s: float = 120.0
+    memory_bytes: int = 512 << 20
+    disk_bytes: int = 1 << 30
+
+
 class FetchRequest(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     """What the parent wants."""
 
@@ -47,18 +79,10 @@ class FetchRequest(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
     resolved: ResolvedRef
     folder: str
     """For the repository, empty. The parent deletes it."""
-    path: str
-    ignore: list[str]
-    namespace: str
+    scope: BuildScope
     verify: signatures.Policy | None
-    applied: str
-    """The commit that runs; empty for none."""
-    applied_ref: str
-    """What it was found by; empty where that is not known."""
-    confirmed: bool
-    """A person has let a signed branch be rewritten to this commit."""
-    memory_bytes: int
-    disk_bytes: int
+    applied: AppliedCommit
+    limits: FetchLimits
 
 
 class FetchFailure(msgspec.Struct, frozen=True):
@@ -96,23 +120,23 @@ class FetchAnswer(msgspec.Struct, kw_only=True):
 
 
 def main() -> int:
-    """Answers the one question."""
-    questions, answers = child.take_pipes()
+    """Answers the one request."""
+    requests, answers = child.take_pipes()
     child.harden(shows_files=True)  # ssh reads the private key from this process
-    question = decode(questions.read())
-    _limit(question)
+    request = decode(requests.read())
+    _limit(request)
     try:
-        data = msgspec.json.encode(_answer(question))
+        data = msgspec.json.encode(_answer(request))
         if len(data) > ANSWER_MAX_BYTES:
             raise LimitExceeded(
                 f"the commit's objects take more than {ANSWER_MAX_BYTES >> 20} MB", hint="divide it into several sources"
             )
     except VeilError as error:
-        data = _failed(question, error)
+        data = _failed(request, error)
     except MemoryError:
-        data = _failed(question, out_of_memory(question))
+        data = _failed(request, out_of_memory(request))
     except OSError as error:
-        data = _failed(question, _disk(question, error))
+        data = _failed(request, _disk(request, error))
     with contextlib.suppress(BrokenPipeError):
         rest = memoryview(data)
         while rest:
@@ -120,9 +144,9 @@ def main() -> int:
     return 0
 
 
-def encode(question: FetchRequest) -> bytes:
+def encode(request: FetchRequest) -> bytes:
     """For the child's standard input, the one place where credentials are written out."""
-    return msgspec.json.encode(question, enc_hook=_reveal)
+    return msgspec.json.encode(request, enc_hook=_reveal)
 
 
 def decode(data: bytes) -> FetchRequest:
@@ -140,19 +164,19 @@ def _conceal(kind: type, value: Any) -> object:
     return Secret(value.encode("latin-1"))
 
 
-def _answer(question: FetchRequest) -> FetchAnswer:
-    resolved, folder = question.resolved, Path(question.folder)
-    repository, rest = _repository(question)
+def _answer(request: FetchRequest) -> FetchAnswer:
+    resolved, folder = request.resolved, Path(request.folder)
+    repository, rest = _repository(request)
     with contextlib.closing(repository):
         commit = _commit(repository, resolved)
-        signers = signatures.verify(question.verify, repository, resolved, folder) if question.verify else []
-        moved_tag = question.verify is not None and resolved.ref.startswith(TAGS) and resolved.ref == question.applied_ref
+        signers = signatures.verify(request.verify, repository, resolved, folder) if request.verify else []
+        moved_tag = request.verify is not None and resolved.ref.startswith(TAGS) and resolved.ref == request.applied.ref
         held = moved_tag or resolved.ref.startswith(BRANCHES)
-        rewritten = bool(question.applied) and held and not _continues(question)
-        if rewritten and question.verify and not question.confirmed:
+        rewritten = bool(request.applied.commit) and held and not _continues(request)
+        if rewritten and request.verify and not request.applied.confirmed:
             raise RewriteNeedsConfirmation(
                 f"{resolved.ref.removeprefix(BRANCHES).removeprefix(TAGS)} was rewritten:"
-                f" {resolved.commit[:12]} does not continue {question.applied[:12]}",
+                f" {resolved.commit[:12]} does not continue {request.applied.commit[:12]}",
                 hint="an old signature stays valid, so a person has to confirm this commit",
             )
         tree = CommitTree(repository.object_store, commit.tree, rest.bring if rest else None)
@@ -160,24 +184,24 @@ def _answer(question: FetchRequest) -> FetchAnswer:
         return FetchAnswer(
             objects=build(
                 tree,
-                question.path,
-                ignore=question.ignore,
-                namespace=question.namespace,
+                request.scope.path,
+                ignore=request.scope.ignore,
+                namespace=request.scope.namespace,
                 needless=lambda error: needless.append(str(error)),
             ),
-            left_out=[*left_out(tree, question.path, ignore=question.ignore), *needless],
+            left_out=[*left_out(tree, request.scope.path, ignore=request.scope.ignore), *needless],
             signers=signers,
             history_rewritten=rewritten,
         )
 
 
-def _repository(question: FetchRequest) -> tuple[Repo, partial_clone.FileFetcher | None]:
+def _repository(request: FetchRequest) -> tuple[Repo, partial_clone.FileFetcher | None]:
     """One that has the commit, and what brings its files unless they are there."""
-    remote, resolved = question.remote, question.resolved
+    remote, resolved = request.remote, request.resolved
     if remote.parts.scheme == "file":
         return Repo(remote.path), None
-    repository = Repo.init_bare(Path(question.folder) / "commit", mkdir=True)
-    return repository, partial_clone.fetch(remote, repository, resolved.tag or resolved.commit, question.path)
+    repository = Repo.init_bare(Path(request.folder) / "commit", mkdir=True)
+    return repository, partial_clone.fetch(remote, repository, resolved.tag or resolved.commit, request.scope.path)
 
 
 def _commit(repository: Repo, resolved: ResolvedRef) -> Commit:
@@ -190,21 +214,21 @@ def _commit(repository: Repo, resolved: ResolvedRef) -> Commit:
     return commit
 
 
-def _continues(question: FetchRequest) -> bool:
+def _continues(request: FetchRequest) -> bool:
     """Whether the commit that runs is an ancestor of the new one.
 
     The server is told that the old one is here, and sends what the new one has more. Where the old one is an ancestor, a way
     through the new commits ends at it. A server that does not know the old one any more sends everything: that is not waited for.
     """
-    remote, new, old = question.remote, ObjectID(question.resolved.commit.encode()), ObjectID(question.applied.encode())
+    remote, new, old = request.remote, ObjectID(request.resolved.commit.encode()), ObjectID(request.applied.commit.encode())
     if remote.parts.scheme == "file":
         repository = Repo(remote.path)
     else:
-        repository = Repo.init_bare(Path(question.folder) / "history", mkdir=True)
-        limit = int(question.disk_bytes * HISTORY_SHARE)
-        wanted = question.resolved.tag or question.resolved.commit
+        repository = Repo.init_bare(Path(request.folder) / "history", mkdir=True)
+        limit = int(request.limits.disk_bytes * HISTORY_SHARE)
+        wanted = request.resolved.tag or request.resolved.commit
         try:
-            transport.fetch(remote, repository, wanted, have=question.applied, leave=ONLY_COMMITS, at_most_bytes=limit)
+            transport.fetch(remote, repository, wanted, have=request.applied.commit, leave=ONLY_COMMITS, at_most_bytes=limit)
         except LimitExceeded:
             return False
     with contextlib.closing(repository):
@@ -220,22 +244,22 @@ def _continues(question: FetchRequest) -> bool:
     return False
 
 
-def _limit(question: FetchRequest) -> None:
+def _limit(request: FetchRequest) -> None:
     """More memory is a MemoryError, a larger file an OSError."""
-    resource.setrlimit(resource.RLIMIT_DATA, (question.memory_bytes, question.memory_bytes))
-    resource.setrlimit(resource.RLIMIT_FSIZE, (question.disk_bytes, question.disk_bytes))
+    resource.setrlimit(resource.RLIMIT_DATA, (request.limits.memory_bytes, request.limits.memory_bytes))
+    resource.setrlimit(resource.RLIMIT_FSIZE, (request.limits.disk_bytes, request.limits.disk_bytes))
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
 
 
-def _disk(question: FetchRequest, error: OSError) -> VeilError:
+def _disk(request: FetchRequest, error: OSError) -> VeilError:
     if error.errno == errno.EFBIG:
-        return _too_large(f"{question.disk_bytes >> 20} MB on disk")
+        return _too_large(f"{request.limits.disk_bytes >> 20} MB on disk")
     return StorageUnavailable(f"the commit cannot be kept while it is read: {error.strerror}", hint="see the disk of this node")
 
 
-def out_of_memory(question: FetchRequest) -> LimitExceeded:
+def out_of_memory(request: FetchRequest) -> LimitExceeded:
     """The child says it, or its parent where a library did not survive it."""
-    return _too_large(f"{question.memory_bytes >> 20} MB of memory")
+    return _too_large(f"{request.limits.memory_bytes >> 20} MB of memory")
 
 
 def _too_large(limit: str) -> LimitExceeded:
@@ -245,8 +269,8 @@ def _too_large(limit: str) -> LimitExceeded:
     )
 
 
-def _failed(question: FetchRequest, error: VeilError) -> bytes:
-    return msgspec.json.encode(FetchAnswer(failure=FetchFailure.of(error, question.remote)))
+def _failed(request: FetchRequest, error: VeilError) -> bytes:
+    return msgspec.json.encode(FetchAnswer(failure=FetchFailure.of(error, request.remote)))
 
 
 if __name__ == "__main__":

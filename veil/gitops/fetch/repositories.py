@@ -14,7 +14,7 @@ import aiohttp
 from veil.errors import Forbidden, RewriteNeedsConfirmation
 from veil.gitops.fetch.address import Remote
 from veil.gitops.fetch.checkout import checkout
-from veil.gitops.fetch.fetchd import FetchAnswer
+from veil.gitops.fetch.fetchd import AppliedCommit, BuildScope, FetchAnswer, FetchLimits
 from veil.gitops.fetch.refs import TAGS, Ref, ResolvedRef
 from veil.gitops.fetch.remote import connections, reached, resolve
 from veil.gitops.fetch.signatures import Policy
@@ -84,13 +84,10 @@ class Repositories:
                 remote,
                 resolved,
                 folder=self._folder,
-                path=spec.get("path", ""),
-                ignore=spec.get("ignore") or (),
+                scope=BuildScope(path=spec.get("path", ""), ignore=spec.get("ignore") or ()),
                 verify=Policy.of(spec["verify"]) if spec.get("verify") else None,
-                applied=applied,
-                applied_ref=applied_ref,
-                confirmed=confirmed,
-                deadline_s=_timeout_s(spec),
+                applied=AppliedCommit(commit=applied, ref=applied_ref, confirmed=confirmed),
+                limits=FetchLimits(deadline_s=_timeout_s(spec)),
             )
 
     @asynccontextmanager

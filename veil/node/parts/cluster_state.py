@@ -5,6 +5,7 @@ from functools import partial
 
 from veil.access.log import AccessLog
 from veil.mesh.client import LibP2PMesh
+from veil.mesh.listening import Addressing
 from veil.node.chain_follower import ChainFollower
 from veil.node.events.chain import ChainEvents
 from veil.node.instances.reports import InstanceReports
@@ -51,13 +52,15 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         base.identity,
         chain.cluster,
         blobs=directory / "blobs",
-        listen=base.listen,
-        ports=directory / "mesh-ports",
+        addressing=Addressing(
+            listen=base.listen,
+            ports=directory / "mesh-ports",
+            mdns=settings.mdns == "yes",
+            announce=base.announce,
+            local=is_local,
+        ),
         preset=MESH_PRESETS[settings.preset],
         capture=settings.capture,
-        mdns=settings.mdns == "yes",
-        announce=base.announce,
-        local=is_local,
         limits=settings.mesh,
     )
     view = NodeView(projection, circles.key_epoch)

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 
 from veil.agent.plan.runtime_classes import RuntimeClasses
 from veil.chain.client import RegistryChain
+from veil.chain.events.pace import PollIntervals
 from veil.chain.transactions.keystore import open_signer
 from veil.chain.transactions.signer import Signer
 from veil.config import NodeSettings
@@ -66,8 +67,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
             Address(settings.contract),
             signer,
             deploy_block=settings.contract_block,
-            idle_s=settings.chain_idle_s,
-            compare_s=settings.chain_compare_s,
+            intervals=PollIntervals(idle_s=settings.chain_idle_s, compare_s=settings.chain_compare_s),
             unproven=directory / "unproven.jsonl",
         ),
         endpoint=Endpoint(settings),

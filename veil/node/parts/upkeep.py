@@ -7,7 +7,7 @@ from pathlib import Path
 from veil.agent.plan.builds import Builds
 from veil.agent.volumes.data_directories import DataDirectories
 from veil.agent.volumes.directories import CLAIMS
-from veil.channel.channel import Channel
+from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract
 from veil.manifest.references import Objects
 from veil.node.channel import ChannelSwitch
@@ -90,11 +90,13 @@ def make_channel(base: Foundation, state: ClusterState, path: Path, address: Add
     """Opens the state channel whose contract is at ``address``, with its database at ``path``."""
     return Channel(
         path=path,
-        address=address,
-        chain_id=base.chain.chain_id,
-        chain=base.chain,
-        contract=ChannelContract(base.chain, address),
-        signer=base.signer,
+        chain=ChannelChain(
+            address=address,
+            chain_id=base.chain.chain_id,
+            registry=base.chain,
+            contract=ChannelContract(base.chain, address),
+            signer=base.signer,
+        ),
         mesh=state.mesh,
         projection=state.projection,
         clock=base.clock,

@@ -5,6 +5,8 @@ import hashlib
 from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
+from tests.doubles.chain.registry import FakeChain
+from veil.chain.client import RegistryChain
 from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, Registry, RegistryHead, Rollback
 from veil.chain.records import StakeTerms
 from veil.types import Digest, Generation, PeerId
@@ -21,7 +23,7 @@ class Bench(Protocol):
     has_levels: bool
     """Whether the chain has ``safe`` and ``finalized`` blocks."""
 
-    async def client(self, index: int = 0) -> Registry: ...
+    async def client(self, index: int = 0) -> RegistryChain | FakeChain: ...
 
     async def reorg(self, depth: int) -> None: ...
 

@@ -1,4 +1,34 @@
-"""What keeps clients from the sites of an Ingress: what each reason means, and what to do."""
+"""Explains what keeps clients from a service, or from the sites of an Ingress."""
+
+from veil.cli.diagnosis.explanations.causes import Cause
+
+SERVICES: dict[str, tuple[Cause, str, str]] = {
+    "NoneReady": (
+        Cause.CONTAINER,
+        "Nobody is ready behind its name: connections wait for a while, and are reset then.",
+        "See `veil why workload/NAME` of the workload that is to answer.",
+    ),
+    "NoneSelected": (
+        Cause.SERVICE,
+        "No pods of its namespace have the labels that it selects, so its name leads nowhere.",
+        "Compare spec.selector with `kubectl get pods --show-labels`, correct one of them, apply it again.",
+    ),
+    "PortNotListed": (
+        Cause.SERVICE,
+        "One of its ports leads to a port that the containers do not list, and that nobody reaches therefore.",
+        "Correct its targetPort, or list the port in the container's ports; apply it again.",
+    ),
+    "EntranceTaken": (
+        Cause.SERVICE,
+        "Clients from outside do not reach it at this node: another Service or another program has the port.",
+        "Use another port, or end the other program: the port is opened by itself once it is free.",
+    ),
+    "HomesSilent": (
+        Cause.NODE_LOST,
+        "No home node of its namespace answers this node. Names go on leading to whom the last one named, for an hour.",
+        "Start a home node again: `veil get namespace NAME -o yaml` names them, `veil get nodes` says who is reached.",
+    ),
+}
 
 SITES: dict[str, tuple[str, str]] = {
     "Malformed": ("A program that is not this version of Veil wrote it.", "Write it again with `veil apply`."),

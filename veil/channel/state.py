@@ -1,0 +1,20 @@
+"""Bundles what a node knows of its channel, for the part that proposes updates and the part that signs for them."""
+
+from dataclasses import dataclass
+
+from veil.channel.forks import Forks
+from veil.channel.ledgers import Ledgers
+from veil.channel.members import Members
+from veil.channel.signatures import ChannelSignatures
+from veil.store.projection import Projection
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ChannelState:
+    """Holds what an update is judged by: the registry, its members, the ledgers, their signatures, and the known forks."""
+
+    projection: Projection
+    members: Members
+    ledgers: Ledgers
+    signatures: ChannelSignatures
+    forks: Forks

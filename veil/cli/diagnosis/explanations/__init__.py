@@ -1,0 +1,51 @@
+"""Every reason in plain words: which class of reason it is, what it means, what to do. No text here has a figure in it.
+
+One table for `veil why`. The reasons themselves are given by placement, by the agent and by the rollout; a test compares this
+table with them and with docs/reference/conditions.md, so that no reason is left without words.
+"""
+
+from veil.cli.diagnosis.explanations.causes import SEE_LOGS, WAIT, Cause, Explanation
+from veil.cli.diagnosis.explanations.gitops import SOURCES
+from veil.cli.diagnosis.explanations.instances import ENDING, HELD, RUNNING, WELL
+from veil.cli.diagnosis.explanations.network import SERVICES, SITES
+from veil.cli.diagnosis.explanations.placement import DECLINED, NOT_FINAL, PLACING, WITHHELD
+
+__all__ = ["EXPLANATIONS", "SILENT", "UNKNOWN", "Cause", "Explanation", "explanation"]
+
+SILENT = Explanation(
+    Cause.IN_PROGRESS,
+    "Nobody has said anything about it to this node yet.",
+    "Wait. If it stays so, ask a home node of the namespace, and see `veil doctor`.",
+)
+"""For what has no reason yet."""
+
+_PHASES: dict[str, Explanation] = {
+    "Pending": SILENT,
+    "Creating": Explanation(Cause.IN_PROGRESS, "It is placed, and on its way.", WAIT),
+    "Terminating": Explanation(Cause.ENDING, "It is being stopped.", WAIT),
+    "Failed": Explanation(Cause.CONTAINER, "It ended with an error.", SEE_LOGS),
+    "Running": Explanation(Cause.WELL, "It runs.", "Nothing."),
+    "Succeeded": Explanation(Cause.WELL, "It ended well.", "Nothing."),
+}
+"""What a condition has in place of a reason while there is none to give."""
+
+EXPLANATIONS: dict[str, Explanation] = (
+    {reason: Explanation(*words) for reason, words in (PLACING | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
+    | {reason: Explanation(Cause.WITHHELD, *words) for reason, words in WITHHELD.items()}
+    | {reason: Explanation(Cause.SITE, *words) for reason, words in SITES.items()}
+    | {reason: Explanation(Cause.CHAIN_NOT_FINAL, *words) for reason, words in NOT_FINAL.items()}
+    | {reason: Explanation(Cause.ENDING, meaning, WAIT) for reason, meaning in ENDING.items()}
+    | {reason: Explanation(Cause.WELL, meaning, "Nothing.") for reason, meaning in WELL.items()}
+    | _PHASES
+)
+
+UNKNOWN = Explanation(
+    Cause.UNKNOWN,
+    "This version of `veil` does not know the reason; the node may be newer.",
+    "Compare `veil version` of both sides; the node's message may say more.",
+)
+
+
+def explanation(reason: str) -> Explanation:
+    """The words for ``reason``; those of :data:`SILENT` for an empty one, of :data:`UNKNOWN` for one that is not known."""
+    return EXPLANATIONS.get(reason, UNKNOWN) if reason else SILENT
