@@ -1,8 +1,8 @@
-"""The registry: its client, its events, a development chain.
+"""This package talks to the registry: it has the client, reads the events, and runs a development chain.
 
-eth_account brings py_ecc along, for keystores of validators, which nobody opens here. At its import that computes for half a
+eth_account brings py_ecc along, for keystores of validators, which Veil does not open. At its import that computes for half a
 second, whenever a command or node starts. And it raises the interpreter's recursion limit to 100,000: nested input that a decoder
-would refuse (JSON of 100,000 brackets in a request) then overflows the C stack and ends the process. So whoever uses the chain
+would refuse (JSON of 100,000 brackets in a request) then overflows the C stack and ends the process. So each user of the chain
 imports eth_account here first, without those parts of py_ecc, and gets the limit back as it was.
 """
 

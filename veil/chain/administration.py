@@ -1,6 +1,7 @@
-"""The port of what the registry does less often than placing: rights, stakes, disputes, key epochs, images, roles.
+"""Defines the administrative calls that the node and the key commands need, and the limits of the registry's administration.
 
-On chain most of it is in the contract VeilRegistryExtension, behind the registry's own address.
+:mod:`veil.chain.client_administration` has all of its functions. On chain most of them are in the contract VeilRegistryExtension,
+behind the registry's own address.
 """
 
 from collections.abc import Sequence
@@ -10,43 +11,46 @@ from veil.chain.records import Right
 from veil.types import Address, Epoch, PeerId
 
 HOME_PEERS_MAX = 3
-"""What :meth:`Administration.set_home_peers` takes at most."""
+"""How many home nodes a namespace has at most."""
 
 COMMITTEE_MAX = 64
-"""Members of the committee of :meth:`Administration.publish_epoch` at most."""
+"""How many members the committee of a key epoch has at most."""
 
 EPOCH_AHEAD_MAX = 2**32
-"""How far the number of :meth:`Administration.publish_epoch` may be ahead of the last one."""
+"""How far the number of a new key epoch may be ahead of the last one."""
 
 PAUSE_MAX_S = 3 * 24 * 3600
-"""When a guardian's pause ends by itself."""
+"""How long a guardian's pause lasts unless it is ended."""
 
 TURN_S = 120
 """How long a turn of :meth:`veil.chain.ports.Chain.take_turn` is."""
 
 PERIOD_MAX_S = 365 * 24 * 3600
-"""The longest unbonding or resolving period of :meth:`Administration.set_stake_terms`."""
+"""How long an unbonding or resolving period is at most."""
 
 
 class Administration(Protocol):
-    """Raises what :class:`veil.chain.ports.Chain` does. Namespaces are the upper 16 bytes of their objects' ids."""
+    """Administers namespaces and key epochs.
+
+    Raises what :class:`veil.chain.ports.Chain` does. Namespaces are the upper 16 bytes of their objects' ids.
+    """
 
     async def set_access(self, namespace: bytes, account: Address, rights: Right) -> None:
-        """In place of the rights that ``account`` had; by the owner."""
+        """Replaces the rights of ``account`` in the namespace. Only its owner may."""
         ...
 
     async def rights_of(self, namespace: bytes, account: Address) -> Right:
-        """ALL for an owner, NONE where there is no namespace."""
+        """Returns ALL for an owner, NONE where there is no namespace."""
         ...
 
     async def set_home_peers(self, namespace: bytes, peers: Sequence[PeerId]) -> None:
-        """At most HOME_PEERS_MAX registered nodes; by the owner."""
+        """Names at most HOME_PEERS_MAX registered nodes as the namespace's home nodes. Only its owner may."""
         ...
 
     async def activate_epoch(self, epoch: Epoch) -> None:
-        """Retires every epoch before it."""
+        """Activates the epoch, and retires every epoch before it."""
         ...
 
     async def retire_epoch(self, epoch: Epoch) -> None:
-        """If it was active, the next one is."""
+        """Retires the epoch. If it was active, the next one becomes active."""
         ...

@@ -1,4 +1,4 @@
-"""Which argument of a call a refusal of the contract is about, by its name in the ABI.
+"""Finds which argument of a call a refusal of the contract is about, by its name in the ABI.
 
 Most errors are about one argument wherever they occur; those that can be about any (too much, zero) name it themselves.
 """
@@ -52,14 +52,14 @@ _ABOUT = {
 
 
 def wrong_argument(error: str, call: bytes) -> str:
-    """The name of the argument of ``call`` (calldata) that ``error`` is about; empty when it is about none of them."""
+    """Returns the name of the argument of ``call`` (calldata) that ``error`` is about; empty when it is about none of them."""
     name = _ABOUT.get(error, "")
     return name if name in _functions().get(call[:4], ()) else ""
 
 
 @functools.cache
 def _functions() -> dict[bytes, tuple[str, ...]]:
-    """Selector to the names of the inputs; the ether that goes with a call is named ``value``."""
+    """Maps each selector to the names of its inputs; the ether that goes with a call is named ``value``."""
     result = {}
     for item in artifacts.load("VeilRegistry").abi:
         if item["type"] == "function":

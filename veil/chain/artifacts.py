@@ -1,4 +1,4 @@
-"""The compiled contracts: inside the wheel, or in ``contracts/artifacts`` of a checkout."""
+"""Loads the compiled contracts from the wheel, or from ``contracts/artifacts`` of a checkout."""
 
 import functools
 import json
@@ -13,7 +13,7 @@ from veil.errors import ConfigInvalid
 
 @dataclass(frozen=True)
 class Artifact:
-    """One contract: its ABI (JSON) and the code that deploys it."""
+    """Holds one contract's ABI (JSON) and the code that deploys it."""
 
     name: str
     abi: list[dict[str, Any]]
@@ -22,7 +22,7 @@ class Artifact:
 
 @functools.cache
 def load(name: str) -> Artifact:
-    """The artifact ``name`` (``VeilRegistry``, ``ERC1967Proxy``). Raises ConfigInvalid when it is nowhere."""
+    """Returns the artifact ``name`` (``VeilRegistry``, ``ERC1967Proxy``). Raises ConfigInvalid when it is nowhere."""
     package = resources.files("veil")
     places: list[Traversable] = [package / "contracts" / "artifacts", Path(__file__).parents[2] / "contracts" / "artifacts"]
     for place in places:

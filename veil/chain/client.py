@@ -1,4 +1,4 @@
-"""The Chain port over a real registry: one account's writes through its sender, every event through the informer."""
+"""Implements the Chain port over a real registry: the sender makes one account's writes, the informer reads every event."""
 
 import contextlib
 from collections.abc import AsyncIterator, Callable, Iterator, Sequence
@@ -72,10 +72,10 @@ class RegistryChain(AdministrationClient):
         )
         self._chain_id = 0
         self.on_sent: Callable[[str, str], None] = lambda function, result: None
-        """Told of each transaction to the registry what became of it: ``mined``, or the error's name."""
+        """The client calls this with the result of each transaction to the registry: ``mined``, or the error's name."""
 
     async def start(self) -> None:
-        """Look whether the chain answers and the registry is there. Raises ChainUnavailable, ConfigInvalid."""
+        """Checks that the chain answers and the registry is there. Raises ChainUnavailable, ConfigInvalid."""
         await self.endpoints.start()
         many = {"to": self.registry, "data": "0x" + no_objects().hex()}
         chain_id, code, taken = await self.endpoints.current().batch(
@@ -97,20 +97,20 @@ class RegistryChain(AdministrationClient):
 
     @property
     def chain_id(self) -> int:
-        """Of a client that was started."""
+        """Returns the chain's id, which is known once the client is started."""
         return self._chain_id
 
     @property
     def sender(self) -> Sender:
-        """For transactions to other contracts by the same account."""
+        """Returns the sender, for transactions of the same account to other contracts."""
         return self._sender
 
     def encode(self, function: str, *args: Any) -> bytes:
-        """The calldata of one of the registry's functions, for whoever calls it instead of this account."""
+        """Returns the calldata of one of the registry's functions, for a call that another account makes."""
         return self._contract.encode(function, *args)
 
     async def read(self, function: str, *args: Any) -> Any:
-        """The value of one of the registry's views."""
+        """Returns the value of one of the registry's views."""
         return await self._contract.read(function, *args)
 
     def expect(self, reason: str) -> None:
@@ -122,7 +122,7 @@ class RegistryChain(AdministrationClient):
 
     @contextlib.contextmanager
     def _counted(self, function: str) -> Iterator[None]:
-        """One transaction: the chain is looked at more often around it, and what comes of it is counted."""
+        """Wraps one transaction: polls the chain more often around it, and counts its result."""
         from veil import metrics  # commands that only read start faster without it
 
         self.expect(f"{function} is on its way")
@@ -139,7 +139,7 @@ class RegistryChain(AdministrationClient):
             self.on_sent(function, result)
 
     async def _ask(self, call: bytes) -> bytes:
-        """What the registry would give back to this account."""
+        """Returns what the registry would give back to this account."""
         asked = {"from": self.operator, "to": self.registry, "data": "0x" + call.hex()}
         answer = await reach(self.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=call)
         return bytes.fromhex(answer[2:])
@@ -260,7 +260,7 @@ class RegistryChain(AdministrationClient):
 
     @property
     def missing_levels(self) -> list[Finality]:
-        """Those of the ``levels`` that the chain does not seem to have."""
+        """Returns the ``levels`` that the chain does not seem to have."""
         return self._informer.missing_levels
 
     async def head(self) -> RegistryHead:
@@ -279,7 +279,7 @@ def _limit(what: str, value: bytes, limit_bytes: int, name: str) -> None:
 
 
 def _is_known(answer: RpcAnswer) -> bool:
-    """Whether the registry has the function that was called. One that has it gives a reason when it refuses."""
+    """True if the registry has the function that was called. One that has it gives a reason when it refuses."""
     try:
         return len(answer.value(str)) > len("0x")
     except RpcRefused as error:

@@ -1,4 +1,4 @@
-"""The functions of :mod:`veil.chain.administration` over a real registry."""
+"""Administers a real registry: rights, stakes, disputes, key epochs, images, roles."""
 
 from abc import abstractmethod
 from collections.abc import Sequence
@@ -12,11 +12,11 @@ from veil.errors import Conflict, HeadMismatch, Refused
 from veil.types import Address, Digest, Epoch, PeerId, Shard
 
 EPOCH_STATUSES = tuple(EpochStatus)
-"""The contract's enum, in its order."""
+"""The statuses stand in the order of the contract's enum."""
 
 
 class AdministrationClient:
-    """Implements :class:`veil.chain.administration.Administration`."""
+    """Implements :class:`veil.chain.administration.Administration`, and the further calls that the command line makes."""
 
     _contract: Contract
 
@@ -32,11 +32,14 @@ class AdministrationClient:
         return Right(await self._contract.read("rightsOf", namespace, account))
 
     async def set_namespace_owner(self, namespace: bytes, owner: Address) -> None:
-        """By the owner or an administrator. Rights that it gave end, and its home nodes."""
+        """Hands a namespace over, which ends the rights that the old owner gave, and its home nodes.
+
+        The owner or an administrator may.
+        """
         await self._send("setNamespaceOwner", namespace, owner)
 
     async def set_namespace_owner_role(self, namespace: bytes, role: bytes) -> None:
-        """Everybody who holds ``role`` (32 bytes) owns it then."""
+        """Makes all holders of ``role`` (32 bytes) the owners of the namespace."""
         await self._send("setNamespaceOwnerRole", namespace, role)
 
     async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
@@ -47,19 +50,21 @@ class AdministrationClient:
         await self._send("setHomePeers", namespace, list(peers))
 
     async def home_peers_digest(self, namespace: bytes) -> Digest:
-        """Keccak-256 over the ABI encoding of the list, zero for none."""
+        """Returns Keccak-256 over the ABI encoding of the list, zero for none."""
         return Digest(bytes(await self._contract.read("homePeersDigest", namespace)))
 
     async def set_decision_limit(self, namespace: bytes, per_epoch: int) -> None:
-        """Decisions of one key epoch for ``namespace`` (16 zero bytes: each that has no limit of its own); 0 for no limit.
-        Members of committees count in their journals."""
+        """Limits the decisions of one key epoch for ``namespace``; 0 sets no limit.
+
+        A namespace of 16 zero bytes stands for each that has no limit of its own. Members of committees count in their journals.
+        """
         await self._send("setDecisionLimit", namespace, per_epoch)
 
     async def decision_limit(self, namespace: bytes) -> int:
         return int(await self._contract.read("decisionLimit", namespace))
 
     async def set_restricted(self, restricted: bool) -> None:
-        """Whether only holders of REQUESTER create namespaces."""
+        """Sets whether only holders of REQUESTER create namespaces."""
         await self._send("setRestricted", restricted)
 
     async def is_restricted(self) -> bool:
@@ -68,14 +73,14 @@ class AdministrationClient:
     # nodes and stakes
 
     async def set_node_labels(self, peer: PeerId, labels: Digest) -> None:
-        """By an administrator or the node's operator; the event says who."""
+        """Sets the digest of a node's labels. An administrator or the node's operator may, and the event names the account."""
         await self._send("setNodeLabels", peer, labels)
 
     async def node_labels(self, peer: PeerId) -> Digest:
         return Digest(bytes(await self._contract.read("nodeLabels", peer)))
 
     async def approve_node_of(self, peer: PeerId, operator: Address) -> None:
-        """Pending to Active, if it is still ``operator`` that speaks for the node: Conflict otherwise.
+        """Makes a Pending node Active if ``operator`` still speaks for it. Raises Conflict otherwise.
 
         A registry of a release before this function approves by the node alone, after a look at its operator.
         """
@@ -88,7 +93,10 @@ class AdministrationClient:
         await self._send("approveNode", peer)
 
     async def set_operator(self, peer: PeerId, operator: Address, proof: bytes) -> None:
-        """By the node's payee, or by its operator where there is none. ``proof`` as for a registration."""
+        """Gives the node another operator.
+
+        Its payee may, or its operator if it has no payee. ``proof`` is as for a registration.
+        """
         await self._require_payees()
         await self._send("setOperator", peer, operator, proof)
 
@@ -97,12 +105,15 @@ class AdministrationClient:
         return int.from_bytes(_log_of(receipt, "TurnTaken").data, "big")
 
     async def set_payee(self, peer: PeerId, payee: Address) -> None:
-        """Who gets the stake back in place of the operator; by the operator, and once there is one by the payee alone."""
+        """Names the account that gets the stake back in place of the operator.
+
+        The operator names the first, then only the payee may.
+        """
         await self._require_payees()
         await self._send("setPayee", peer, payee)
 
     async def payee_of(self, peer: PeerId) -> Address | None:
-        """None for the operator.
+        """Returns the node's payee, or None if the operator is paid.
 
         A registry of a release before payees pays operators.
         """
@@ -113,7 +124,7 @@ class AdministrationClient:
         return Address(payee) if int(payee, 16) else None
 
     async def _knows_payees(self) -> bool:
-        """The functions of that release came together: payees, other operators, approvals of a node's operator."""
+        """True if the registry knows payees. Other operators, and approvals of a node's operator, came in the same release."""
         try:
             await self._contract.read("payeeOf", bytes(32))
         except Refused:
@@ -128,22 +139,22 @@ class AdministrationClient:
             )
 
     async def stake(self, peer: PeerId, amount_wei: int) -> None:
-        """From this account. It is the node's operator's, or payee's, to withdraw after the node has left."""
+        """Stakes ether of this account for a node. The node's operator or payee can withdraw it after the node has left."""
         await self._send("stake", peer, value_wei=amount_wei)
 
     async def slash(self, peer: PeerId, amount_wei: int, reason: Digest) -> None:
         await self._send("slash", peer, amount_wei, reason)
 
     async def pay_pool(self, to: Address, amount_wei: int) -> None:
-        """Credit ``to`` with a part of what was forfeited; by an administrator."""
+        """Credits ``to`` with a part of what was forfeited. Only an administrator may."""
         await self._send("payPool", to, amount_wei)
 
     async def withdraw(self, to: Address) -> None:
-        """Everything that this account is credited with."""
+        """Withdraws everything that this account is credited with."""
         await self._send("withdraw", to)
 
     async def set_stake_terms(self, terms: StakeTerms) -> None:
-        """Where there are stakes the periods count only once the present unbonding period is over."""
+        """Sets the terms of stakes. If there are stakes, the new periods count only once the present unbonding period is over."""
         values = (terms.min_stake_wei, terms.dispute_bond_wei, terms.unbond_period_s, terms.resolve_period_s)
         await self._send("setStakeTerms", values)
 
@@ -158,11 +169,11 @@ class AdministrationClient:
         return Bond(int(amount), int(unbond_at), int(disputes))
 
     async def credit_of(self, account: Address) -> int:
-        """In wei."""
+        """Returns what ``account`` can withdraw, in wei."""
         return int(await self._contract.read("creditOf", account))
 
     async def slashed_pool(self) -> int:
-        """In wei."""
+        """Returns what the pool of forfeited stakes holds, in wei."""
         return int(await self._contract.read("slashedPool"))
 
     # disputes
@@ -178,24 +189,24 @@ class AdministrationClient:
         evidence: Digest,
         bond_wei: int,
     ) -> Digest:
-        """Over a leaf of the log; gives back the dispute's id. NotFound when it is not in the log."""
+        """Opens a dispute over a leaf of the log, and returns its id. Raises NotFound if the leaf is not in the log."""
         arguments = (shard, sequence, leaf, list(proof), accused, evidence)
         return _dispute_of(await self._send("disputePlacement", *arguments, value_wei=bond_wei))
 
     async def dispute_append(self, shard: Shard, sequence: int, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
-        """Over an append as a whole; gives back the dispute's id. NotFound when it is not in the log."""
+        """Opens a dispute over a whole append, and returns its id. Raises NotFound if the append is not in the log."""
         return _dispute_of(await self._send("disputeAppend", shard, sequence, accused, evidence, value_wei=bond_wei))
 
     async def dispute_deployment(self, assignment: Digest, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
-        """Over a note of ``anchor_deployment``; gives back the dispute's id."""
+        """Opens a dispute over a note of ``anchor_deployment``, and returns its id."""
         return _dispute_of(await self._send("disputeDeployment", assignment, accused, evidence, value_wei=bond_wei))
 
     async def resolve_dispute(self, dispute: Digest, *, upheld: bool, slash_wei: int, reason: Digest) -> None:
-        """By an arbiter. ``slash_wei`` counts where it is upheld."""
+        """Decides a dispute, which only an arbiter may. ``slash_wei`` counts if it is upheld."""
         await self._send("resolveDispute", dispute, upheld, slash_wei, reason)
 
     async def lapse_dispute(self, dispute: Digest) -> None:
-        """By anybody, after its deadline."""
+        """Lets a dispute lapse. Any account may, after the deadline."""
         await self._send("lapseDispute", dispute)
 
     async def get_dispute(self, dispute: Digest) -> Dispute:
@@ -205,7 +216,7 @@ class AdministrationClient:
     # key epochs
 
     async def publish_epoch(self, epoch: Epoch, digest: Digest, parts: EpochDigests) -> None:
-        """Prepared, or active at once if no other is."""
+        """Publishes an epoch as prepared, or as active if no other is."""
         await self._send("publishEpoch", epoch, digest, _words(parts))
 
     async def activate_epoch(self, epoch: Epoch) -> None:
@@ -220,44 +231,47 @@ class AdministrationClient:
         return EpochRecord(found, Digest(bytes(digest)), None if found is EpochStatus.NONE else _parts(words))
 
     async def active_epoch(self) -> Epoch:
-        """0 for none."""
+        """Returns the active epoch, or 0 if there is none."""
         return Epoch(int(await self._contract.read("activeEpoch")))
 
     # images
 
     async def set_image_root(self, root: Digest, images: Digest) -> None:
-        """Allow the images under ``root`` and no others (zero: all). ``images`` is the digest of their list."""
+        """Allows the images under ``root`` and no others (zero: all). ``images`` is the digest of their list."""
         await self._send("setImageRoot", root, images)
 
     async def is_image_allowed(self, manifest: Digest, proof: Sequence[Digest]) -> bool:
         return bool(await self._contract.read("isImageAllowed", manifest, list(proof)))
 
     async def commit_image(self, name: Digest, manifest: Digest) -> None:
-        """``name``: Keccak-256 of the reference without a digest. A zero manifest takes it back."""
+        """Binds a name to a manifest; ``name`` is the Keccak-256 of the reference without a digest.
+
+        A zero manifest takes it back.
+        """
         await self._send("commitImage", name, manifest)
 
     async def image_manifest(self, name: Digest) -> Digest:
-        """Zero for no commitment."""
+        """Returns the manifest that is committed for ``name``, or zero if there is none."""
         return Digest(bytes(await self._contract.read("imageManifest", name)))
 
     # roles and pause
 
     async def grant_role(self, role: str, account: Address) -> None:
-        """``role`` by its name, ``DEFAULT_ADMIN_ROLE`` for the one over all others."""
+        """Grants a role by its name; ``DEFAULT_ADMIN_ROLE`` is the one over all others."""
         await self._send("grantRole", role_id(role), account)
 
     async def revoke_role(self, role: str, account: Address) -> None:
         await self._send("revokeRole", role_id(role), account)
 
     async def set_role_admin(self, role: str, admin_role: str) -> None:
-        """Holders of ``admin_role`` grant and revoke ``role`` from now on."""
+        """Lets the holders of ``admin_role`` grant and revoke ``role`` from now on."""
         await self._send("setRoleAdmin", role_id(role), role_id(admin_role))
 
     async def has_role(self, role: str, account: Address) -> bool:
         return bool(await self._contract.read("hasRole", role_id(role), account))
 
     async def set_paused(self, paused: bool) -> None:
-        """A guardian pauses, once and for PAUSE_MAX_S; an administrator ends it."""
+        """Begins or ends a pause. A guardian pauses, once and for PAUSE_MAX_S; an administrator ends it."""
         await self._send("pause" if paused else "unpause")
 
 

@@ -1,4 +1,4 @@
-"""The registry's functions as web3 knows them: calldata in, values out, and what an operator signs.
+"""Encodes calls of a contract's functions, reads its views, and builds the message that an operator signs to accuse a node.
 
 Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain.
 """
@@ -30,7 +30,7 @@ from veil.errors import ChainUnavailable, Forbidden
 from veil.types import Address, PeerId
 
 SIGNATURE_BYTES = 65
-"""(r, s, v)."""
+"""A signature consists of r, s and v."""
 
 ADDRESS_BYTES = 20
 
@@ -39,7 +39,7 @@ _CODER = Web3(BaseProvider())
 
 
 class Contract:
-    """One deployed registry, or another contract of which there is an artifact."""
+    """Calls one deployed registry, or another contract of which there is an artifact."""
 
     def __init__(self, endpoints: Endpoints, address: Address, artifact: str = "VeilRegistry") -> None:
         self.address = address
@@ -67,14 +67,14 @@ class Contract:
 
 
 def calldata(function: str, *args: Any, artifact: str = "VeilRegistry") -> bytes:
-    """Of a call of one of the contract's functions. Not by web3, which takes ten times as long for it."""
+    """Returns the calldata of a call of one of the contract's functions. It avoids web3, which takes ten times as long for it."""
     selector, types = _functions(artifact)[function]
     return selector + abi_encode(types, args)
 
 
 @functools.cache
 def _functions(artifact: str) -> dict[str, tuple[bytes, list[str]]]:
-    """Name to selector and types."""
+    """Maps each function's name to its selector and types."""
     result = {}
     for item in artifacts.load(artifact).abi:
         if item["type"] == "function":
@@ -84,7 +84,7 @@ def _functions(artifact: str) -> dict[str, tuple[bytes, list[str]]]:
 
 
 def mark_down_message(chain_id: int, registry: Address, peer: PeerId, incarnation: int) -> dict[str, Any]:
-    """What an operator signs to accuse a node: an EIP-712 message, ``MarkDown(bytes32 peerID,uint64 incarnation)``."""
+    """Returns what an operator signs to accuse a node: an EIP-712 message, ``MarkDown(bytes32 peerID,uint64 incarnation)``."""
     return {
         "types": {
             "EIP712Domain": _fields(name="string", version="string", chainId="uint256", verifyingContract="address"),
@@ -101,7 +101,7 @@ def _fields(**types: str) -> list[dict[str, str]]:
 
 
 def by_signer(message: dict[str, Any], signatures: Sequence[bytes]) -> list[bytes]:
-    """``signatures`` of ``message`` in the order that the contract wants, one per signer.
+    """Returns ``signatures`` of ``message`` in the order that the contract wants, one per signer.
 
     Raises Forbidden for what is no signature.
     """
@@ -115,14 +115,17 @@ def by_signer(message: dict[str, Any], signatures: Sequence[bytes]) -> list[byte
 
 
 def contract_of(signature: bytes) -> Address | None:
-    """Whose signature that says to be: a contract's address, then what that takes (ERC-1271). Only the chain can ask it."""
+    """Returns the contract that claims to have signed, or None.
+
+    Such a signature is the contract's address, then what the contract accepts (ERC-1271). Only the chain can verify it.
+    """
     if len(signature) == SIGNATURE_BYTES or len(signature) < ADDRESS_BYTES:
         return None
     return Address(to_checksum_address(signature[:ADDRESS_BYTES]))
 
 
 def signer_of(message: dict[str, Any], signature: bytes) -> Address | None:
-    """Whose signature of ``message`` that is; None for what is no signature."""
+    """Returns the account that signed ``message``, or None if the bytes are no signature."""
     if len(signature) != SIGNATURE_BYTES:
         return None
     try:

@@ -1,4 +1,4 @@
-"""A chain for one machine: anvil as a child process that can outlive whoever started it.
+"""Runs a chain for one machine: anvil, as a child process that can outlive its parent.
 
 It mines every transaction at once and an empty block every second, so that terms pass and readers see that it lives. It
 keeps its state in a file, written every second, and comes back from kill -9 with at most one second lost, which readers
@@ -30,18 +30,18 @@ log = logging.getLogger(__name__)
 
 START_DEADLINE_S = 20.0
 STOP_DEADLINE_S = 15.0
-"""It writes its state once more when it is asked to end."""
+"""How long anvil may take to end: it writes its state once more."""
 
 PORTS = range(20000, 30000)
-"""Below those that the kernel gives to connections: after a restart of the machine the port is still to be had."""
+"""The ports lie below those that the kernel gives to connections, so the port is still free after a restart of the machine."""
 
 PF_EXITING = 0x4
-"""Among a process's flags in proc(5)."""
+"""This flag marks a process that is ending; see proc(5)."""
 
 COPY_PERIOD_S = 5
 WEI_PER_ETHER = 10**18
 _PROGRAM = Path("@foundry-rs/anvil-linux-amd64/bin/anvil")
-"""Within a folder of npm packages."""
+"""Where the program lies in a folder of npm packages."""
 _WITH_COPIES = """
 while sleep "$1" && kill -0 $$; do
     cp "$0" "$0.copy.new" && [ "$(tail -c 1 "$0.copy.new")" = "}" ] && mv "$0.copy.new" "$0.copy"
@@ -52,7 +52,7 @@ shift; exec "$@"
 
 
 def find_anvil() -> str:
-    """The program: that of the checkout's npm packages, else the one on the PATH. Raises ConfigInvalid.
+    """Returns the path of anvil: in the checkout's npm packages, else on the PATH. Raises ConfigInvalid.
 
     What npm puts on the PATH is a script that starts the program, which would outlive it when it is killed.
     """
@@ -76,16 +76,17 @@ def find_anvil() -> str:
 
 
 class DevChain:
-    """The chain whose files are in ``directory``: ``anvil.json`` (state), its copy, ``anvil.log``, ``chain.json`` (pid and port).
+    """Runs the chain whose files are in ``directory``: ``anvil.json`` (state), its copy, ``anvil.log``, ``chain.json`` (pid,
+    port).
 
     Without ``at_once`` transactions wait for the next block by the clock, as on other chains.
 
-    ``keep_states`` is of how many blocks the state is kept, which ``anvil_reorg`` needs, at a quarter of a megabyte of memory
-    for each, also for empty ones: for tests, not for a chain that stays up. They are kept in memory: anvil would write older
-    ones to disk, and a reorg down to one of those loses the code of all contracts. Whoever calls ``anvil_reorg`` sets
-    ``block_time_s=0`` too, no blocks by the clock: one that falls into a reorg leaves a chain in which the blocks that were
-    taken back are missing for good. Without ``persist`` it writes no state file, which with thousands of blocks it is busy
-    with all the time: for benches.
+    ``keep_states`` is of how many blocks the state is kept, which ``anvil_reorg`` needs, at a quarter of a megabyte of memory for
+    each, also for empty ones: for tests, not for a chain that stays up. They are kept in memory: anvil would write older ones to
+    disk, and a reorg down to one of those loses the code of all contracts. A caller of ``anvil_reorg`` sets ``block_time_s=0``
+    too, no blocks by the clock: one that falls into a reorg leaves a chain in which the blocks that were taken back are missing
+    for good. Without ``persist`` it writes no state file, which with thousands of blocks it is busy with all the time: for
+    benches.
     """
 
     def __init__(
@@ -114,7 +115,7 @@ class DevChain:
         return f"http://127.0.0.1:{self.port}"
 
     def running(self) -> bool:
-        """Whether the recorded process is there and is this chain's."""
+        """True if the recorded process is there and is this chain's."""
         if self._child is not None:
             return self._child.poll() is None
         try:
@@ -124,7 +125,7 @@ class DevChain:
         return self.pid > 0 and (str(self._state).encode() in command or _is_ending(self.pid))
 
     async def start(self) -> None:
-        """Start it, with its earlier state and port if there are any; nothing happens if it runs.
+        """Starts anvil, with its earlier state and port if there are any; does nothing if it runs.
 
         Raises ChainUnavailable; ConfigInvalid when the port is another program's or the state is lost.
         """
@@ -176,10 +177,10 @@ class DevChain:
             await rpc.close()
 
     async def stop(self) -> None:
-        """End it, however it was started; its state stays. Nothing happens if it does not run."""
+        """Ends anvil, however it was started, and keeps its state. Nothing happens if it does not run."""
         if not self.running():
             return
-        os.killpg(self.pid, signal.SIGTERM)  # with whoever copies its state
+        os.killpg(self.pid, signal.SIGTERM)  # with the shell that copies its state
         deadline = self._clock.monotonic_s() + STOP_DEADLINE_S
         while self.running():
             if self._clock.monotonic_s() > deadline:
@@ -187,7 +188,7 @@ class DevChain:
             await asyncio.sleep(0.02)
 
     async def fund(self, address: Address, ether: int = 1000) -> None:
-        """Set the balance of an account."""
+        """Sets the balance of an account."""
         rpc = Rpc(self.rpc_url)
         try:
             await rpc.find(bool, "anvil_setBalance", address, hex(ether * WEI_PER_ETHER))
@@ -199,7 +200,7 @@ class DevChain:
         return self._directory.absolute() / "anvil.json"
 
     def _mend(self) -> None:
-        """Put the copy in the place of a state file that is cut off. Raises ConfigInvalid when that is no better."""
+        """Puts the copy in the place of a state file that is cut off. Raises ConfigInvalid when that is no better."""
         copy = self._state.with_name(self._state.name + ".copy")
         if not self._persist or _is_whole(self._state) or not (self._state.exists() or copy.exists()):
             return
@@ -217,7 +218,7 @@ class DevChain:
 
 
 def _is_ending(pid: int) -> bool:
-    """Whether a process is on its way out: it has no command line any more, and its port until its last thread is gone."""
+    """True if a process is on its way out: it has no command line any more, and its port until its last thread is gone."""
     try:
         state, *fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     except OSError:
@@ -235,7 +236,7 @@ def _is_whole(state: Path) -> bool:
 
 
 def _free_port() -> int:
-    """Any of them. Raises ConfigInvalid."""
+    """Returns a free one of PORTS. Raises ConfigInvalid."""
     shuffled = secrets.SystemRandom().sample(PORTS, len(PORTS))
     port = next(filter(_is_free, shuffled), None)
     if port is None:

@@ -1,4 +1,4 @@
-"""Which list of allowed images the registry names: its digest is in the newest event only."""
+"""Finds which list of allowed images the registry names: its digest is in the newest event only."""
 
 from veil.chain.client import RegistryChain
 from veil.chain.events.history import read_registry
@@ -6,7 +6,7 @@ from veil.types import Digest
 
 
 async def image_list_digest(chain: RegistryChain) -> Digest | None:
-    """The digest of the list under the present root; None when all images are allowed.
+    """Returns the digest of the list under the present root; None when all images are allowed.
 
     Raises ChainUnavailable, HeadMismatch, DeadlineExceeded.
     """

@@ -1,4 +1,4 @@
-"""What Veil asks of the chain: a few writes, and every event once, in order, with the way back after a reorg."""
+"""Defines what Veil asks of the chain: a few writes, and every event once, in order, with the way back after a reorg."""
 
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass, field
@@ -10,17 +10,17 @@ from veil.chain.records import DisputeStatus, ObjectState
 from veil.types import Address, ClusterId, Digest, Generation, ObjectId, PeerId, Shard
 
 ENVELOPE_MAX_BYTES = 512
-"""What :meth:`Chain.apply_object` takes at most; the registry checks the same figure."""
+"""How many bytes :meth:`Chain.apply_object` accepts; the registry checks the same figure."""
 
 INFO_MAX_BYTES = 1024
-"""What :meth:`Registry.publish_node_info` takes at most."""
+"""How many bytes :meth:`Registry.publish_node_info` accepts."""
 
 POLICY_MAX_BYTES = 4096
-"""What :meth:`Registry.set_policy` takes at most."""
+"""How many bytes :meth:`Registry.set_policy` accepts."""
 
 
 class Finality(StrEnum):
-    """How deep a block must be before it is acted on; which action waits for which is policy."""
+    """Says how deep a block must be before it is acted on; which action waits for which is policy."""
 
     LATEST = "latest"
     SAFE = "safe"
@@ -29,19 +29,19 @@ class Finality(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RegistryHead:
-    """The registry's ``head()``: how many events there were, and the hash chain over them."""
+    """Holds the registry's ``head()``: how many events there were, and the hash chain over them."""
 
     rv: int
     accumulator: bytes
 
 
 EMPTY_HEAD = RegistryHead(0, bytes(24))
-"""The head before the first event: where a follower without a cursor begins, with ``from_block=0``."""
+"""A follower without a cursor begins at this head, the one before the first event, with ``from_block=0``."""
 
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """``head``: the registry's head after it, where a caller that stored the block also stored that."""
+    """Names one block. ``head`` is the registry's head after it, if a caller that stored the block also stored that."""
 
     number: int
     hash: bytes
@@ -51,7 +51,7 @@ class Block:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectApplied:
-    """``deleting``: a delete waits for finalizers; ``envelope`` is empty then and the last one still holds."""
+    """An object was written. With ``deleting``, a delete waits for finalizers: ``envelope`` is empty and the last one holds."""
 
     rv: int
     kind: int
@@ -80,7 +80,7 @@ class NodeStatus(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeRegistered:
-    """``proof`` is the peer key's Ed25519 signature over its PossessionProof; empty until proven."""
+    """A node was registered. ``proof`` is the peer key's Ed25519 signature over its PossessionProof; empty until proven."""
 
     rv: int
     peer: PeerId
@@ -90,7 +90,7 @@ class NodeRegistered:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeInfoPublished:
-    """``info`` is an encoded Signed NodeInfo."""
+    """A node published ``info``, an encoded Signed NodeInfo."""
 
     rv: int
     peer: PeerId
@@ -113,7 +113,7 @@ class NodeMarkedDown:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeMarkedUp:
-    """The way back from NodeMarkedDown, by the node's own operator, in a higher incarnation."""
+    """A node's own operator took back its NodeMarkedDown, in a higher incarnation."""
 
     rv: int
     peer: PeerId
@@ -122,7 +122,7 @@ class NodeMarkedUp:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlacementsAppended:
-    """``sender`` is the operator whose transaction it was."""
+    """The operator ``sender`` appended to a shard's placement log."""
 
     rv: int
     shard: Shard
@@ -141,7 +141,10 @@ class PolicyChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NamespaceOwnerChanged:
-    """``object_id`` is the Namespace's. An owner that is a role has an address that stands for it."""
+    """A namespace has a new owner.
+
+    ``object_id`` is the Namespace's. An owner that is a role has an address that stands for it.
+    """
 
     rv: int
     object_id: ObjectId
@@ -150,7 +153,7 @@ class NamespaceOwnerChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class AccessChanged:
-    """What the present owner of ``namespace`` (16 bytes) lets ``account`` do: a :class:`veil.chain.records.Right`."""
+    """The present owner of ``namespace`` (16 bytes) gave ``account`` these ``rights`` (:class:`veil.chain.records.Right`)."""
 
     rv: int
     namespace: bytes
@@ -185,7 +188,7 @@ class HomePeersChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DecisionLimitChanged:
-    """``per_epoch`` 0: no limit of its own. The namespace of zeros stands for those that have none."""
+    """A namespace has a new decision limit; 0 means none of its own. The namespace of zeros stands for those that have none."""
 
     rv: int
     namespace: bytes
@@ -194,7 +197,7 @@ class DecisionLimitChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeLabelsChanged:
-    """``by`` vouches for the labels with that digest."""
+    """A node has new labels, and the account ``by`` vouches for their digest."""
 
     rv: int
     peer: PeerId
@@ -204,7 +207,10 @@ class NodeLabelsChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImageRootChanged:
-    """``images`` is the digest of the list that the mesh keeps; a ``root`` of zeros allows every image."""
+    """The allowed images changed.
+
+    ``images`` is the digest of the list that the mesh keeps; a ``root`` of zeros allows every image.
+    """
 
     rv: int
     root: Digest
@@ -213,7 +219,10 @@ class ImageRootChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ImageCommitted:
-    """``name``: Keccak-256 of the reference without a digest. A ``manifest`` of zeros takes a commitment back."""
+    """An image's name was bound to a manifest; ``name`` is the Keccak-256 of the reference without a digest.
+
+    A ``manifest`` of zeros takes a commitment back.
+    """
 
     rv: int
     name: Digest
@@ -222,7 +231,7 @@ class ImageCommitted:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochPublished:
-    """``digest`` is that of the KeyEpoch blob."""
+    """A key epoch was published; ``digest`` is that of the KeyEpoch blob."""
 
     rv: int
     epoch: int
@@ -231,7 +240,7 @@ class EpochPublished:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochActivated:
-    """Every epoch before this one is retired."""
+    """A key epoch became active, and every epoch before it is retired."""
 
     rv: int
     epoch: int
@@ -245,7 +254,10 @@ class EpochRetired:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisputeOpened:
-    """Also one that lapsed and is opened again. Not kept by the projection (:mod:`veil.chain.governance.disputes` reads them)."""
+    """A dispute was opened, or opened again after it lapsed.
+
+    The projection does not keep it: :mod:`veil.chain.governance.disputes` reads these events.
+    """
 
     rv: int
     dispute: Digest
@@ -255,7 +267,7 @@ class DisputeOpened:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DisputeClosed:
-    """``status`` is UPHELD, REJECTED or LAPSED."""
+    """A dispute ended as UPHELD, REJECTED or LAPSED."""
 
     rv: int
     dispute: Digest
@@ -265,7 +277,7 @@ class DisputeClosed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OtherEvent:
-    """An event of the registry that no reader needs (stake, notes, pauses): counted in the chain."""
+    """Stands for an event that no reader needs (stake, notes, pauses), and that counts in the hash chain all the same."""
 
     rv: int
     name: str
@@ -301,7 +313,7 @@ ChainEvent = (
 
 @dataclass(frozen=True, slots=True)
 class BlockEvents:
-    """One block's events, in order; ``head`` is the registry's head after them, verified."""
+    """Holds one block's events, in order; ``head`` is the registry's head after them, verified."""
 
     block: Block
     events: tuple[ChainEvent, ...]
@@ -335,37 +347,43 @@ class Receipt(Protocol):
 
 
 class Objects(Protocol):
-    """Where objects are written: the registry, or what stands before it (:mod:`veil.channel`). Raises as :class:`Chain` does."""
+    """Writes objects, to the registry or to what stands before it (:mod:`veil.channel`). Raises as :class:`Chain` does."""
 
     async def apply_object(
         self, kind: int, object_id: ObjectId, expected: Generation, envelope: bytes, *, finalizers: int = 0
     ) -> Generation:
-        """Create (``expected`` 0) or update; gives back the new generation."""
+        """Creates (``expected`` 0) or updates an object, and returns its new generation."""
         ...
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None: ...
 
 
 class ObjectChain(Objects, Protocol):
-    """The registry itself, for who writes what has changed elsewhere since."""
+    """Writes to the registry itself, for a caller that brings it what has changed elsewhere."""
 
     async def object_state(self, kind: int, object_id: ObjectId) -> ObjectState:
-        """What the registry counts of an object now, be it there or not."""
+        """Returns what the registry counts of an object now, be it there or not."""
         ...
 
     async def apply_in_order(
         self, kind: int, object_id: ObjectId, state: ObjectState, envelopes: Sequence[bytes], *, finalizers: int
     ) -> Generation:
-        """One object's next generations after ``state``, readers see the last one. Conflict when it is in another state."""
+        """Writes an object's next generations after ``state``; readers see the last.
+
+        Raises Conflict if it is in another state.
+        """
         ...
 
 
 class Chain(Objects, Protocol):
-    """Raises ChainUnavailable; Conflict (generation, sequence); Forbidden; NotFound; LimitExceeded; HeadMismatch."""
+    """Gives placement and the agent what they need of the registry.
+
+    Raises ChainUnavailable; Conflict (generation, sequence); Forbidden; NotFound; LimitExceeded; HeadMismatch.
+    """
 
     cluster: ClusterId
     operator: Address
-    """The account that signs this client's transactions."""
+    """This account signs the client's transactions."""
 
     async def start(self) -> None: ...
 
@@ -373,49 +391,52 @@ class Chain(Objects, Protocol):
 
     @property
     def looked_s(self) -> float:
-        """When :meth:`follow` last saw the chain, with a new block or without: seconds of the monotonic clock."""
+        """Returns when :meth:`follow` last saw the chain, with a new block or without: seconds of the monotonic clock."""
         ...
 
     def expect(self, reason: str) -> None:
-        """Somebody is about to write, or has: :meth:`follow` looks for new blocks often for some seconds, and seldom otherwise.
+        """Announces a write: :meth:`follow` then looks for new blocks often for some seconds, and seldom otherwise.
 
         Costs nothing: say it whenever a block is waited for that this client does not send itself. ``reason`` is for the log.
         """
         ...
 
     async def append_placements(self, shard: Shard, sequence: int, root: Digest, count: int, data: Digest) -> Receipt:
-        """Raises Conflict when ``sequence`` is not the log's last + 1 (somebody else appended), or in another member's turn."""
+        """Appends to a shard's log.
+
+        Raises Conflict if ``sequence`` is not the log's last + 1 (another member appended), or in another member's turn.
+        """
         ...
 
     async def take_turn(self, shard: Shard) -> int:
-        """The next free turn in a shard, in which nobody else appends: for whoever lost the next sequence again and again.
+        """Takes a shard's next free turn, in which no other member appends: for one that lost the next sequence again and again.
 
         Gives back when it begins, in Unix time; it lasts TURN_S. Conflict when this account has one ahead of it.
         """
         ...
 
     async def set_node_status(self, peer: PeerId, status: NodeStatus) -> None:
-        """By the node's own operator or an administrator."""
+        """Sets a node's status. Its own operator or an administrator may."""
         ...
 
     async def sign_mark_down(self, peer: PeerId, incarnation: int) -> bytes:
-        """This operator's signature (65 bytes) for :meth:`mark_down`. Accusers exchange these over the mesh."""
+        """Returns this operator's signature (65 bytes) for :meth:`mark_down`. Accusers exchange these over the mesh."""
         ...
 
     def mark_down_signer(self, peer: PeerId, incarnation: int, signature: bytes) -> Address | None:
-        """Whose signature for :meth:`mark_down` that is; None when it is none."""
+        """Returns the account that made this signature for :meth:`mark_down`, or None if it is no signature."""
         ...
 
     async def down_floor(self, peer: PeerId) -> int:
-        """The incarnation that the next :meth:`mark_down` of ``peer`` must be over; 0 for a node that was never marked."""
+        """Returns the incarnation that the next :meth:`mark_down` of ``peer`` must be over; 0 if it was never marked."""
         ...
 
     async def down_signers(self) -> int:
-        """k of :meth:`mark_down`, as the registry counts now."""
+        """Returns how many operators must sign for :meth:`mark_down` now: its k."""
         ...
 
     async def mark_down(self, peer: PeerId, incarnation: int, signatures: Sequence[bytes]) -> None:
-        """Needs signatures of k distinct operators; a contract's is its address, then what it takes.
+        """Marks a node down, with the signatures of k distinct operators; a contract's is its address, then what it accepts.
 
         ``incarnation`` must be over :meth:`down_floor`: Conflict otherwise; and at most a day ahead of the chain's time:
         LimitExceeded otherwise. Forbidden when signatures are too few or by others.
@@ -423,11 +444,11 @@ class Chain(Objects, Protocol):
         ...
 
     async def mark_up(self, peer: PeerId, incarnation: int) -> None:
-        """By the node's own operator, with an ``incarnation`` over the marked one."""
+        """Takes a down mark back. The node's own operator may, with an ``incarnation`` over the marked one."""
         ...
 
     async def placement_sequence(self, shard: Shard) -> int:
-        """The sequence of the shard's last append, 0 for none."""
+        """Returns the sequence of the shard's last append, 0 for none."""
         ...
 
     async def head(self) -> RegistryHead: ...
@@ -435,28 +456,29 @@ class Chain(Objects, Protocol):
     def follow(
         self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()
     ) -> AsyncIterator[BlockEvents | Rollback | Finalized]:
-        """Every block with events after ``from_block`` (the cursor: what the caller has stored), gap-checked against
-        ``head()``; Rollback and Finalized as they happen; blocks without events are reported only to move the cursor.
-        ``known`` are the newest stored blocks, newest last, for finding the fork point after a restart. Never ends by itself;
-        an endpoint that is away is waited for (it raises only HeadMismatch)."""
+        """Yields every block with events after ``from_block`` (the cursor: what the caller has stored), gap-checked against
+        ``head()``; Rollback and Finalized as they happen; blocks without events are reported only to move the cursor. ``known``
+        are the newest stored blocks, newest last, for finding the fork point after a restart. Never ends by itself; an endpoint
+        that is away is waited for (it raises only HeadMismatch).
+        """
         ...
 
 
 class Registry(Chain, ObjectChain, Administration, Protocol):
-    """The calls of those who run a cluster; what :mod:`veil.placement` and :mod:`veil.agent` need is :class:`Chain` alone."""
+    """Adds the calls of a cluster's operators; :mod:`veil.placement` and :mod:`veil.agent` need :class:`Chain` alone."""
 
     async def register_node(self, peer: PeerId, operator: Address) -> None:
-        """A Pending node without a proof."""
+        """Registers a Pending node without a proof."""
         ...
 
     async def prove_node(self, peer: PeerId, proof: bytes) -> None: ...
 
     async def register_node_with_proof(self, peer: PeerId, operator: Address, proof: bytes) -> None:
-        """AlreadyExists when the peer is registered."""
+        """Registers a Pending node with its proof. Raises AlreadyExists if the peer is registered."""
         ...
 
     async def approve_node(self, peer: PeerId) -> None:
-        """Pending to Active; the proof is checked by every reader, so check it before."""
+        """Makes a Pending node Active. Every reader checks the proof, so check it before."""
         ...
 
     async def remove_node(self, peer: PeerId) -> None: ...
@@ -470,7 +492,7 @@ class Registry(Chain, ObjectChain, Administration, Protocol):
     async def get_policy(self) -> bytes: ...
 
     async def set_down_signers(self, count: int) -> None:
-        """k of :meth:`Chain.mark_down`; 0 for min(3, floor(members / 2) + 1)."""
+        """Sets the k of :meth:`Chain.mark_down`; 0 stands for min(3, floor(members / 2) + 1)."""
         ...
 
     async def anchor_deployment(self, assignment: Digest) -> bool: ...

@@ -1,4 +1,4 @@
-"""What the registry's own functions take and give back: stakes, disputes, key epochs, rights in namespaces."""
+"""Defines what the registry's own functions take and give back: stakes, disputes, key epochs, rights in namespaces."""
 
 import hashlib
 import re
@@ -16,7 +16,9 @@ from veil.wire.nodes import KeyEpoch
 
 
 def role_id(name: str) -> bytes:
-    """A role's 32 bytes on chain, of its name or of ``0x`` and 64 digits; ``DEFAULT_ADMIN_ROLE`` is the one over all others."""
+    """Returns a role's 32 bytes on chain, of its name or of ``0x`` and 64 digits; ``DEFAULT_ADMIN_ROLE`` is the one over all
+    others.
+    """
     if re.fullmatch(r"0x[0-9a-f]{64}", name):
         return bytes.fromhex(name[2:])
     return bytes(32) if name == "DEFAULT_ADMIN_ROLE" else bytes(keccak(name.encode()))
@@ -24,28 +26,28 @@ def role_id(name: str) -> bytes:
 
 @lru_cache(maxsize=256)
 def role_address(role: bytes) -> Address:
-    """What stands for ``role`` (32 bytes) as the owner of a namespace; no account has that address."""
+    """Returns what stands for ``role`` (32 bytes) as the owner of a namespace; no account has that address."""
     preimage = abi_encode(["string", "bytes32"], ["veil.role", role])
     return Address(to_checksum_address(bytes(keccak(preimage))[:20]))
 
 
 class Right(IntFlag):
-    """What an account that is not the owner may do in a namespace."""
+    """Says what an account that is not the owner may do in a namespace."""
 
     NONE = 0
     EDIT = 1
-    """Create, change and delete objects."""
+    """The account may create, change and delete objects."""
     VIEW = 2
-    """Read what is sealed to the home nodes; these nodes enforce it."""
+    """The account may read what is sealed to the home nodes; these nodes enforce it."""
     REQUEST = 4
-    """With EDIT: also objects that make nodes decide about placements."""
+    """With EDIT, the account may also write objects that make nodes decide about placements."""
     WRITE = EDIT | REQUEST
     ALL = EDIT | VIEW | REQUEST
 
 
 @dataclass(frozen=True, slots=True)
 class NamespaceOwner:
-    """Of a namespace: an account, or a role (32 bytes) and the address that stands for it; the zero address for nobody."""
+    """Names a namespace's owner: an account, or a role (32 bytes) and the address for it; the zero address for none."""
 
     address: Address
     role: bytes = b""
@@ -53,7 +55,7 @@ class NamespaceOwner:
 
 @dataclass(frozen=True, slots=True)
 class ObjectState:
-    """``generation`` is the last that an object of that id had; it outlives the object."""
+    """Says what the registry has of an object. ``generation`` is the last that its id had, and outlives the object."""
 
     generation: int = 0
     exists: bool = False
@@ -69,20 +71,20 @@ class EpochStatus(StrEnum):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochDigests:
-    """Digests of an epoch's public parts. ``threshold`` of the ``size`` members of the committee decrypt."""
+    """Holds the digests of an epoch's public parts. ``threshold`` of the ``size`` members of the committee decrypt."""
 
     public_key: Digest
     evaluation_keys: Digest
     circuits: Digest
-    """SHA-256 of the circuits' encodings, one after the other."""
+    """This is the SHA-256 of the circuits' encodings, one after the other."""
     committee: Digest
-    """SHA-256 of the members' peer IDs, one after the other."""
+    """This is the SHA-256 of the members' peer IDs, one after the other."""
     size: int
     threshold: int
 
     @classmethod
     def of(cls, epoch: KeyEpoch) -> "EpochDigests":
-        """Of a published epoch: what the registry must say for it."""
+        """Returns what the registry must say of a published epoch."""
         return cls(
             public_key=Digest(epoch.public_key),
             evaluation_keys=Digest(epoch.evaluation_keys),
@@ -95,7 +97,7 @@ class EpochDigests:
 
 @dataclass(frozen=True, slots=True)
 class EpochRecord:
-    """One epoch as the registry has it; ``parts`` is None for one that it does not have."""
+    """Holds one epoch as the registry has it; ``parts`` is None for one that it does not have."""
 
     status: EpochStatus
     digest: Digest
@@ -104,7 +106,7 @@ class EpochRecord:
 
 @dataclass(frozen=True, slots=True)
 class Bond:
-    """A node's stake. It may go from ``unbond_at_s`` on (while the node is Leaving) unless ``disputes`` are open."""
+    """Holds a node's stake. It may go from ``unbond_at_s`` on (while the node is Leaving) unless ``disputes`` are open."""
 
     amount_wei: int
     unbond_at_s: int
@@ -113,7 +115,10 @@ class Bond:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class StakeTerms:
-    """``min_stake_wei``: below it no node is Active. A dispute that is open for ``resolve_period_s`` may lapse."""
+    """Holds the terms of stakes: below ``min_stake_wei`` no node is Active.
+
+    A dispute that is open for ``resolve_period_s`` may lapse.
+    """
 
     min_stake_wei: int
     dispute_bond_wei: int
@@ -131,7 +136,7 @@ class DisputeStatus(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Dispute:
-    """``by`` put up ``bond_wei`` against ``accused``."""
+    """Describes a dispute in which the account ``by`` put up ``bond_wei`` against ``accused``."""
 
     accused: PeerId
     by: Address

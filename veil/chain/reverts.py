@@ -1,4 +1,4 @@
-"""Custom errors of the contract as VeilErrors: what was refused, why, and what to do.
+"""Turns the contract's custom errors into VeilErrors: what was refused, why, and what to do.
 
 An error arrives as raw data, four bytes of selector and the arguments; the ABI says which it is.
 """
@@ -19,10 +19,10 @@ from veil.identity import peer_id_text
 from veil.types import PeerId
 
 REVERTED = 3
-"""The code of an endpoint's error when the contract refused."""
+"""An endpoint's error has this code if the contract refused."""
 
 _REASON = bytes.fromhex("08c379a0")
-"""Of ``Error(string)``: a reason as text, as Safes give it."""
+"""This selector is that of ``Error(string)``: a reason as text, as Safes give it."""
 
 _READ_AGAIN = "somebody changed it first: read it again, apply the change to what is there now"
 _ASK = "sign with the account that may do this, or ask its owner"
@@ -31,11 +31,11 @@ _GRANT = "its owner, whom `veil describe namespace` names, gives rights: `veil r
 
 ROLES = ("DEFAULT_ADMIN_ROLE", "NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN", "ARBITER", "GUARDIAN", "REQUESTER")
 _ROLES = {role_id(name): name for name in ROLES}
-"""Roles as people know them; the contract only has their hashes."""
+"""Maps the hashes that the contract has to the roles' names."""
 
 
 class Meaning(NamedTuple):
-    """``message`` takes the error's arguments, in their order."""
+    """Says what an error means; ``message`` takes the error's arguments, in their order."""
 
     kind: type[VeilError]
     message: str
@@ -107,7 +107,7 @@ _MEANINGS: dict[str, Meaning] = {
 
 
 def meaning_of(error: str) -> Meaning | None:
-    """Of one error by its name; None for those that only a broken deployment can raise."""
+    """Returns the meaning of an error by its name, or None for one that only a broken deployment can raise."""
     return _MEANINGS.get(error)
 
 
@@ -122,7 +122,9 @@ def _selectors() -> dict[bytes, tuple[str, list[dict[str, str]]]]:
 
 
 def from_data(data: bytes, call: bytes = b"") -> VeilError:
-    """The error that ``data`` is. Its ``field`` is the argument that was wrong, as the error says or ``call`` (calldata) has it.
+    """Returns the error that ``data`` is.
+
+    Its ``field`` is the argument that was wrong, as the error says or ``call`` (calldata) has it.
 
     One that is not known by name becomes Refused with its selector.
     """
@@ -146,7 +148,10 @@ def from_data(data: bytes, call: bytes = b"") -> VeilError:
 
 
 def from_refusal(error: RpcRefused, call: bytes = b"") -> VeilError | None:
-    """The registry's error in an endpoint's refusal, None when no contract refused. ``call``: as for :func:`from_data`."""
+    """Returns the registry's error in an endpoint's refusal, None when no contract refused.
+
+    ``call``: as for :func:`from_data`.
+    """
     if len(error.revert) >= 4:
         return from_data(error.revert, call)
     if error.code == REVERTED or "revert" in error.said.lower():
@@ -158,7 +163,7 @@ _ENUMS = {"enum NodeStatus": STATUSES, "enum EpochStatus": tuple(EpochStatus), "
 
 
 def _text(value: Any, part: dict[str, str]) -> str:
-    """A value as people know it: a role by its name, a status by its word."""
+    """Returns a value as people know it: a role by its name, a status by its word."""
     names = _ENUMS.get(part["internalType"])
     if names is not None and value < len(names):
         return str(names[value])

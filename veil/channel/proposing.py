@@ -50,19 +50,19 @@ class Proposing:
         self._forks = state.forks
         self._spread = spread
         self._used = used
-        self._together: dict[bytes, Batcher[ObjectChange, Generation]] = {}
+        self._batchers: dict[bytes, Batcher[ObjectChange, Generation]] = {}
 
     async def close(self) -> None:
         """Whoever waits gets ChainUnavailable: what was proposed may still come to count."""
-        for together in self._together.values():
-            await together.close()
+        for batcher in self._batchers.values():
+            await batcher.close()
 
     async def __call__(self, change: ObjectChange) -> Generation:
         """The object's new generation, once a majority has signed. Raises TooFewReceipts, Conflict, Forbidden, LimitExceeded."""
         namespace = bytes(change.object_id[:16])
-        if namespace not in self._together:
-            self._together[namespace] = Batcher(self._leave, most=ROWS_MAX, name="propose an update")
-        return await self._together[namespace](change)
+        if namespace not in self._batchers:
+            self._batchers[namespace] = Batcher(self._leave, most=ROWS_MAX, name="propose an update")
+        return await self._batchers[namespace](change)
 
     async def finish(self, proposal: Attested, *, insist: bool = False) -> None:
         """Help an update through, whoever wrote it. Raises as :class:`veil.channel.collecting.Collecting`."""

@@ -1,4 +1,4 @@
-"""`veil completion`: what a shell needs to complete commands and options."""
+"""Implements `veil completion`: what a shell needs to complete commands and options."""
 
 import click
 

@@ -1,4 +1,4 @@
-"""What the shells' completion offers (:mod:`veil.cli.completion`): kinds, and the names that the node has."""
+"""Finds what the shells' completion offers (:mod:`veil.cli.completion`): kinds, and the names that the node has."""
 
 from typing import TYPE_CHECKING
 
@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 
 def objects(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
-    """Of ``KIND NAME…`` and ``KIND/NAME…``."""
+    """Completes ``KIND NAME…`` and ``KIND/NAME…``."""
     from veil.client.kinds import RESOURCES, find
 
     typed = context.params.get(parameter.name or "") or ()
@@ -28,7 +28,7 @@ def objects(context: click.Context, parameter: click.Parameter, incomplete: str)
 
 
 def instances(context: click.Context, parameter: click.Parameter, incomplete: str) -> list[str]:
-    """Of ``INSTANCE`` and ``workload/NAME``."""
+    """Completes ``INSTANCE`` and ``workload/NAME``."""
     from veil.client.kinds import INSTANCES
 
     if "/" in incomplete:

@@ -1,4 +1,4 @@
-"""How a verb reaches a node: the kubeconfig, the namespace, the client; and the options that most verbs share."""
+"""Connects a command to a node (kubeconfig, namespace, client), and defines the options that most commands share."""
 
 from collections.abc import Callable
 from pathlib import Path
@@ -15,7 +15,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 class NodeConnection:
-    """What the global options say; opened by the verbs that need a node."""
+    """Holds what the global options say; the commands that need a node open it."""
 
     def __init__(self, kubeconfig: Path | None, context: str) -> None:
         self._path = kubeconfig
@@ -26,13 +26,13 @@ class NodeConnection:
 
     @property
     def path(self) -> Path:
-        """The kubeconfig's file."""
+        """Returns the kubeconfig's file."""
         from veil.client.kubeconfig import config_path
 
         return self._path or config_path()
 
     def config(self) -> "KubeConfig":
-        """Raises ConfigInvalid."""
+        """Returns the kubeconfig. Raises ConfigInvalid."""
         if self._config is None:
             from veil.client.kubeconfig import load
 
@@ -40,7 +40,7 @@ class NodeConnection:
         return self._config
 
     def client(self) -> "BlockingClient":
-        """For one thread. Raises ConfigInvalid."""
+        """Returns a client for one thread. Raises ConfigInvalid."""
         from veil.client.blocking import BlockingClient
 
         return BlockingClient(self.config(), warn=self._warn)
@@ -56,7 +56,7 @@ class NodeConnection:
             print_warning(text)
 
     def namespace(self, given: str) -> str:
-        """``given``, or the context's."""
+        """Returns ``given``, or the context's."""
         return given or self.config().namespace
 
 
@@ -69,7 +69,7 @@ def selector_option(function: F) -> F:
 
 
 def parse_duration(text: str) -> float:
-    """Seconds of a text such as 90, 30s, 5m, 1h, 500ms. Raises ConfigInvalid."""
+    """Returns seconds of a text such as 90, 30s, 5m, 1h, 500ms. Raises ConfigInvalid."""
     import re
 
     from veil.errors import ConfigInvalid
@@ -82,7 +82,7 @@ def parse_duration(text: str) -> float:
 
 
 def names_of(words: tuple[str, ...]) -> list[tuple[Any, str]]:
-    """Resources and names of ``kind name name…`` or ``kind/name kind/name…``; a kind alone has the name "".
+    """Returns resources and names of ``kind name name…`` or ``kind/name kind/name…``; a kind alone has the name "".
 
     Raises ConfigInvalid.
     """

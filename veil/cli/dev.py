@@ -1,4 +1,4 @@
-"""`veil dev`: a whole cluster on this machine."""
+"""Implements `veil dev`: a whole cluster on this machine."""
 
 import asyncio
 import json
@@ -16,7 +16,7 @@ _directory = click.option(
 
 @click.group()
 def dev() -> None:
-    """A whole cluster on this machine: chain, contract, ceremony, mesh, a containerd for each node."""
+    """Run a whole cluster on this machine: chain, contract, ceremony, mesh, a containerd for each node."""
 
 
 @dev.command()
@@ -84,7 +84,7 @@ def start(node: str, output: str, directory: Path) -> None:
 @click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", show_default=True)
 @_directory
 def status(output: str, directory: Path) -> None:
-    """What runs where: pids, sockets, addresses."""
+    """Show what runs where: pids, sockets, addresses."""
     from veil.dev.layout import Layout
     from veil.dev.status import show, status_of
 
@@ -100,7 +100,7 @@ def status(output: str, directory: Path) -> None:
 @click.option("-n", "--namespace", default="default", show_default=True)
 @_directory
 def report(workload: str, namespace: str, directory: Path) -> None:
-    """What happened to a workload: its leaves on chain, and what each party could see."""
+    """Show what happened to a workload: its leaves on chain, and what each party could see."""
     from veil.dev.layout import Layout
     from veil.dev.report import report as make_report
 

@@ -1,4 +1,4 @@
-"""`veil gitops`: the repositories that a namespace follows: how they are, and what a person can ask of them."""
+"""Implements `veil gitops`: the repositories that a namespace follows: how they are, and what a person can ask of them."""
 
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 WAIT_FOR_A_WORD = ("PruneNeedsConfirmation", "RewriteNeedsConfirmation")
-"""Reasons of a commit that `reconcile --prune` lets pass."""
+"""Holds reasons of a commit that `reconcile --prune` lets pass."""
 
 _SHORT = 7
 
@@ -138,7 +138,7 @@ def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, sus
 
 
 def _describing(client: "BlockingClient", source: dict[str, Any], where: str) -> str:
-    """The name of the GitSource that applies this one; empty when it was applied by hand."""
+    """Returns the name of the GitSource that applies this one; empty when it was applied by hand."""
     from veil.client.kinds import GITSOURCES
     from veil.gitops.owner import OWNER, owner_of
 
@@ -149,7 +149,7 @@ def _describing(client: "BlockingClient", source: dict[str, Any], where: str) ->
 
 
 def _waiting_commit(source: dict[str, Any]) -> str:
-    """The commit that a person can let pass. Raises Conflict where none waits: a later one may remove something else."""
+    """Returns the commit that a person can let pass. Raises Conflict where none waits: a later one may remove something else."""
     from veil.errors import Conflict
 
     name, ready = source["metadata"]["name"], _ready(source)
@@ -160,7 +160,7 @@ def _waiting_commit(source: dict[str, Any]) -> str:
 
 
 def _handled(client: "BlockingClient", source: dict[str, Any], asked: str, where: str, timeout_s: float) -> dict[str, Any]:
-    """The source once its status answers the request. Raises DeadlineExceeded, NotFound."""
+    """Returns the source once its status answers the request. Raises DeadlineExceeded, NotFound."""
     from veil.client.kinds import GITSOURCES
     from veil.errors import DeadlineExceeded, NotFound
 

@@ -1,4 +1,4 @@
-"""`veil kubeconfig`: the configuration in use, for kubectl, k9s and GitOps tools. It contains the token."""
+"""Implements `veil kubeconfig`: the configuration in use, for kubectl, k9s and GitOps tools. It contains the token."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""How things are printed: tables in columns, objects as JSON or YAML, errors as one line and a hint.
+"""Prints tables in columns, objects as JSON or YAML, and errors as one line and a hint.
 
 Colours and progress are for terminals only; what is piped is plain.
 """
@@ -20,7 +20,7 @@ _WAITING = {"Pending", "Creating", "Terminating", "Unknown", "Leaving", "Cordone
 
 
 def print_error(error: VeilError) -> None:
-    """``error: …`` and ``hint: …`` on the standard error; a manifest's errors one a line."""
+    """Prints ``error: …`` and ``hint: …`` on the standard error; a manifest's errors one a line."""
     texts = [str(item) for item in error.errors] if isinstance(error, ManifestInvalid) else [error.message]
     label = click.style("error:", fg="red", bold=True)
     for text in texts:
@@ -30,12 +30,12 @@ def print_error(error: VeilError) -> None:
 
 
 def print_warning(text: str) -> None:
-    """What the node remarked on something that it did."""
+    """Prints what the node remarked on something that it did."""
     click.echo(f"{click.style('warning:', fg='yellow')} {indented(text)}", err=True)
 
 
 def columns(header: Sequence[str], rows: Sequence[Sequence[Any]], *, indent: str = "") -> list[str]:
-    """Lines with aligned columns, three spaces apart."""
+    """Returns lines with aligned columns, three spaces apart."""
     texts = [list(map(_text, row)) for row in rows]
     widths = [max(map(len, column)) for column in zip(header, *texts, strict=True)]
     lines = [_line(header, widths, indent)]
@@ -55,7 +55,7 @@ def _text(value: Any) -> str:
 
 
 def style(text: str) -> str:
-    """A cell in the colour of what it says."""
+    """Returns a cell in the colour of what it says."""
     word = text.strip()
     for words, colour in ((_GOOD, "green"), (_BAD, "red"), (_WAITING, "yellow")):
         if word in words:
@@ -64,7 +64,7 @@ def style(text: str) -> str:
 
 
 def table_rows(table: dict[str, Any], *, wide: bool, namespaces: bool) -> tuple[list[str], list[list[Any]]]:
-    """The header and rows of a Table as the API sends it; narrow columns only unless ``wide``."""
+    """Returns the header and rows of a Table as the API sends it; narrow columns only unless ``wide``."""
     shown = [index for index, column in enumerate(table["columnDefinitions"]) if wide or not column.get("priority")]
     header = (["NAMESPACE"] if namespaces else []) + [table["columnDefinitions"][index]["name"].upper() for index in shown]
     rows = []
@@ -75,7 +75,7 @@ def table_rows(table: dict[str, Any], *, wide: bool, namespaces: bool) -> tuple[
 
 
 def dump(value: Any, form: str) -> str:
-    """``value`` as ``json`` or ``yaml``."""
+    """Returns ``value`` as ``json`` or ``yaml``."""
     if form == "json":
         import json
 
@@ -87,7 +87,7 @@ def dump(value: Any, form: str) -> str:
 
 
 def without_notes(obj: dict[str, Any]) -> dict[str, Any]:
-    """An object without what only machines read: managed fields."""
+    """Returns an object without what only machines read: managed fields."""
     metadata = {key: value for key, value in obj["metadata"].items() if key != "managedFields"}
     return {**obj, "metadata": metadata}
 

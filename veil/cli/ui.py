@@ -1,4 +1,4 @@
-"""`veil ui`: the console in a browser, for as long as the command runs."""
+"""Implements `veil ui`: the console in a browser, for as long as the command runs."""
 
 import asyncio
 import signal
@@ -44,7 +44,7 @@ async def _serve(config: "KubeConfig", port: int, *, opens: bool) -> None:
 
 
 def words() -> dict[str, Any]:
-    """What `veil why` says of each reason."""
+    """Returns what `veil why` says of each reason."""
     from veil.cli.diagnosis.explanations import EXPLANATIONS
 
     return {reason: {**known._asdict(), "cause": str(known.cause)} for reason, known in EXPLANATIONS.items()}

@@ -1,4 +1,4 @@
-"""`veil version`: of this command, and of the node when it answers."""
+"""Implements `veil version`, which shows the version of this command, and of the node when it answers."""
 
 import click
 

@@ -1,1 +1,1 @@
-"""Following a Git repository: from a commit to the objects that it describes. Nothing here knows a node or a chain."""
+"""Follows a Git repository, from a commit to the objects that it describes. Nothing here knows a node or a chain."""

@@ -1,4 +1,4 @@
-"""Annotations of objects that Git describes: those that the repository has dropped go, those of others stay.
+"""Merges the annotations of objects that Git describes: those that the repository has dropped go, those of others stay.
 
 Each node has its own annotations of an object, and among them the names of those that came from Git.
 """
@@ -11,11 +11,11 @@ from veil.rollout.names import TEMPLATE_GENERATION
 FROM_GIT = "veil.dev/annotations-from-git"
 
 _NODES = (WITHHELD, TEMPLATE_GENERATION, FROM_GIT)
-"""Set by nodes, whatever a manifest says that somebody has exported."""
+"""Nodes set these, whatever an exported manifest says."""
 
 
 def merged(given: Mapping[str, str], live: Mapping[str, str]) -> dict[str, str]:
-    """What an object with the annotations ``live`` gets when Git says ``given``."""
+    """Returns what an object with the annotations ``live`` gets when Git says ``given``."""
     given = {key: value for key, value in given.items() if key not in _NODES}
     gone = {FROM_GIT, *live.get(FROM_GIT, "").split(",")}
     others = {key: value for key, value in live.items() if key not in gone}

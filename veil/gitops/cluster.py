@@ -1,4 +1,4 @@
-"""What a sync does at the API: read what there is, try objects without writing them, write and remove them in groups."""
+"""Does a sync's work at the API: reads what there is, tries objects without writing, writes and removes them in groups."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Collection, Iterable, Mapping
@@ -12,13 +12,13 @@ from veil.manifest.validation.validate import identity_of
 from veil.types import Obj
 
 AT_ONCE = 16
-"""Requests under way for one source."""
+"""How many requests are under way for one source at most."""
 
 T = TypeVar("T")
 
 
 class SyncApi(Protocol):
-    """What is asked of an API (:class:`veil.client.api.ApiClient`)."""
+    """Says what a sync asks of an API (:class:`veil.client.api.ApiClient`)."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
 
@@ -34,18 +34,21 @@ class SyncApi(Protocol):
 
 
 def resource_of(kind: str) -> Resource:
-    """Of a kind that users write."""
+    """Returns the resource of a kind that users write."""
     return next(resource for resource in RESOURCES if (resource.group, resource.kind) == (GROUP, kind))
 
 
 class ObjectLookup(Protocol):
-    """The part of an :class:`SyncApi` that looks one object up."""
+    """Looks one object up, as a :class:`SyncApi` does."""
 
     async def find(self, resource: Resource, name: str, namespace: str = "") -> Obj | None: ...
 
 
 def owned_by(operator: str, api: ObjectLookup) -> Callable[[str], Awaitable[bool]]:
-    """Whether a namespace belongs to ``operator``. Without one the controllers are no node's, and whoever runs them has all."""
+    """Returns a test of whether a namespace belongs to ``operator``.
+
+    Without an operator the controllers are no node's, and the account that runs them owns all.
+    """
 
     async def owns(namespace: str) -> bool:
         found = await api.find(NAMESPACES, namespace) if operator else None
@@ -55,13 +58,13 @@ def owned_by(operator: str, api: ObjectLookup) -> Callable[[str], Awaitable[bool
 
 
 class Cluster:
-    """The objects that sources describe, behind one API."""
+    """Reads and writes the objects that sources describe, through one API."""
 
     def __init__(self, api: SyncApi) -> None:
         self._api = api
 
     async def read(self, namespaces: Collection[str]) -> dict[Identity, Obj]:
-        """Everything that a commit could describe in these namespaces, and what is in none."""
+        """Returns everything that a commit could describe in these namespaces, and what is in none."""
         wanted = [
             (resource, namespace)
             for resource in map(resource_of, ANCHORED_KINDS)
@@ -79,11 +82,11 @@ class Cluster:
         return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in items]
 
     async def try_out(self, obj: Obj, *, exists: bool) -> Obj:
-        """The object as the API would show it; nothing is written. Raises what the API refuses it with."""
+        """Returns the object as the API would show it; nothing is written. Raises what the API refuses it with."""
         return await self._send(obj, exists=exists, dry_run=True)
 
     async def write(self, obj: Obj, *, exists: bool) -> Obj:
-        """Create the object, or put it in the place of the one that is there."""
+        """Creates the object, or puts it in the place of the one that is there."""
         return await self._send(obj, exists=exists, dry_run=False)
 
     async def _send(self, obj: Obj, *, exists: bool, dry_run: bool) -> Obj:
@@ -93,7 +96,10 @@ class Cluster:
         return await self._api.create(resource, obj, obj["metadata"].get("namespace", ""), dry_run=dry_run)
 
     async def remove(self, identity: Identity, uid: str) -> bool:
-        """Whether it is gone, by the API's word. Another object of that name by now is none of ours."""
+        """Deletes the object, and returns whether the API says that it is gone.
+
+        Another object of that name by now is none of ours.
+        """
         kind, namespace, name = identity
         resource = resource_of(kind)
         try:
@@ -107,7 +113,7 @@ class Cluster:
 async def together(
     work: Callable[[Identity], Awaitable[T]], identities: Iterable[Identity]
 ) -> tuple[dict[Identity, T], Mapping[Identity, VeilError]]:
-    """Do the same with several objects, some at a time: what came of each, and what went wrong with the others."""
+    """Does the same with several objects, some at a time. Returns what came of each, and what went wrong with the others."""
     room = asyncio.Semaphore(AT_ONCE)
     done: dict[Identity, T] = {}
     failed: dict[Identity, VeilError] = {}

@@ -1,4 +1,4 @@
-"""What a commit describes, as the API would show it: each object tried out, and one that is wrong stops all.
+"""Reads what a commit describes, as the API would show it: each object is tried out, and one that is wrong stops all.
 
 What was read is kept for each source, since most intervals find the same commit.
 """
@@ -21,11 +21,11 @@ from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"
 GIVEN = ("name", "namespace", "labels", "annotations")
-"""What a repository says of metadata."""
+"""Holds what a repository says of metadata."""
 
 
 class Described(Protocol):
-    """An object of a commit and where it is written."""
+    """Holds an object of a commit and where it is written."""
 
     @property
     def obj(self) -> Obj: ...
@@ -38,31 +38,31 @@ class Described(Protocol):
 
 
 class NamedCommit(Protocol):
-    """What a ref names now."""
+    """Says what a ref names now."""
 
     @property
     def commit(self) -> str: ...
 
     @property
     def ref(self) -> str:
-        """Its full name; empty where the source names a commit."""
+        """Returns its full name; empty where the source names a commit."""
         ...
 
 
 class CommitContents(Protocol):
-    """What a commit describes."""
+    """Holds what a commit describes."""
 
     @property
     def objects(self) -> Sequence[Described]: ...
 
     @property
     def left_out(self) -> Sequence[str]:
-        """Files and folders that were not read."""
+        """Returns files and folders that were not read."""
         ...
 
     @property
     def history_rewritten(self) -> bool:
-        """Whether its branch does not continue the commit that was applied last."""
+        """True if its branch does not continue the commit that was applied last."""
         ...
 
 
@@ -70,28 +70,30 @@ R = TypeVar("R", bound=NamedCommit)
 
 
 class Git(Protocol[R]):
-    """The repositories (:class:`veil.gitops.fetch.repositories.Repositories`). The classes of its errors are the status's
-    reasons."""
+    """Reaches the repositories (:class:`veil.gitops.fetch.repositories.Repositories`).
+
+    The classes of its errors are the status's reasons.
+    """
 
     async def resolve(self, source: Obj) -> R:
-        """Ask the server which commit the source's ref names."""
+        """Asks the server which commit the source's ref names."""
         ...
 
     async def read(self, source: Obj, resolved: R, *, applied: str = "") -> CommitContents:
-        """What exactly this commit describes. ``applied``: the commit that runs."""
+        """Returns what exactly this commit describes. ``applied``: the commit that runs."""
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ReadCommit:
-    """A commit as it was read last."""
+    """Holds a commit as it was read last."""
 
     commit: str
     reading: str
-    """How it was read: another path of the same commit describes something else."""
+    """Says how the commit was read: another path of the same commit describes something else."""
     objects: dict[Identity, DescribedObject]
     skipped: int
-    """Files and folders that were left out."""
+    """How many files and folders were left out."""
     history_rewritten: bool
 
 
@@ -101,19 +103,19 @@ class CommitReader(Generic[R]):
     def __init__(self, git: Git[R], cluster: Cluster) -> None:
         self._git = git
         self._cluster = cluster
-        self._known: dict[str, ReadCommit] = {}
+        self._commits: dict[str, ReadCommit] = {}
         self._broken: dict[str, tuple[str, str, ManifestInvalid]] = {}
-        """Commits whose files are wrong, and how they were read: to read them again gives the same."""
+        """Holds commits whose files are wrong, and how they were read: to read them again gives the same."""
 
     def forget(self, uid: str) -> None:
-        """The source is gone."""
-        self._known.pop(uid, None)
+        """Drops what was read for a source that is gone."""
+        self._commits.pop(uid, None)
         self._broken.pop(uid, None)
 
     async def read(self, source: Obj, resolved: R) -> ReadCommit:
-        """What the commit describes, each object tried out. One that is wrong stops all. Raises ManifestInvalid."""
+        """Returns what the commit describes, each object tried out. One that is wrong stops all. Raises ManifestInvalid."""
         uid, reading = source["metadata"]["uid"], read_as(source)
-        known = self._known.get(uid)
+        known = self._commits.get(uid)
         if known is not None and (known.commit, known.reading) == (resolved.commit, reading):
             return known
         if (broken := self._broken.get(uid)) and broken[:2] == (resolved.commit, reading):
@@ -147,11 +149,11 @@ class CommitReader(Generic[R]):
             skipped=len(contents.left_out),
             history_rewritten=contents.history_rewritten,
         )
-        self._known[uid] = known
+        self._commits[uid] = known
         return known
 
     async def neighbour(self, other: Obj, source: Obj, resolved: R | None) -> frozenset[Identity]:
-        """What ``other`` describes, for ``source``.
+        """Returns what ``other`` describes, for ``source``.
 
         For a suspended one nothing is asked. Then what it has applied counts, or what ``resolved`` has for it where both follow
         the same ref: a file that was moved there goes on running.
@@ -163,27 +165,29 @@ class CommitReader(Generic[R]):
             return frozenset(inventory_of(other))
         else:
             other = {**other, "spec": {**other["spec"], "credentials": source["spec"].get("credentials") or {}}}
-        known = self._known.get(other["metadata"]["uid"])
+        known = self._commits.get(other["metadata"]["uid"])
         if known is not None and (known.commit, known.reading) == (resolved.commit, read_as(other)):
             return frozenset(known.objects)
-        return frozenset(identity_of(_placed(one.obj, where)) for one in (await self._git.read(other, resolved)).objects)
+        return frozenset(identity_of(_in_namespace(one.obj, where)) for one in (await self._git.read(other, resolved)).objects)
 
 
 def read_as(source: Obj) -> str:
-    """A digest of what besides the commit decides what is read."""
+    """Returns a digest of what besides the commit decides what is read."""
     spec = source["spec"]
     return digest_of([spec.get("path", ""), spec.get("ignore") or [], spec.get("verify")])
 
 
 def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity, tuple[Obj, Described]]:
-    """Raises ManifestInvalid for an object that is there twice, also if both are equal, and for one outside of ``namespace``.
+    """Returns the objects by identity.
 
-    Whoever may write a source may write in its namespace; the account that applies it may be allowed more.
+    Raises ManifestInvalid for an object that is there twice, also if both are equal, and for one outside of ``namespace``.
+
+    An account that may write a source may write in its namespace; the account that applies it may be allowed more.
     """
     found: dict[Identity, tuple[Obj, Described]] = {}
     errors = []
     for one in objects:
-        obj = _placed(one.obj, namespace)
+        obj = _in_namespace(one.obj, namespace)
         identity = identity_of(obj)
         if identity[1] != namespace:
             message = f"{named(identity)} is not in namespace {namespace}: a GitSource writes nothing outside of its own"
@@ -197,8 +201,8 @@ def _by_identity(objects: Sequence[Described], namespace: str) -> dict[Identity,
     return found
 
 
-def _placed(obj: Obj, namespace: str) -> Obj:
-    """In the source's namespace unless it names another, and without what an API has noted in an exported manifest."""
+def _in_namespace(obj: Obj, namespace: str) -> Obj:
+    """Returns the object in the source's namespace unless it names another, without what an API noted in an exported manifest."""
     metadata = {key: obj["metadata"][key] for key in GIVEN if key in obj["metadata"]}
     if is_namespaced(obj["kind"]):
         metadata["namespace"] = metadata.get("namespace") or namespace
@@ -206,7 +210,7 @@ def _placed(obj: Obj, namespace: str) -> Obj:
 
 
 def with_defaults(obj: Obj, answer: Obj) -> DescribedObject:
-    """``obj`` with the defaults that it has in the API's answer; what a node notes in metadata is none of the commit's."""
+    """Returns ``obj`` with the defaults that it has in the API's answer; a node's notes in metadata are not the commit's."""
     labels = answer["metadata"].get("labels") or {}
     spec = answer.get("spec") or {}
     if obj["kind"] == GITSOURCES.kind:
@@ -215,9 +219,9 @@ def with_defaults(obj: Obj, answer: Obj) -> DescribedObject:
 
 
 def _invalid(refused: Sequence[tuple[Described, VeilError]]) -> ManifestInvalid:
-    """What the API refuses, with the file and line of the object."""
+    """Returns what the API refuses, with the file and line of the object."""
     errors = []
     for one, error in sorted(refused, key=lambda pair: (pair[0].file, pair[0].line)):
-        told = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", error.message)]
-        errors += [FieldError(item.path, item.message, one.file, one.line) for item in told]
+        causes = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", error.message)]
+        errors += [FieldError(item.path, item.message, one.file, one.line) for item in causes]
     return ManifestInvalid(errors, hint=NOTHING_APPLIED)

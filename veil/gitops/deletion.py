@@ -1,6 +1,6 @@
-"""The end of a GitSource: with ``deletionPolicy: Delete`` its finalizer keeps it until what was applied from it is gone.
+"""Deletes a GitSource: with ``deletionPolicy: Delete`` its finalizer keeps it until what was applied from it is gone.
 
-Whoever acts for the namespace at that time does the work, also when another node began it: what is left to do stands in the
+The node that acts for the namespace at that time does the work, also when another node began it: what is left to do stands in the
 source itself. Of a suspended source nothing is removed.
 """
 
@@ -10,7 +10,7 @@ from typing import Protocol
 from veil.client.kinds import GITSOURCES
 from veil.gitops.cluster import SyncApi
 from veil.gitops.finalizer import FINALIZER, with_finalizer
-from veil.gitops.reports import Telling
+from veil.gitops.reports import SyncReport
 from veil.types import Obj
 
 
@@ -21,7 +21,7 @@ class Remover(Protocol):
 
 
 class SourceDeletion:
-    """``sources`` is the API's door for GitSources."""
+    """Sets and completes the finalizers of GitSources, which it reads and writes through ``sources``."""
 
     def __init__(self, sources: SyncApi, remover: Remover, now: Callable[[], str]) -> None:
         self._sources = sources
@@ -29,13 +29,16 @@ class SourceDeletion:
         self._now = now
 
     async def prepare(self, source: Obj) -> None:
-        """Put the finalizer on it that its spec asks for, or take it off. A node's API has done so itself."""
+        """Puts the finalizer on a source whose spec asks for it, or takes it off. A node's API has done so itself."""
         wanted = with_finalizer(source)
         if wanted is not source:
             await self._set(source, wanted["metadata"].get("finalizers"))
 
     async def finish(self, source: Obj) -> bool:
-        """Whether nothing is left to do for a source that is being deleted. What keeps it back is in its status."""
+        """Does the work for a source that is being deleted, and returns whether none is left.
+
+        What keeps it back is in its status.
+        """
         finalizers = source["metadata"].get("finalizers") or []
         if FINALIZER not in finalizers:
             return True
@@ -43,8 +46,8 @@ class SourceDeletion:
             if not (source.get("spec") or {}).get("suspend"):
                 await self._remover.remove_all(source)
             await self._set(source, [one for one in finalizers if one != FINALIZER])
-        except Exception as error:  # noqa: BLE001 - told and logged; the source is followed on
-            await Telling(self._sources, source, self._now).failed(error)
+        except Exception as error:  # noqa: BLE001 - reported and logged; the source is followed on
+            await SyncReport(self._sources, source, self._now).failed(error)
             return False
         return True
 

@@ -1,4 +1,4 @@
-"""The finalizer of a GitSource: with ``deletionPolicy: Delete`` a source stays until what was applied from it is gone.
+"""Defines the finalizer of a GitSource: with ``deletionPolicy: Delete`` a source stays until what was applied from it is gone.
 
 The registry has it as a bit of the object, and every node shows it by name. The controller of a home node takes it away when it
 is done. A person who takes it away ends the deletion at once, and what was applied stays.
@@ -9,7 +9,7 @@ from veil.types import Obj
 
 FINALIZER = "veil.dev/applied-objects"
 BIT = 1
-"""The same on the chain."""
+"""The registry has the finalizer as this bit."""
 
 BEING_DELETED = "BeingDeleted"
 _MESSAGE = "it is being deleted: first the controller of a home node removes what was applied from it"
@@ -19,12 +19,12 @@ _MARKS = ("deletionTimestamp", "deletionGracePeriodSeconds")
 
 
 def is_held(spec: object) -> bool:
-    """Whether a GitSource with this spec waits for its objects when it is deleted."""
+    """True if a GitSource with this spec waits for its objects when it is deleted."""
     return isinstance(spec, dict) and spec.get("deletionPolicy") == "Delete"
 
 
 def with_finalizer(source: Obj) -> Obj:
-    """The source with the finalizer that its spec asks for; once it is being deleted, with those that it has."""
+    """Returns the source with the finalizer that its spec asks for; once it is being deleted, with those that it has."""
     metadata = source["metadata"]
     if metadata.get("deletionTimestamp"):
         return source
@@ -37,7 +37,7 @@ def with_finalizer(source: Obj) -> Obj:
 
 
 def spared(source: Obj) -> Obj:
-    """The source without any word of a deletion: the block that had it is not part of the chain any more."""
+    """Returns the source without any word of a deletion: the block that had it is not part of the chain any more."""
     metadata = source["metadata"]
     if not metadata.get("deletionTimestamp"):
         return source
@@ -45,12 +45,12 @@ def spared(source: Obj) -> Obj:
 
 
 def terminating(source: Obj, now: str) -> Obj:
-    """The source as it is shown while its finalizer holds up its deletion, since ``now`` unless it says when."""
+    """Returns the source as it is shown while its finalizer holds up its deletion, since ``now`` unless it says when."""
     metadata, status = source["metadata"], source.get("status") or {}
     if metadata.get("deletionTimestamp"):
         return source
     finalizers = list(dict.fromkeys([*(metadata.get("finalizers") or ()), FINALIZER]))
     marks = {"deletionTimestamp": now, "deletionGracePeriodSeconds": 0, "finalizers": finalizers}
-    found = SyncState(False, BEING_DELETED, _MESSAGE)
-    shown = conditions(status.get("conditions") or (), found, generation=metadata.get("generation", 0), now=now)
+    state = SyncState(False, BEING_DELETED, _MESSAGE)
+    shown = conditions(status.get("conditions") or (), state, generation=metadata.get("generation", 0), now=now)
     return {**source, "metadata": {**metadata, **marks}, "status": {**status, "conditions": shown}}

@@ -1,4 +1,4 @@
-"""Whose an object is: the label that a GitSource puts on what it applies.
+"""Marks whose an object is, by a label that a GitSource puts on what it applies.
 
 Labels are on a public chain, so the mark names neither the source nor its repository. It is bound to the object as well: copied
 to another object it says nothing. It confirms that an object of the inventory is still the source's, and is not enough by itself.
@@ -13,19 +13,19 @@ OWNER = "veil.dev/gitsource"
 MARK_DIGITS = 32
 
 Identity = tuple[str, str, str]
-"""Kind, namespace (empty for kinds that have none) and name; see :func:`veil.manifest.validation.validate.identity_of`."""
+"""Holds kind, namespace (empty for kinds that have none) and name; see :func:`veil.manifest.validation.validate.identity_of`."""
 
 
 def mark(source_uid: str, identity: Identity) -> str:
-    """The label's value on the object ``identity`` of the source with that uid, which is random: the salt."""
+    """Returns the label's value on the object ``identity`` of the source with that uid, which is random: the salt."""
     return hashlib.sha256("\0".join((source_uid, *identity)).encode()).hexdigest()[:MARK_DIGITS]
 
 
 def is_owned(obj: Obj | None, source_uid: str, identity: Identity) -> bool:
-    """Whether the source has marked this object."""
+    """True if the source has marked this object."""
     return obj is not None and (obj["metadata"].get("labels") or {}).get(OWNER) == mark(source_uid, identity)
 
 
 def owner_of(obj: Obj, source_uids: Iterable[str], identity: Identity) -> str:
-    """The uid of the source that has marked the object; empty for none of these."""
+    """Returns the uid of the source that has marked the object; empty for none of these."""
     return next((uid for uid in source_uids if is_owned(obj, uid, identity)), "")

@@ -1,4 +1,4 @@
-"""What one commit asks of the cluster: which objects to make, to change, to leave alone, to hand over and to remove. Pure.
+"""Plans what one commit asks of the cluster: which objects to make, change, leave alone, hand over and remove. It is pure.
 
 A sync only ever removes what its inventory names and what still carries its mark, and nothing that another source of the
 namespace describes in its newest commit. So the inventory names an object before it is first written. A commit that would remove
@@ -18,40 +18,46 @@ from veil.rollout.names import SUPPLIED
 from veil.types import Obj
 
 SEVERAL = 4
-"""From so many objects on, removing most of them needs a word."""
+"""From so many objects on, removing most of them needs a confirmation."""
 
 REMOVED_SHARE_MAX = 0.5
-"""The share of several objects that a commit may remove without a word."""
+"""What share of several objects a commit may remove without a confirmation."""
 
 KEPT_NOTES = ("veil.dev/restartedAt", "kubectl.kubernetes.io/restartedAt", SUPPLIED)
-"""Annotations of a template that a restart sets, or a home node. A sync leaves them, or it would restart everything once more."""
+"""Holds annotations of a template that a restart sets, or a home node.
+
+A sync leaves them, or it would restart everything once more.
+"""
 
 
 ABOUT_TO_BE_MADE = ""
-"""In place of a uid that is not known yet."""
+"""This stands in place of a uid that is not known yet."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Neighbour:
-    """Another source of the namespace. ``describes``: the objects of its newest commit, None when that cannot be read."""
+    """Describes another source of the namespace.
+
+    ``describes``: the objects of its newest commit, None when that cannot be read.
+    """
 
     name: str
     describes: frozenset[Identity] | None = None
 
 
 class DescribedObject(NamedTuple):
-    """An object that the commit describes."""
+    """Holds an object that the commit describes."""
 
     obj: Obj
-    """As the commit has it."""
+    """This is the object as the commit has it."""
     shown: Obj
-    """As the API would show it: with defaults, and without what nobody may see."""
+    """This is the object as the API would show it: with defaults, and without what no reader may see."""
     digest: str = ""
-    """Of ``obj``."""
+    """This is the digest of ``obj``."""
 
 
 class Left(NamedTuple):
-    """An object of the commit that another source keeps."""
+    """Names an object of the commit that another source keeps."""
 
     identity: Identity
     neighbour: str
@@ -59,50 +65,50 @@ class Left(NamedTuple):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Facts:
-    """What a plan is made from."""
+    """Holds what a plan is made from."""
 
     uid: str
-    """The source's own."""
+    """This is the source's own uid."""
     wanted: Mapping[Identity, DescribedObject]
-    """In the order in which they are applied."""
+    """The objects stand in the order in which they are applied."""
     live: Mapping[Identity, Obj]
-    """What there is of the wanted objects and of the inventory, and perhaps more."""
+    """Holds what there is of the wanted objects and of the inventory, and perhaps more."""
     inventory: Mapping[Identity, str] = field(default_factory=dict)
-    """The uids of what was applied, by the status; ABOUT_TO_BE_MADE for what may have been."""
+    """Holds the uids of what was applied, by the status; ABOUT_TO_BE_MADE for what may have been."""
     digests: Mapping[Identity, str] = field(default_factory=dict)
-    """Of what was applied, as the repository described it then."""
+    """Holds the digests of what was applied, as the repository described it then."""
     neighbours: Mapping[str, Neighbour] = field(default_factory=dict)
-    """By uid."""
+    """Holds the namespace's other sources by uid."""
     is_new: bool = True
-    """Whether the commit was not applied as a whole before."""
+    """True if the commit was not applied as a whole before."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SyncPlan:
-    """In the order of the commit. Objects are whole, as they are to be sent."""
+    """Says what a sync does, in the order of the commit. Objects are whole, as they are to be sent."""
 
     create: tuple[Obj, ...] = ()
     change: tuple[Obj, ...] = ()
     drifted: tuple[Identity, ...] = ()
-    """Of both, what is not as it was applied, if that is so."""
+    """Names the objects of ``create`` and ``change`` that are not as they were applied."""
     unchanged: Mapping[Identity, str] = field(default_factory=dict)
-    """With uid."""
+    """Holds the uids of the objects that stay as they are."""
     claimed: Mapping[Identity, str] = field(default_factory=dict)
-    """Of what is to be written, what the inventory does not name as it is. With uid, or ABOUT_TO_BE_MADE."""
+    """Holds the objects to be written that the inventory does not name as they are, each with its uid or ABOUT_TO_BE_MADE."""
     left: tuple[Left, ...] = ()
     remove: Mapping[Identity, str] = field(default_factory=dict)
-    """With the uid that it must still have."""
+    """Holds the objects to remove, each with the uid that it must still have."""
     waiting: Mapping[Identity, str] = field(default_factory=dict)
-    """To be removed, unless ``unread`` describe them. By identity, with uid."""
+    """Holds the objects to remove unless the sources in ``unread`` describe them, each with its uid."""
     unread: tuple[str, ...] = ()
-    """Neighbours whose newest commit cannot be read."""
+    """Holds neighbours whose newest commit cannot be read."""
     handed_over: tuple[Identity, ...] = ()
     needs_word: bool = False
-    """Whether the removals are so many that a person has to agree before anything is done."""
+    """True if the removals are so many that a person has to agree before anything is done."""
 
 
 def whole(obj: Obj, source_uid: str, identity: Identity, live: Obj | None) -> Obj:
-    """The object as it is sent: what the commit says, the source's mark, and of ``live`` only what is not Git's to say."""
+    """Returns the object to send: what the commit says, the source's mark, and of ``live`` only what is not Git's to say."""
     metadata = obj["metadata"]
     labels = {**(metadata.get("labels") or {}), OWNER: mark(source_uid, identity)}
     annotations = merged(_annotations(obj), _annotations(live) if live else {})
@@ -127,13 +133,13 @@ def whole(obj: Obj, source_uid: str, identity: Identity, live: Obj | None) -> Ob
 
 
 def contested(facts: Facts) -> frozenset[str]:
-    """The uids of the neighbours whose newest commit decides something here: to read a commit costs a fetch."""
+    """Returns the uids of the neighbours whose newest commit decides something here: to read a commit costs a fetch."""
     owners = (_other_owner(facts, identity) for identity in facts.wanted)
     return frozenset(facts.neighbours) if _candidates(facts) else frozenset(uid for uid in owners if uid)
 
 
 def plan(facts: Facts) -> SyncPlan:
-    """Compare. ``facts.neighbours`` know what those of :func:`contested` describe."""
+    """Compares the commit with the cluster. ``facts.neighbours`` know what those of :func:`contested` describe."""
     create, change, drifted, left, unchanged, claimed = [], [], [], [], {}, {}
     for identity, wanted in facts.wanted.items():
         live = facts.live.get(identity)
@@ -186,7 +192,7 @@ def plan(facts: Facts) -> SyncPlan:
 
 
 def _differs(shown: Obj, live: Obj, *, is_new: bool) -> bool:
-    """Whether spec or labels of the object as it would be shown are others than those of ``live``.
+    """True if spec or labels of the object as it would be shown are others than those of ``live``.
 
     What this node cannot read of ``live`` is no drift: to write it once more would replace every container. Only what the
     repository says anew (``is_new``) may have changed it.
@@ -196,7 +202,7 @@ def _differs(shown: Obj, live: Obj, *, is_new: bool) -> bool:
 
 
 def _is_new(facts: Facts, identity: Identity) -> bool:
-    """Whether the commit says of the object what it did not say when that was applied."""
+    """True if the commit says of the object what it did not say when that was applied."""
     digest = facts.wanted[identity].digest
     return facts.is_new and not (digest and digest == facts.digests.get(identity))
 
@@ -224,12 +230,15 @@ def _may_describe(neighbour: Neighbour, identity: Identity) -> bool:
 
 
 def _candidates(facts: Facts) -> dict[Identity, str]:
-    """What is not in the commit any more, is there, and was applied by this source: with its uid."""
+    """Returns what is not in the commit any more, is there, and was applied by this source: with its uid."""
     return {identity: uid for identity, uid in _applied(facts).items() if identity not in facts.wanted}
 
 
 def _applied(facts: Facts) -> dict[Identity, str]:
-    """What is there of the inventory, with its uid. The mark alone says nothing: people export manifests and apply them again."""
+    """Returns what is there of the inventory, with its uid.
+
+    The mark alone says nothing: people export manifests and apply them again.
+    """
     found = {identity: live for identity in facts.inventory if (live := facts.live.get(identity)) is not None}
     return {
         identity: _uid(live)
@@ -239,7 +248,7 @@ def _applied(facts: Facts) -> dict[Identity, str]:
 
 
 def _is_named(facts: Facts, identity: Identity, live: Obj) -> bool:
-    """Whether the inventory means this very object."""
+    """True if the inventory means this very object."""
     return facts.inventory.get(identity) in (ABOUT_TO_BE_MADE, _uid(live))
 
 
@@ -248,7 +257,10 @@ def _uid(live: Obj) -> str:
 
 
 def _are_many(removed: int, facts: Facts) -> bool:
-    """One object that is replaced by others was renamed. Several that are all replaced may come from a wrong path."""
+    """True if the removals need a confirmation.
+
+    One object that is replaced by others was renamed. Several that are all replaced may come from a wrong path.
+    """
     if not removed:
         return False
     known = len(_applied(facts))

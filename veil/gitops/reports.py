@@ -1,4 +1,4 @@
-"""What a sync writes down: the status of its GitSource, and an event for what people want to hear of.
+"""Reports a sync: in the status of its GitSource, and by an event for what people want to hear of.
 
 The status is written when something in it changes: two of its fields are anchored for the node that acts next.
 """
@@ -19,35 +19,35 @@ from veil.types import Obj
 log = logging.getLogger(__name__)
 
 SHORT_DIGITS = 12
-"""Of a commit in messages."""
+"""How many digits of a commit a message shows."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Synced:
-    """What a successful sync did."""
+    """Holds what a successful sync did."""
 
     commit: str
     ref: str
-    """What it was found by; empty where the source names a commit."""
+    """This ref led to the commit; it is empty if the source names a commit."""
     is_new: bool
-    """Whether this commit was applied for the first time; otherwise what was written had drifted."""
+    """True if this commit was applied for the first time; otherwise what was written had drifted."""
     read_as: str
-    """A digest of what besides the commit decides what it describes."""
+    """Holds a digest of what besides the commit decides what it describes."""
     rewritten: str = ""
-    """The commit applied before, when the history leads past it."""
+    """Holds the commit applied before, when the history leads past it."""
     written: Sequence[Identity] = ()
     removed: Sequence[Identity] = ()
     handed_over: Sequence[Identity] = ()
-    """Not described any more, and left running for another source that does."""
+    """Names the objects that the commit no longer describes, and that keep running for another source that does."""
     left: Sequence[Left] = ()
     skipped: int = 0
     inventory: Mapping[Identity, str] = field(default_factory=dict)
     digests: Mapping[Identity, str] = field(default_factory=dict)
-    """Of the objects as the commit describes them."""
+    """Holds the digests of the objects as the commit describes them."""
 
 
-class Telling:
-    """Tells of one sync of ``source``."""
+class SyncReport:
+    """Reports one sync of ``source``."""
 
     def __init__(self, api: SyncApi, source: Obj, now: Callable[[], str]) -> None:
         self._api = api
@@ -56,11 +56,11 @@ class Telling:
         self._status: Obj = dict(source.get("status") or {})
 
     async def attempted(self, commit: str) -> None:
-        """Said before anything else is done with a commit."""
+        """Notes a commit as attempted, before anything else is done with it."""
         await self._write({"lastAttemptedCommit": commit}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
 
     async def claims(self, commit: str, objects: Mapping[Identity, str]) -> None:
-        """Said before these are written, with uid: whoever acts next finds them in the inventory."""
+        """Adds objects with their uids to the inventory before they are written, so that the node that acts next finds them."""
         if objects:
             inventory = inventory_entries(
                 {**inventory_of({"status": self._status}), **objects}, digests_of({"status": self._status})
@@ -68,7 +68,10 @@ class Telling:
             await self._write({"inventory": inventory}, SyncState(None, "Progressing", f"applying commit {_short(commit)}"))
 
     async def failed(self, error: Exception) -> bool:
-        """The reason is the error's class. Whether trying again soon can help; otherwise a person has to act."""
+        """Reports a failure, with the error's class as its reason.
+
+        Returns whether trying again soon can help; otherwise a person has to act.
+        """
         known = foreseen(error)
         message = f"{known.message} ({known.hint})" if known.hint else known.message
         is_news = await self._write({}, SyncState(False, known.reason, message, stalled=not known.retryable))
@@ -77,13 +80,13 @@ class Telling:
         return known.retryable
 
     async def drifted(self, commit: str, identities: Sequence[Identity]) -> None:
-        """Objects differ from the commit, and are to be left so."""
+        """Reports objects that differ from the commit, and are to be left so."""
         message = f"commit {_short(commit)} is applied, and these objects differ from it: {listed(identities)}"
         if await self._write({"lastSyncTime": self._now()}, SyncState(True, "Drifted", message)):
             await self._note("Drifted", message, warning=True)
 
     async def synced(self, done: Synced) -> None:
-        """Everything is as the commit describes it."""
+        """Reports that everything is as the commit describes it."""
         changes: Obj = {
             "lastAppliedCommit": done.commit,
             "lastAppliedRef": done.ref,
@@ -114,12 +117,12 @@ class Telling:
         elif done.written:
             await self._note("DriftCorrected", f"set back to commit {_short(done.commit)}: {listed(done.written)}", warning=True)
 
-    async def _write(self, changes: Obj, found: SyncState) -> bool:
-        """Whether the finding is another one than before. Raises what the API raises."""
+    async def _write(self, changes: Obj, state: SyncState) -> bool:
+        """Writes the status, and returns whether its conditions say something else than before. Raises what the API raises."""
         metadata, before = self._source["metadata"], self._status.get("conditions") or []
-        shown = conditions(before, found, generation=metadata.get("generation", 0), now=self._now())
+        shown = conditions(before, state, generation=metadata.get("generation", 0), now=self._now())
         asked = ((self._source.get("spec") or {}).get("request") or {}).get("at")
-        if found.ready is not None and asked:
+        if state.ready is not None and asked:
             changes = {**changes, "handledRequest": asked}
         changes = {**changes, "conditions": shown}
         changes = {key: value for key, value in changes.items() if self._status.get(key) != value}

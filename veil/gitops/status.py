@@ -1,4 +1,4 @@
-"""What a GitSource says of itself: its conditions, and the list of what was applied from it."""
+"""Reads and builds a GitSource's status: its conditions, and the list of what was applied from it."""
 
 import hashlib
 import json
@@ -14,27 +14,27 @@ DIGEST_DIGITS = 12
 
 
 class SyncState(NamedTuple):
-    """How a sync stands. ``ready`` None: it goes on, and what was known before still holds."""
+    """Says how a sync stands. ``ready`` None: it goes on, and what was known before still holds."""
 
     ready: bool | None
     reason: str
     message: str
     stalled: bool = False
-    """Whether it goes on only after somebody has done something."""
+    """True if the sync goes on only after a person has acted."""
 
 
-def conditions(before: Iterable[Obj], found: SyncState, *, generation: int, now: str) -> list[Obj]:
-    """``Ready``, ``Reconciling`` and ``Stalled``; the time of a condition is when its status last changed."""
+def conditions(before: Iterable[Obj], state: SyncState, *, generation: int, now: str) -> list[Obj]:
+    """Returns ``Ready``, ``Reconciling`` and ``Stalled``; the time of a condition is when its status last changed."""
     old = {entry["type"]: entry for entry in before}
-    message = found.message[:MESSAGE_MAX_CHARS]
-    going_on = found.ready is None
+    message = state.message[:MESSAGE_MAX_CHARS]
+    going_on = state.ready is None
     shown = {
-        "Ready": ("True" if found.ready else "False", found.reason, message),
-        "Reconciling": ("True" if going_on else "False", found.reason, message if going_on else ""),
-        "Stalled": ("True" if found.stalled else "False", found.reason, message if found.stalled else ""),
+        "Ready": ("True" if state.ready else "False", state.reason, message),
+        "Reconciling": ("True" if going_on else "False", state.reason, message if going_on else ""),
+        "Stalled": ("True" if state.stalled else "False", state.reason, message if state.stalled else ""),
     }
     if going_on:
-        ready = old.get("Ready", {"status": "Unknown", "reason": found.reason, "message": message})
+        ready = old.get("Ready", {"status": "Unknown", "reason": state.reason, "message": message})
         shown["Ready"] = (ready["status"], ready["reason"], ready["message"])
     return [
         {
@@ -50,19 +50,19 @@ def conditions(before: Iterable[Obj], found: SyncState, *, generation: int, now:
 
 
 def inventory_of(source: Obj) -> dict[Identity, str]:
-    """What the last successful sync has left there, with uids."""
+    """Returns what the last successful sync has left there, with uids."""
     entries = (source.get("status") or {}).get("inventory") or []
     return {(one["kind"], one.get("namespace", ""), one["name"]): one.get("uid", "") for one in entries}
 
 
 def digests_of(source: Obj) -> dict[Identity, str]:
-    """What tells whether the repository says of an object what it said when that was applied."""
+    """Returns what tells whether the repository says of an object what it said when that was applied."""
     entries = (source.get("status") or {}).get("inventory") or []
     return {(one["kind"], one.get("namespace", ""), one["name"]): one["digest"] for one in entries if one.get("digest")}
 
 
 def inventory_entries(inventory: Mapping[Identity, str], digests: Mapping[Identity, str] = MappingProxyType({})) -> list[Obj]:
-    """The same as the status has it, in a fixed order."""
+    """Returns the inventory as the status has it, in a fixed order."""
     return [
         {"kind": identity[0], "namespace": identity[1], "name": identity[2], "uid": uid}
         | ({"digest": digests[identity]} if digests.get(identity) else {})
@@ -71,23 +71,23 @@ def inventory_entries(inventory: Mapping[Identity, str], digests: Mapping[Identi
 
 
 def digest_of(said: object) -> str:
-    """Of JSON, short: two that differ by accident are enough."""
+    """Returns a short digest of JSON, which only has to tell apart values that differ by accident."""
     return hashlib.sha256(json.dumps(said, sort_keys=True).encode()).hexdigest()[:DIGEST_DIGITS]
 
 
 def named(identity: Identity) -> str:
-    """An object as messages name it."""
+    """Returns an object as messages name it."""
     kind, namespace, name = identity
     return f"{kind} {namespace}/{name}" if namespace else f"{kind} {name}"
 
 
 def counted(objects: int) -> str:
-    """How many, in a message."""
+    """Returns a number of objects in words, for a message."""
     return "1 object" if objects == 1 else f"{objects} objects"
 
 
 def listed(identities: Iterable[Identity], most: int = 10) -> str:
-    """Some objects in a message; of many only the first."""
+    """Returns some objects in a message; of many only the first."""
     names = [named(one) for one in identities]
     more = len(names) - most
     return ", ".join(names[:most]) + (f" and {more} more" if more > 0 else "")

@@ -1,8 +1,8 @@
-"""One sync of one GitSource: from the commit that its ref names now to a cluster that is what this commit describes.
+"""Syncs one GitSource: makes the cluster what the commit describes that its ref names now.
 
 The order makes it safe to die anywhere. The commit is noted as attempted before anything is done, the inventory names an object
 before it is first written, and the commit is noted as applied when all of it is there and all that it removes is gone. Until then
-whoever comes next compares again, and finds what is left to do.
+the next sync compares again, and finds what is left to do.
 """
 
 import asyncio
@@ -23,7 +23,7 @@ from veil.gitops.cluster import Cluster, SyncApi, together
 from veil.gitops.commit_reader import CommitReader, Git, R, ReadCommit, read_as, with_defaults
 from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan, whole
-from veil.gitops.reports import SHORT_DIGITS, Synced, Telling
+from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
 from veil.manifest.schemas import APPLIED_TOGETHER
 from veil.manifest.validation.validate import identity_of, validate_object
@@ -37,50 +37,50 @@ NEIGHBOUR_MAX_S = 10.0
 
 
 class SyncOutcome(NamedTuple):
-    """``retry_soon``: it failed by something that may be over in a moment."""
+    """Says how a sync ended. ``retry_soon``: it failed by something that may be over in a moment."""
 
     done: bool
     retry_soon: bool = False
 
 
 class Preview(NamedTuple):
-    """What a sync would do."""
+    """Holds what a sync would do."""
 
     commit: str
     changes: Mapping[Identity, tuple[Obj | None, Obj | None]]
-    """Each object as it is and as it would be; None where there is none."""
+    """Holds each object as it is and as it would be; None where there is none."""
     needs_word: bool
 
 
 class Syncer(Generic[R]):
-    """Syncs sources, each by itself. ``sources`` is the API's door for GitSources and events, ``cluster`` has the objects."""
+    """Syncs sources, each by itself. ``sources`` reads and writes GitSources and events, ``cluster`` has the objects."""
 
     def __init__(self, sources: SyncApi, cluster: Cluster, git: Git[R], now: Callable[[], str]) -> None:
         self._sources = sources
         self._cluster = cluster
         self._git = git
-        self._reading = CommitReader(git, cluster)
+        self._reader = CommitReader(git, cluster)
         self._now = now
 
     def forget(self, uid: str) -> None:
-        """The source is gone."""
-        self._reading.forget(uid)
+        """Drops what was read for a source that is gone."""
+        self._reader.forget(uid)
 
     async def sync(self, source: Obj) -> SyncOutcome:
-        """Bring the cluster to the newest commit. Failures are in the status; raises only when that cannot be written."""
-        told = Telling(self._sources, source, self._now)
+        """Brings the cluster to the newest commit. Failures are in the status; raises only when that cannot be written."""
+        report = SyncReport(self._sources, source, self._now)
         try:
             _require_valid(source)
-            await self._sync(source, told)
-        except Exception as error:  # noqa: BLE001 - told and logged; the source is followed on
-            return SyncOutcome(done=False, retry_soon=await told.failed(error))
+            await self._sync(source, report)
+        except Exception as error:  # noqa: BLE001 - reported and logged; the source is followed on
+            return SyncOutcome(done=False, retry_soon=await report.failed(error))
         return SyncOutcome(done=True)
 
     async def preview(self, source: Obj) -> Preview:
-        """What the newest commit would change. Nothing is written. Raises what keeps a sync back."""
+        """Returns what the newest commit would change. Nothing is written. Raises what keeps a sync back."""
         _require_valid(source)
         resolved = await self._git.resolve(source)
-        described = await self._reading.read(source, resolved)
+        described = await self._reader.read(source, resolved)
         step = await self._plan(source, described.objects, resolved, is_new=self._is_new(source, resolved.commit))
         written = step.drifted
         live, _ = await self._live(source, (*written, *step.remove))
@@ -92,17 +92,17 @@ class Syncer(Generic[R]):
         return Preview(commit=resolved.commit, changes=changes, needs_word=step.needs_word)
 
     async def remove_all(self, source: Obj) -> None:
-        """Remove what a deleted source has applied, but for what others describe. Raises RemovalFailed, RemovalWaits."""
+        """Removes what a deleted source has applied, but for what others describe. Raises RemovalFailed, RemovalWaits."""
         await self._remove(await self._plan(source, {}))
 
-    async def _sync(self, source: Obj, told: Telling) -> None:
+    async def _sync(self, source: Obj, report: SyncReport) -> None:
         status, spec = source.get("status") or {}, source["spec"]
         resolved = await self._git.resolve(source)
         commit, before = resolved.commit, status.get("lastAppliedCommit", "")
         if status.get("lastAttemptedCommit") != commit:
-            await told.attempted(commit)
+            await report.attempted(commit)
         is_new = self._is_new(source, commit)
-        described = await self._reading.read(source, resolved)
+        described = await self._reader.read(source, resolved)
         step = await self._plan(source, described.objects, resolved, is_new=is_new)
         if step.needs_word and (spec.get("request") or {}).get("prune") != commit:
             raise PruneNeedsConfirmation(
@@ -111,12 +111,12 @@ class Syncer(Generic[R]):
                 hint=f"if that is meant: `veil gitops reconcile {source['metadata']['name']} --prune`",
             )
         if not is_new and spec.get("driftPolicy") == "Report" and step.drifted:
-            await told.drifted(commit, step.drifted)
+            await report.drifted(commit, step.drifted)
             return
-        await told.claims(commit, step.claimed)
+        await report.claims(commit, step.claimed)
         inventory = await self._apply(described, step)
         await self._remove(step)
-        await told.synced(
+        await report.synced(
             Synced(
                 commit=commit,
                 ref=resolved.ref,
@@ -134,7 +134,7 @@ class Syncer(Generic[R]):
         )
 
     def _is_new(self, source: Obj, commit: str) -> bool:
-        """Whether the commit was not applied before, or not as the source says now."""
+        """True if the commit was not applied before, or not as the source says now."""
         status, reading = source.get("status") or {}, read_as(source)
         return commit != status.get("lastAppliedCommit") or reading != status.get("lastAppliedAs", reading)
 
@@ -167,9 +167,9 @@ class Syncer(Generic[R]):
         return plan(replace(facts, neighbours={**facts.neighbours, **dict(read)}))
 
     async def _live(self, source: Obj, identities: Iterable[Identity]) -> tuple[dict[Identity, Obj], list[Obj]]:
-        """What there is in the namespaces of the source and of ``identities``; the GitSources that can be read.
+        """Returns what there is in the namespaces of the source and of ``identities``; the GitSources that can be read.
 
-        The door for sources shows these with their credentials, and may not show the others.
+        The API for sources shows these with their credentials, and may not show the others.
         """
         namespace = source["metadata"]["namespace"]
         live = await self._cluster.read({namespace, *(identity[1] for identity in identities)} - {""})
@@ -178,15 +178,15 @@ class Syncer(Generic[R]):
         return live | {(GITSOURCES.kind, namespace, obj["metadata"]["name"]): {**named, **obj} for obj in readable}, readable
 
     async def _neighbour(self, other: Obj, source: Obj, resolved: R | None) -> tuple[str, Neighbour]:
-        """``other``, with its uid, as ``source`` has to know it.
+        """Returns ``other``, with its uid, as ``source`` has to know it.
 
-        What it describes is left open when its server does not answer soon: nobody waits long for another. To suspend it is the
-        way out.
+        What it describes is left open when its server does not answer soon: no source waits long for another. To suspend it is
+        the way out.
         """
         metadata, describes = other["metadata"], None
         try:
             async with asyncio.timeout(NEIGHBOUR_MAX_S):
-                describes = await self._reading.neighbour(other, source, resolved)
+                describes = await self._reader.neighbour(other, source, resolved)
         except (VeilError, TimeoutError) as error:
             log.info("GitSource %s/%s cannot be read for another one: %r", metadata["namespace"], metadata["name"], error)
         return metadata["uid"], Neighbour(name=metadata["name"], describes=describes)
@@ -194,7 +194,7 @@ class Syncer(Generic[R]):
     # writing
 
     async def _apply(self, described: ReadCommit, step: SyncPlan) -> dict[Identity, str]:
-        """Send what differs; gives back the new inventory. Raises ApplyFailed when some of it could not be written."""
+        """Sends what differs; gives back the new inventory. Raises ApplyFailed when some of it could not be written."""
         changed = {identity_of(obj): (obj, False) for obj in step.create} | {identity_of(obj): (obj, True) for obj in step.change}
         written: dict[Identity, Obj] = {}
         failed: dict[Identity, VeilError] = {}
@@ -235,9 +235,9 @@ def _require_valid(source: Obj) -> None:
 
 
 def _reasons(failed: Mapping[Identity, VeilError]) -> str:
-    """Some of what went wrong, by object."""
-    told = [f"{named(identity)}: {error.reason}: {error.message}" for identity, error in failed.items()]
-    return "; ".join(told[:5]) + (f"; and {len(told) - 5} more" if len(told) > 5 else "")
+    """Returns some of what went wrong, by object."""
+    reasons = [f"{named(identity)}: {error.reason}: {error.message}" for identity, error in failed.items()]
+    return "; ".join(reasons[:5]) + (f"; and {len(reasons) - 5} more" if len(reasons) > 5 else "")
 
 
 def _hint(failed: Mapping[Identity, VeilError]) -> str:

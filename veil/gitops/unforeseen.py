@@ -1,4 +1,4 @@
-"""Errors that nobody foresaw: a person is told that there was one, and the log where.
+"""Reports unforeseen errors: a person learns that there was one, and the log says where.
 
 The words of such an error are left out of both. They come from libraries, which put URLs and headers into them.
 """
@@ -12,7 +12,7 @@ log = logging.getLogger(__name__)
 
 
 def foreseen(error: Exception) -> VeilError:
-    """``error`` itself, or an InternalError in its place, once the log has its traceback."""
+    """Returns ``error`` itself, or an InternalError in its place, once the log has its traceback."""
     if isinstance(error, VeilError):
         return error
     cause: BaseException = error

@@ -83,7 +83,7 @@ async def test_hundreds_of_changes_are_no_contradiction(clients: list[RegistryCh
     monkeypatch.setattr(informer, "MISMATCH_ATTEMPTS", 1)
     monkeypatch.setattr(informer, "HURRIES", 10**6)  # a block takes as long as this machine is busy
     for client in clients:
-        client.sender._departures._leave_together._most = 1
+        client.sender._departures._batcher._most = 1
     readings = [Reading(client) for client in clients]
 
     async def create_and_delete(client: RegistryChain, space: str, index: int) -> None:

@@ -1,4 +1,4 @@
-"""How long one question to an endpoint may take: as long as the endpoint answers another one meanwhile.
+"""Limits how long one request to an endpoint may take: longer while the endpoint answers another one.
 
 A busy machine takes half a minute for a call that costs a second, and still answers a short one in between. An endpoint that is
 away answers neither.

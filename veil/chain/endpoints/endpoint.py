@@ -1,4 +1,4 @@
-"""One question to the RPC endpoint that is used now: repeated while it is away or behind, its errors translated.
+"""Asks the current RPC endpoint, repeats the question while it is away or behind, and translates its errors.
 
 Behind means that it names a block whose state it does not have (yet, or any more): servers behind one name do that, and so
 does anvil while it mines when it keeps no old states.
@@ -27,7 +27,9 @@ T = TypeVar("T")
 
 
 async def reach(endpoints: Endpoints, ask: Callable[[Rpc], Awaitable[T]], *, call: bytes = b"") -> T:
-    """The answer. Raises ChainUnavailable, or what the contract's revert of ``call`` means (:mod:`veil.chain.reverts`).
+    """Returns what ``ask`` gets from the current endpoint.
+
+    Raises ChainUnavailable, or what the contract's revert of ``call`` means (:mod:`veil.chain.reverts`).
 
     An endpoint that is away is left, so that the next attempt asks another where there is one.
     """
@@ -69,14 +71,14 @@ async def _ask(endpoints: Endpoints, rpc: Rpc, ask: Callable[[Rpc], Awaitable[T]
 
 
 def translated(error: RpcRefused, call: bytes = b"") -> VeilError:
-    """An endpoint's refusal as what it means."""
+    """Returns an endpoint's refusal as what it means."""
     if "insufficient funds" in error.said.lower():
         return Refused(f"the account cannot pay for the gas: {error.said}", hint="send ether to it")
     return reverts.from_refusal(error, call) or error
 
 
 def is_behind(error: RpcRefused) -> bool:
-    """Whether the same question may be answered in a moment, or by another server."""
+    """True if the same question may be answered in a moment, or by another server."""
     return refusals.is_behind(error.said)
 
 

@@ -1,9 +1,9 @@
-"""Several RPC endpoints of one chain: one is used, all are compared, and one that lies, lags or is away is left.
+"""Uses one of several RPC endpoints of a chain, compares them all, and leaves one that lies, lags or is away.
 
-Nothing that one endpoint says can be checked against anything but itself (an endpoint that leaves out an event and gives
-an older ``head()`` with it is consistent), so that the others are asked the same: which block is at a height that all
-have, and what the registry's ``head()`` is there. Where they contradict each other the majority is believed; where there
-is none, nobody is: two endpoints show a lie, three show the liar.
+Nothing that one endpoint says can be checked against anything but itself (an endpoint that leaves out an event and gives an older
+``head()`` with it is consistent), so that the others are asked the same: which block is at a height that all have, and what the
+registry's ``head()`` is there. Where they contradict each other the majority is believed; where there is none, none is: two
+endpoints show a lie, three show the liar.
 
 An endpoint that was left is named in the log and in :attr:`Endpoints.complaints`, and used again once it agrees for a while.
 """
@@ -31,19 +31,19 @@ COMPARE_BLOCKS = 10
 """In how many blocks they are compared once otherwise: it takes three calls of each."""
 
 COMPARE_DEADLINE_S = 3.0
-"""How long one of them may take to answer for that; slower ones count as away."""
+"""How long an endpoint may take to answer for a comparison; a slower one counts as away."""
 
 SILENCE_MAX_S = 15.0
 """How long the only endpoint may say nothing."""
 
 BUSY_MAX_S = 180.0
-"""How long it may take for one answer while it gives others."""
+"""How long the only endpoint may take for one answer while it gives others."""
 
 LAG_MAX_S = 30.0
 """How much older an endpoint's newest block may be than that of the others."""
 
 LEFT_S = 60.0
-"""How long one that lied is not used again, however well it agrees."""
+"""How long an endpoint that lied is not used again, however well it agrees."""
 
 SETTLED_S = 0.5
 """After how long endpoints that give different heads of one block are asked once more. While some mine a block (anvil does) they
@@ -56,27 +56,30 @@ RPC_HINT = "set VEIL_CHAIN_RPC to endpoints of different operators; three show w
 
 
 @dataclass(slots=True)
-class _Standing:
-    """What is known of one endpoint. ``complaint`` is empty while it is used or could be."""
+class _EndpointState:
+    """Holds what is known of one endpoint. ``complaint`` is empty while it is used or could be."""
 
     rpc: Rpc
     complaint: str = ""
     until_s: float = 0.0
     """When it may be used again at the earliest."""
     chain: int | None = None
-    """Its chain id, asked for once while it is not complained of."""
+    """The chain id is asked for once, while there is no complaint about the endpoint."""
 
 
 @dataclass(frozen=True, slots=True)
 class _View:
-    """What one endpoint says at a height: the block, and the registry's head there (None: it has no state of it)."""
+    """Holds what one endpoint says at a height: the block, and the registry's head there (None: it has no state of it)."""
 
     block: str
     head: str | None
 
 
 class Endpoints:
-    """The endpoints at ``urls``, the preferred ones first. With a single one nothing is compared and nothing is left."""
+    """Chooses among the endpoints at ``urls``, of which the preferred ones come first.
+
+    With a single one nothing is compared and nothing is left.
+    """
 
     def __init__(
         self,
@@ -94,13 +97,13 @@ class Endpoints:
         self._lag_max_s = lag_max_s
         self._left_s = left_s
         self._compare_s = compare_s
-        """Between comparisons while nothing is in doubt; 0: COMPARE_BLOCKS."""
+        """How long the pause between comparisons is while nothing is in doubt; with 0, COMPARE_BLOCKS blocks."""
         self._measured: tuple[int, int] | None = None
-        """Number and time of the first newest block that was seen here."""
+        """Keeps number and time of the first newest block that was seen here."""
         self._block_s = 0.0
         self._clock = clock or SystemClock()
         alone = len(set(urls)) == 1
-        self._all = [_Standing(_only(url) if alone else Rpc(url)) for url in dict.fromkeys(urls)]
+        self._all = [_EndpointState(_only(url) if alone else Rpc(url)) for url in dict.fromkeys(urls)]
         self._used = self._all[0]
         self._forks = 0
         self._dispute = ""
@@ -112,47 +115,50 @@ class Endpoints:
 
     @property
     def is_one(self) -> bool:
-        """Whether there is no other one to ask."""
+        """True if there is no other one to ask."""
         return len(self._all) == 1
 
     @property
     def are_local(self) -> bool:
-        """Whether all are on this machine, where nobody counts calls."""
+        """True if all endpoints are on this machine, where no provider counts calls."""
         return all(one.rpc.is_local for one in self._all)
 
     @property
     def complaints(self) -> list[str]:
-        """What is wrong with endpoints now, one line each; empty when all is well."""
+        """Returns what is wrong with endpoints now, one line each; empty when all is well."""
         found = [f"{one.rpc.name} {one.complaint}" for one in self._all if one.complaint]
         return [*found, self._dispute] if self._dispute else found
 
     def current(self) -> Rpc:
-        """The endpoint to use now, for anything that can be repeated with another."""
+        """Returns the endpoint to use now, for anything that can be repeated with another."""
         return self._used.rpc
 
     def trusted(self) -> Rpc:
-        """The same, for what is believed. Raises HeadMismatch while they contradict each other without a majority."""
+        """Returns the current endpoint, for answers that are believed.
+
+        Raises HeadMismatch while they contradict each other without a majority.
+        """
         if self._dispute:
             raise HeadMismatch(self._dispute, hint=RPC_HINT)
         return self._used.rpc
 
     def leave(self, rpc: Rpc, complaint: str, *, lied: bool = False) -> bool:
-        """Use another endpoint than ``rpc``; False when there is no better one."""
-        standing = next(one for one in self._all if one.rpc is rpc)
+        """Switches to another endpoint than ``rpc``. Returns False if there is no better one."""
+        state = next(one for one in self._all if one.rpc is rpc)
         if len(self._all) == 1:
             return False
-        self._complain(standing, complaint, lied=lied)
+        self._complain(state, complaint, lied=lied)
         return self._choose()
 
-    def _complain(self, standing: _Standing, complaint: str, *, lied: bool) -> None:
-        if standing.complaint != complaint:
-            logger.warning("leaving the RPC endpoint %s: it %s", standing.rpc.name, complaint)
-        standing.complaint = complaint
+    def _complain(self, state: _EndpointState, complaint: str, *, lied: bool) -> None:
+        if state.complaint != complaint:
+            logger.warning("leaving the RPC endpoint %s: it %s", state.rpc.name, complaint)
+        state.complaint = complaint
         if lied:
-            standing.until_s = self._clock.monotonic_s() + self._left_s
+            state.until_s = self._clock.monotonic_s() + self._left_s
 
     def _choose(self) -> bool:
-        """Use the first endpoint without a complaint. False when there is none: the used one stays."""
+        """Uses the first endpoint without a complaint. False when there is none: the used one stays."""
         if not self._used.complaint:
             return True
         better = next((one for one in self._all if not one.complaint), None)
@@ -165,7 +171,7 @@ class Endpoints:
     # comparing
 
     async def start(self) -> None:
-        """Find one that answers, and go on comparing. Raises ChainUnavailable when none does."""
+        """Finds an endpoint that answers, and goes on comparing all. Raises ChainUnavailable when none does."""
         if len(self._all) == 1 or self._watching is not None:
             return
         await self.compare()
@@ -192,11 +198,11 @@ class Endpoints:
         return self._compare_s or (COMPARE_EVERY_S if self.are_local else max(COMPARE_EVERY_S, COMPARE_BLOCKS * self._block_s))
 
     async def compare(self) -> None:
-        """One look at all endpoints."""
+        """Compares all endpoints once."""
         tips = dict(zip(map(id, self._all), await asyncio.gather(*map(self._tip, self._all)), strict=True))
         answering = [one for one in self._all if tips[id(one)] is not None]
         chains = Counter(tip[0] for tip in tips.values() if tip is not None)
-        fresh: list[tuple[_Standing, int]] = []
+        fresh: list[tuple[_EndpointState, int]] = []
         newest_s = _reference([tip[2] for tip in tips.values() if tip is not None])
         for one in answering:
             tip = tips[id(one)]
@@ -215,8 +221,8 @@ class Endpoints:
             await self._agree([one for one, _ in fresh], min(number for _, number in fresh))
         self._choose()
 
-    async def _tip(self, one: _Standing) -> tuple[int, int, int] | None:
-        """Chain id, number and time of the newest block; None when it does not answer."""
+    async def _tip(self, one: _EndpointState) -> tuple[int, int, int] | None:
+        """Returns chain id, number and time of the newest block; None when it does not answer."""
         try:
             async with asyncio.timeout(COMPARE_DEADLINE_S):
                 calls: list[Call] = [("eth_getBlockByNumber", ["latest", False])]
@@ -229,36 +235,36 @@ class Endpoints:
                 self._complain(one, f"does not answer ({error or 'too slow'})", lied=False)
             return None
 
-    async def _agree(self, fresh: list[_Standing], height: int) -> None:
-        """Whether all have the same block and the same head() at ``height``."""
-        told = await self._views(fresh, height)
-        if len({view.head for _, view in told if view.head is not None}) > 1:
+    async def _agree(self, fresh: list[_EndpointState], height: int) -> None:
+        """Checks whether all have the same block and the same head() at ``height``."""
+        views = await self._views(fresh, height)
+        if len({view.head for _, view in views if view.head is not None}) > 1:
             await asyncio.sleep(SETTLED_S)
-            told = await self._views(fresh, height)
-        blocks = {view.block for _, view in told}
+            views = await self._views(fresh, height)
+        blocks = {view.block for _, view in views}
         if len(blocks) > 1:
             self._forks += 1
             if self._forks < FORKS_MAX:
                 return
-            self._judge([(one, view.block) for one, view in told], f"shows another block {height} than")
+            self._judge([(one, view.block) for one, view in views], f"shows another block {height} than")
             return
         self._forks = 0
-        heads = [(one, view.head) for one, view in told if view.head is not None]
+        heads = [(one, view.head) for one, view in views if view.head is not None]
         if len({head for _, head in heads}) > 1:
             self._judge(heads, f"shows other events up to block {height} than")
             return
         self._dispute = ""
-        for one, _ in told:
+        for one, _ in views:
             if one.complaint and self._clock.monotonic_s() >= one.until_s:
                 logger.info("the RPC endpoint %s agrees with the others again", one.rpc.name)
                 one.complaint = ""
 
-    async def _views(self, asked: Sequence[_Standing], height: int) -> list[tuple[_Standing, _View]]:
-        """Of those that answer."""
+    async def _views(self, asked: Sequence[_EndpointState], height: int) -> list[tuple[_EndpointState, _View]]:
+        """Returns the views of the endpoints that answer."""
         views = await asyncio.gather(*(self._view(one, height) for one in asked))
         return [(one, view) for one, view in zip(asked, views, strict=True) if view is not None]
 
-    async def _view(self, one: _Standing, height: int) -> _View | None:
+    async def _view(self, one: _EndpointState, height: int) -> _View | None:
         try:
             async with asyncio.timeout(COMPARE_DEADLINE_S):
                 header = await one.rpc.call(Header, "eth_getBlockByNumber", hex(height), False)
@@ -272,27 +278,27 @@ class Endpoints:
             logger.debug("%s did not say what is at block %d: %s", one.rpc.name, height, error)
             return None
 
-    def _judge(self, told: Sequence[tuple[_Standing, str | None]], what: str) -> None:
-        """Leave the minority; believe nobody when there is no majority."""
-        said, count = Counter(answer for _, answer in told).most_common(1)[0]
-        if 2 * count <= len(told):
-            names = ", ".join(one.rpc.name for one, _ in told)
+    def _judge(self, answers: Sequence[tuple[_EndpointState, str | None]], what: str) -> None:
+        """Leaves the minority, and believes no endpoint if there is no majority."""
+        said, count = Counter(answer for _, answer in answers).most_common(1)[0]
+        if 2 * count <= len(answers):
+            names = ", ".join(one.rpc.name for one, _ in answers)
             if not self._dispute:
                 logger.error("the RPC endpoints %s contradict each other: none is believed", names)
             self._dispute = f"the RPC endpoints {names} contradict each other: one {what} the others"
             return
         self._dispute = ""
-        for one, answer in told:
+        for one, answer in answers:
             if answer != said:
                 self._complain(one, f"{what} {count} others", lied=True)
 
 
 def _only(url: str) -> Rpc:
-    """An endpoint without another that could be asked in its place: it is waited for while it is busy."""
+    """Returns an endpoint without another that could be asked in its place: it is waited for while it is busy."""
     return Rpc(url, deadline_s=SILENCE_MAX_S, busy_max_s=BUSY_MAX_S)
 
 
 def _reference(times_s: list[int]) -> int:
-    """The time of a newest block that no single endpoint can push up, where there are three or more."""
+    """Returns the time of a newest block that no single endpoint can push up, where there are three or more."""
     ordered = sorted(times_s, reverse=True)
     return ordered[(len(ordered) - 1) // 2] if ordered else 0

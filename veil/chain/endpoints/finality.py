@@ -1,4 +1,4 @@
-"""How final a chain's blocks get: many know only ``latest``, as Besu's QBFT and clique do."""
+"""Finds out how final a chain's blocks get: many know only ``latest``, as Besu's QBFT and clique do."""
 
 from collections.abc import Sequence
 
@@ -8,18 +8,21 @@ from veil.chain.ports import Finality
 from veil.types import Address
 
 YOUNG_BLOCKS = 64
-"""Before that block a chain may say that nothing but its first one is final."""
+"""A chain with fewer blocks may say that only its first one is final."""
 
 HINT = "set VEIL_FINALITY=latest on all nodes if the chain's blocks are final at once (QBFT, IBFT), or ask an endpoint that knows"
 
 
 def ask(level: str) -> Call:
-    """For the newest block of ``level``; :func:`block_of` reads the answer."""
+    """Returns the call that asks for the newest block of ``level``; :func:`block_of` reads the answer."""
     return "eth_getBlockByNumber", [level, False]
 
 
 def block_of(answer: RpcAnswer, newest: int) -> int | None:
-    """Its number; None where the chain has no such blocks. ``newest``: its newest of all."""
+    """Returns the number of the block in ``answer``, or None if the chain has no such blocks.
+
+    ``newest``: the chain's newest block.
+    """
     try:
         header = answer.optional(Header)
     except RpcRefused:
@@ -29,7 +32,7 @@ def block_of(answer: RpcAnswer, newest: int) -> int | None:
 
 
 async def deepest(rpc: Sequence[str]) -> Finality:
-    """The level that the nodes of a new registry can wait for. Raises ChainUnavailable."""
+    """Returns the level that the nodes of a new registry can wait for. Raises ChainUnavailable."""
     endpoints = Endpoints(rpc, registry=Address("0x" + "0" * 40))
     try:
         newest, final = await endpoints.current().batch([ask(Finality.LATEST), ask(Finality.FINALIZED)])

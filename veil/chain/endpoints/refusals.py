@@ -1,4 +1,5 @@
-"""What endpoints mean when they refuse: asked too often, no state of that block, too many blocks, or no JSON-RPC at all.
+"""Recognises what endpoints mean when they refuse: asked too often, no state of that block, too many blocks, or no JSON-RPC at
+all.
 
 Codes and words differ between clients and providers, and one code means different things: -32005 is "too many requests" here and
 "too many blocks" there. So words decide where a code does not.
@@ -33,26 +34,26 @@ _NUMBER = re.compile(r"\b\d[\d,]*\b")
 _MARKUP = re.compile(r"<(style|script)\b.*?</\1>|<[^>]*>", re.DOTALL | re.IGNORECASE)
 
 WORDS_MAX = 120
-"""Of an answer that is no JSON-RPC, in an error."""
+"""How many characters an error quotes of an answer that is no JSON-RPC."""
 
 
 def is_asked_too_often(code: int, message: str) -> bool:
-    """Whether the same question is answered later: it is no judgement about the question."""
+    """True if the same question is answered later: it is no judgement about the question."""
     return code in TOO_OFTEN_CODES or ("revert" not in message.lower() and _TOO_OFTEN.search(message) is not None)
 
 
 def is_behind(message: str) -> bool:
-    """Whether it lacks a block or its state: not yet, or not any more."""
+    """True if the endpoint lacks a block or its state: not yet, or not any more."""
     return _BEHIND.search(message) is not None
 
 
 def is_too_much_found(message: str) -> bool:
-    """Whether a range of blocks was refused for what is in it, which says nothing about the next range."""
+    """True if a range of blocks was refused for what is in it, which says nothing about the next range."""
     return _TOO_MUCH.search(message) is not None
 
 
 def blocks_granted(message: str, refused: int) -> int | None:
-    """How many blocks would be searched at once, where a refusal of ``refused`` blocks says so; None where it does not."""
+    """Returns how many blocks would be searched at once, if a refusal of ``refused`` blocks says so, and else None."""
     if (works := _BLOCKS.search(message)) is not None:
         granted = int(works[2], 16) - int(works[1], 16) + 1
         return granted if 0 < granted < refused else None
@@ -63,7 +64,7 @@ def blocks_granted(message: str, refused: int) -> int | None:
 
 
 def retry_after_s(header: str, now_s: float) -> float:
-    """What ``Retry-After`` asks for: seconds or a date; 0 where it says nothing that can be read."""
+    """Returns what ``Retry-After`` asks for: seconds or a date; 0 where it says nothing that can be read."""
     try:
         return max(0.0, float(header) if header.strip().isdigit() else parsedate_to_datetime(header).timestamp() - now_s)
     except (TypeError, ValueError):
@@ -71,14 +72,14 @@ def retry_after_s(header: str, now_s: float) -> float:
 
 
 def first_words(text: bytes) -> str:
-    """The beginning of a page or a text, on one line, without its markup."""
+    """Returns the beginning of a page or a text, on one line, without its markup."""
     plain = _MARKUP.sub(" ", text[:4096].decode(errors="replace"))
     words = " ".join("".join(letter if letter.isprintable() else " " for letter in plain).split())
     return words if len(words) <= WORDS_MAX else words[:WORDS_MAX].rstrip() + " …"
 
 
 def hint(status: int) -> str:
-    """What to do about an HTTP status that came without a JSON-RPC answer."""
+    """Returns what to do about an HTTP status that came without a JSON-RPC answer."""
     if status in (401, 403):
         return "check the key in VEIL_CHAIN_RPC"
     if status == 404:

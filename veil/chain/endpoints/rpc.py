@@ -1,7 +1,7 @@
-"""JSON-RPC over kept connections, many calls in one request, each answer decoded straight from the response's bytes.
+"""Speaks JSON-RPC over kept connections, with many calls in one request, and decodes answers straight from the bytes.
 
 An endpoint that takes no batches, or only shorter ones, gets shorter ones, down to single calls. One that says that it is asked
-too often is left alone for as long as it wants, whoever asks (:mod:`veil.chain.endpoints.refusals` tells that from other
+too often is left alone for as long as it wants, by all callers (:mod:`veil.chain.endpoints.refusals` tells that from other
 refusals). Providers count each call of a batch, and a long one can be more than they ever allow in a second: the next is shorter
 then.
 """
@@ -22,13 +22,13 @@ from veil.errors import ChainUnavailable
 from veil.types import Clock, SystemClock
 
 Call = tuple[str, Sequence[Any]]
-"""Method and parameters."""
+"""A call consists of a method and its parameters."""
 
 RESPONSE_DEADLINE_S = 30.0
 """How long one request may take before the endpoint counts as away."""
 
 ALIVE: Call = ("eth_chainId", [])
-"""What an endpoint can answer whatever else it does."""
+"""An endpoint can answer this call whatever else it does."""
 
 AWAY_HINT = "start the chain, or set VEIL_CHAIN_RPC to an endpoint that is up"
 NO_ENDPOINT_HINT = "is this an RPC endpoint?"
@@ -37,7 +37,7 @@ OFTEN_HINT = "use an endpoint with a higher limit, or one of your own"
 logger = logging.getLogger(__name__)
 
 BATCH_MAX = 256
-"""Calls in one request."""
+"""How many calls one request holds at most."""
 
 REST_FIRST_S = 1.0
 """How long an endpoint that is asked too often is left alone, when it does not say how long. Each further time doubles it."""
@@ -46,7 +46,7 @@ REST_MAX_S = 60.0
 RETRY_AFTER_MAX_S = 3600.0
 
 REST_WAITED_S = 8.0
-"""A call waits for so much of a rest; before a longer one it fails at once."""
+"""How much of an endpoint's rest a call waits for; before a longer rest it fails at once."""
 
 T = TypeVar("T")
 
@@ -69,7 +69,7 @@ class AskedTooOften(ChainUnavailable):
 
 
 class LogEntry(msgspec.Struct, frozen=True, gc=False, rename="camel"):
-    """One log as ``eth_getLogs`` gives it; numbers are hexadecimal text."""
+    """Holds one log as ``eth_getLogs`` gives it; numbers are hexadecimal text."""
 
     topics: list[str]
     data: str
@@ -79,7 +79,7 @@ class LogEntry(msgspec.Struct, frozen=True, gc=False, rename="camel"):
 
 
 class Header(msgspec.Struct, frozen=True, rename="camel"):
-    """The parts of a block that are used here."""
+    """Holds the parts of a block that are used here."""
 
     number: str
     hash: str
@@ -94,7 +94,7 @@ class _Error(msgspec.Struct, frozen=True):
 
     @property
     def revert(self) -> bytes:
-        """The contract's data, which some endpoints wrap in an object or precede by a word."""
+        """Returns the contract's data, which some endpoints wrap in an object or precede by a word."""
         data = self.data.get("data") if isinstance(self.data, dict) else self.data
         try:
             return bytes.fromhex(data.rpartition("0x")[2]) if isinstance(data, str) and "0x" in data else b""
@@ -109,7 +109,7 @@ class _Response(msgspec.Struct, frozen=True):
 
     @property
     def is_answer(self) -> bool:
-        """Other JSON objects have neither."""
+        """True if it has a result or an error; other JSON objects have neither."""
         return self.error is not None or len(memoryview(self.result)) > 0
 
 
@@ -117,7 +117,7 @@ _ANY = msgspec.json.Decoder(list[_Response] | _Response)
 
 
 class Rpc:
-    """One endpoint. Raises ChainUnavailable when it is away, RpcRefused when it answers with an error.
+    """Talks to one endpoint. Raises ChainUnavailable when it is away, RpcRefused when it answers with an error.
 
     ``busy_max_s``: how long a request may take, instead of ``deadline_s``, while the endpoint answers another one.
     """
@@ -128,15 +128,15 @@ class Rpc:
         self.url = url
         parts = urlsplit(url)
         self.name = f"{parts.scheme}://{parts.hostname}" + (f":{parts.port}" if parts.port else "")
-        """What people see: without the path, in which many providers have a secret."""
+        """People see this name: it lacks the path, in which many providers have a secret."""
         self.is_local = _is_loopback(parts.hostname or "")
         self._deadline_s = deadline_s
         self._busy_max_s = busy_max_s
         self._session: aiohttp.ClientSession | None = None
         self.log_blocks_granted = 0
-        """The most blocks that it has searched for logs at once."""
+        """How many blocks the endpoint has searched for logs at once, at most."""
         self.log_blocks_refused: int | None = None
-        """The fewest that it has refused."""
+        """How many blocks the smallest range had that the endpoint refused."""
         self._batch_max = BATCH_MAX
         self._at_once = BATCH_MAX
         """How many calls it has not found too many lately."""
@@ -155,11 +155,11 @@ class Rpc:
             await session.close()
 
     async def call(self, kind: type[T], method: str, *params: Any) -> T:
-        """One call, its result as ``kind``."""
+        """Makes one call, and returns its result as ``kind``."""
         return (await self._answer(method, params)).value(kind)
 
     async def find(self, kind: type[T], method: str, *params: Any) -> T | None:
-        """One call whose result may be null."""
+        """Makes one call whose result may be null."""
         return (await self._answer(method, params)).optional(kind)
 
     async def _answer(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
@@ -169,7 +169,7 @@ class Rpc:
         return RpcAnswer(self.name, found, method)
 
     async def batch(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
-        """Several calls in one request; each answer is read on its own, as one may fail without the others."""
+        """Makes several calls in one request; each answer is read on its own, as one may fail without the others."""
         answers: list[RpcAnswer] = []
         while len(answers) < len(calls):
             chunk = calls[len(answers) : len(answers) + self._at_once]
@@ -187,7 +187,7 @@ class Rpc:
         return answers
 
     async def _together(self, calls: Sequence[Call]) -> list["RpcAnswer"] | None:
-        """None when the endpoint refuses so many in one request; the next one has half as many."""
+        """Returns None when the endpoint refuses so many in one request; the next one has half as many."""
         found = await self._post(
             [{"jsonrpc": "2.0", "id": i, "method": method, "params": params} for i, (method, params) in enumerate(calls)]
         )
@@ -217,7 +217,7 @@ class Rpc:
         return found
 
     def _read(self, status: int, headers: Mapping[str, str], text: bytes) -> list[_Response] | _Response:
-        """The JSON-RPC answers in an HTTP one. Raises AskedTooOften, or ChainUnavailable if there are none."""
+        """Returns the JSON-RPC answers in an HTTP one. Raises AskedTooOften, or ChainUnavailable if there are none."""
         found: list[_Response] | _Response | None
         try:
             found = _ANY.decode(text)
@@ -240,7 +240,7 @@ class Rpc:
         return found
 
     def _leave_alone(self, wanted_s: float) -> None:
-        """``wanted_s``: for how long it said; 0 for not said."""
+        """Begins a rest. ``wanted_s`` is how long the endpoint asked for, or 0 if it did not say."""
         self._rests = min(self._rests + 1, 16)
         rest_s = min(wanted_s, RETRY_AFTER_MAX_S) or min(REST_FIRST_S * 2 ** (self._rests - 1), REST_MAX_S)
         now_s = self._clock.monotonic_s()
@@ -249,7 +249,7 @@ class Rpc:
         logger.log(level, "%s wants fewer calls: none for %.0f s", self.name, rest_s)
 
     async def _rest(self) -> None:
-        """Until it may be asked again. Raises AskedTooOften where that is long."""
+        """Waits until it may be asked again. Raises AskedTooOften where that is long."""
         left_s = self._rested_s - self._clock.monotonic_s()
         if left_s > REST_WAITED_S:
             raise AskedTooOften(f"{self.name} wants no calls for {left_s:.0f} s more", hint=OFTEN_HINT)
@@ -281,7 +281,7 @@ def _is_loopback(host: str) -> bool:
 
 
 class RpcAnswer:
-    """One answer, not read yet."""
+    """Holds one answer, not read yet."""
 
     def __init__(self, endpoint: str, response: _Response, method: str) -> None:
         self._endpoint = endpoint
@@ -289,14 +289,14 @@ class RpcAnswer:
         self._method = method
 
     def value(self, kind: type[T]) -> T:
-        """The result. Raises RpcRefused or, when it has another form (or is null), ChainUnavailable."""
+        """Returns the result. Raises RpcRefused or, when it has another form (or is null), ChainUnavailable."""
         found = self.optional(kind)
         if found is None:
             raise ChainUnavailable(f"{self._endpoint}: {self._method} found nothing", hint="does the endpoint lag?")
         return found
 
     def optional(self, kind: type[T]) -> T | None:
-        """The result, or None where the endpoint says null. Raises as :meth:`value`."""
+        """Returns the result, or None where the endpoint says null. Raises as :meth:`value`."""
         if self._response.error is not None:
             error = self._response.error
             raise RpcRefused(self._method, error.code, error.message, error.revert)

@@ -1,4 +1,5 @@
-"""Where one follower of the registry stands: what it has given out, what it remembers, and what it has read and not proven yet.
+"""Tracks where one follower of the registry stands: what it has given out, what it remembers, and what it has read and not proven
+yet.
 
 Logs are proven by a ``head()`` that they lead to. That may come later than they: of a block whose state is gone there is
 none, and while a block is being mined some endpoints show its state before they show the block. So a head that is ahead of
@@ -19,18 +20,20 @@ from veil.store.collector import collector_paused
 from veil.types import Address
 
 BLOCKS_REMEMBERED = 4096
-"""How many blocks a fork point is looked for among, at most; deeper, everything is read again. An hour of a chain with four
-blocks a second leaves some 200, beside those with events."""
+"""How many blocks a fork point is looked for among, at most; deeper, everything is read again.
+
+An hour of a chain with four blocks a second leaves some 200, beside those with events.
+"""
 
 THINNED_EACH = 512
 """After so many more blocks the older ones are thinned out."""
 
 FORK_SHARE = 1 / 16
-"""Of a reorg's depth: how much deeper than necessary the remembered block may be that is gone back to."""
+"""How much deeper than necessary a follower may go back, as a share of the reorg's depth."""
 
 
 class SeenBlock:
-    """One remembered block; ``head`` is unknown for those that the caller stored."""
+    """Holds one remembered block; ``head`` is unknown for those that the caller stored."""
 
     __slots__ = ("hash", "head", "number")
 
@@ -41,7 +44,7 @@ class SeenBlock:
 
 
 class LogCursor:
-    """Everything up to block ``tip`` was given out; ``unchecked`` is what follows, up to block ``fetched``."""
+    """Marks a follower's place: all up to block ``tip`` was given out, and ``unchecked`` follows up to block ``fetched``."""
 
     def __init__(self, rpc: Rpc, registry: Address, tip: int, head: RegistryHead, known: Sequence[Block], kept: Unproven) -> None:
         self.rpc = rpc
@@ -54,9 +57,9 @@ class LogCursor:
         self.ranges = Ranges(rpc, registry)
         self.unchecked: list[RawLog] = []
         self.heads = [head]
-        """The heads before, between and after ``unchecked``; fewer than that where a log is missing or out of order."""
+        """Holds the heads before, between and after ``unchecked``; fewer than that where a log is missing or out of order."""
         self.promised: RegistryHead | None = None
-        """The newest head() that was ahead of the logs."""
+        """Holds the newest head() that was ahead of the logs."""
         self.fetched = self.newest = tip
         """``newest`` is the endpoint's newest block as of the last look."""
         self._kept = kept
@@ -75,7 +78,7 @@ class LogCursor:
         self.looks = 0
 
     def ask(self, rpc: Rpc) -> None:
-        """Go on with ``rpc``."""
+        """Goes on with the endpoint ``rpc``."""
         if rpc is not self.rpc:
             self.begin_again()
             self.rpc, self.told_by_another = rpc, True
@@ -93,38 +96,38 @@ class LogCursor:
 
     @collector_paused()
     def add(self, found: Sequence[RawLog]) -> None:
-        """Logs that follow ``unchecked``."""
+        """Adds logs that follow ``unchecked``."""
         for log in found:
             if self.whole and log.rv == self.heads[-1].rv + 1:
                 self.heads.append(logs.fold(self.heads[-1], log))
             self.unchecked.append(log)
 
     def keep(self) -> None:
-        """``unchecked`` will be there after a restart."""
+        """Stores ``unchecked``, so that it is there after a restart."""
         self._kept.keep(self.tip, self.head, self.unchecked, self.fetched)
 
     @property
     def whole(self) -> bool:
-        """Whether ``unchecked`` has no gap."""
+        """True if ``unchecked`` has no gap."""
         return len(self.heads) > len(self.unchecked)
 
     def agrees(self, head: RegistryHead | None) -> bool:
-        """Whether ``unchecked`` leads to ``head`` without a gap."""
+        """True if ``unchecked`` leads to ``head`` without a gap."""
         return self.whole and self.heads[-1] == head
 
     def is_before(self, head: RegistryHead) -> bool:
-        """Whether ``head`` may be what ``unchecked`` leads to once more of it is read."""
+        """True if ``head`` may be what ``unchecked`` leads to once more of it is read."""
         return self.whole and head.rv > self.heads[-1].rv
 
     def proven(self) -> int | None:
-        """How many of the logs the promised head proves; None when they contradict it."""
+        """Returns how many of the logs the promised head proves; None when they contradict it."""
         if self.promised is None or self.promised.rv > self.heads[-1].rv:
             return 0
         count = self.promised.rv - self.head.rv
         return count if self.heads[count] == self.promised else None
 
     def settle(self, tip: int, count: int) -> None:
-        """Block ``tip`` and the first ``count`` logs were given out."""
+        """Notes that block ``tip`` and the first ``count`` logs were given out."""
         self.tip, self.head = tip, self.heads[count]
         self._kept.forget()
         self.unchecked, self.heads = self.unchecked[count:], self.heads[count:]
@@ -136,7 +139,7 @@ class LogCursor:
             self.promised = None
 
     def begin_again(self) -> None:
-        """Go on from ``tip``: what came after it is asked for once more."""
+        """Goes on from ``tip``: what came after it is asked for once more."""
         self.ranges.forget()
         self._move(self.tip, self.head)
 
@@ -157,7 +160,7 @@ class LogCursor:
 
 
 def _thinned(seen: list[SeenBlock]) -> list[SeenBlock]:
-    """The fewer blocks the older they are, but all with events: so nothing is taken back that still holds."""
+    """Keeps fewer blocks the older they are, but all with events: so nothing is taken back that still holds."""
     kept = seen[:1]
     for one, after in pairwise(seen[1:]):
         if one.head != kept[-1].head or after.number - kept[-1].number > (seen[-1].number - one.number) * FORK_SHARE:

@@ -1,4 +1,4 @@
-"""All of a registry's history: once, for programs that run no node, and anew when the chain replaced more than can be undone."""
+"""Reads a registry's whole history: once for programs that run no node, and anew after a reorg too deep to undo."""
 
 import asyncio
 import logging
@@ -17,7 +17,7 @@ logger = logging.getLogger(__name__)
 
 
 async def keep_up(chain: Chain, projection: Projection, hear: Callable[[BlockEvents], None] = lambda block: None) -> None:
-    """Keep ``projection`` up to date, through reorgs of any depth. As :func:`veil.chain.events.projector.follow`.
+    """Keeps ``projection`` up to date as :func:`veil.chain.events.projector.follow` does, through reorgs of any depth.
 
     While its history is read anew the projection stays as it was, so that nothing seems to be gone.
     """
@@ -34,7 +34,7 @@ async def keep_up(chain: Chain, projection: Projection, hear: Callable[[BlockEve
 
 
 async def read_registry(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> Projection:
-    """A projection in memory, as of now; it is not kept up to date. The caller closes it.
+    """Returns a projection in memory, as of now; it is not kept up to date. The caller closes it.
 
     Raises ChainUnavailable, HeadMismatch, DeadlineExceeded.
     """
@@ -64,7 +64,7 @@ async def read_registry(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> P
 async def until_read(
     chain: Chain, projection: Projection, holds: Callable[[], bool], *, silence_s: float, longest_s: float = float("inf")
 ) -> None:
-    """Returns once ``holds`` of ``projection``, which follows ``chain``.
+    """Returns once ``holds`` is true of ``projection``, which follows ``chain``.
 
     Raises DeadlineExceeded when nothing was read for ``silence_s``, or after ``longest_s``.
     """

@@ -1,4 +1,4 @@
-"""Every block's events once, in order, checked; and the way back after a reorg.
+"""Gives out every block's events once, in order and checked, and finds the way back after a reorg.
 
 Four rules make it right. (1) Nothing is given out before the fold over the logs equals a ``head()`` that the endpoint gave:
 a gap, a repeated or a changed log cannot pass. (2) Reorgs are found by comparing hashes of remembered blocks, never by
@@ -39,7 +39,7 @@ logger = logging.getLogger(__name__)
 
 AWAY_FIRST_S = 0.05
 AWAY_MAX_S = 2.0
-"""The longest pause between looks for an endpoint that is away."""
+"""How long the pause between polls of an endpoint that is away gets at most."""
 
 AWAY_ATTEMPTS = 2
 """How often in a row an endpoint may fail to answer before another is used: in the middle of a reorg it can."""
@@ -48,7 +48,7 @@ MISMATCH_ATTEMPTS = 5
 """How often in a row logs and ``head()`` may disagree: an endpoint behind a balancer can lag. The pauses between double."""
 
 MISMATCH_FIRST_S = 0.1
-"""The first of those pauses."""
+"""How long the first pause after a mismatch is."""
 
 LOST_LOOKS = 4
 """How often in a row an endpoint may lack a block below its newest one: servers behind one name lag. Then it was lost."""
@@ -57,7 +57,7 @@ HURRIES = 20
 """How often it is looked again at once for what proves the newest logs: there is none while another block is being mined."""
 
 HURRY_S = 0.005
-"""Between those looks."""
+"""How long the pause between the polls of HURRIES is."""
 
 LEVEL_LOOKS = 3
 """How often in a row a chain may have no block of a level before it counts as one without: a node that just began has none."""
@@ -69,7 +69,7 @@ SLOW_LEVEL_REST = 4
 """A level that an event waits for is asked for after so many looks at a slow chain, where it takes dozens of blocks."""
 
 MEASURED_BLOCKS = 16
-"""Over which it is found out at the start how often blocks come."""
+"""Over how many blocks the informer measures at the start how often blocks come."""
 
 Item = BlockEvents | Rollback | Finalized
 
@@ -98,11 +98,14 @@ class Informer:
 
     @property
     def missing_levels(self) -> list[Finality]:
-        """Those that the chain does not seem to have: placements that wait for them wait for ever."""
+        """Returns the levels that the chain does not seem to have: placements that wait for them wait for ever."""
         return [level for level, looks in self._without.items() if looks >= LEVEL_LOOKS]
 
     async def follow(self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()) -> AsyncIterator[Item]:
-        """See :meth:`veil.chain.ports.Chain.follow`. A cursor that cannot be proven canonical is rolled back to the start."""
+        """Implements :meth:`veil.chain.ports.Chain.follow`.
+
+        A cursor that cannot be proven canonical is rolled back to the start.
+        """
         kept = Unproven(self._unproven, self._registry)
         cursor = LogCursor(self._endpoints.current(), self._registry, max(from_block, self._start), from_head, known, kept)
         away = 0
@@ -135,9 +138,9 @@ class Informer:
             cursor.ranges.forget()
 
     async def _step(self, cursor: LogCursor) -> list[Item]:
-        """One look at the chain: a rollback, or the next blocks, or nothing."""
+        """Polls the chain once, and returns a rollback, the next blocks, or nothing."""
         wanted = self._wanted_levels(cursor)
-        latest_answer, *told = await cursor.rpc.batch([finality.ask(level) for level in (Finality.LATEST, *wanted)])
+        latest_answer, *level_answers = await cursor.rpc.batch([finality.ask(level) for level in (Finality.LATEST, *wanted)])
         latest = latest_answer.value(Header)
         cursor.newest = int(latest.number, 16)
         if not self._pace.knows_the_chain and cursor.newest > MEASURED_BLOCKS:
@@ -150,10 +153,10 @@ class Informer:
         items: list[Item] = []
         if cursor.newest > cursor.tip:
             items += await self._forward(cursor, latest)
-        return items + self._finalized(cursor, wanted, told)
+        return items + self._finalized(cursor, wanted, level_answers)
 
     async def _tip_now(self, cursor: LogCursor, latest: Header) -> str | None:
-        """The hash of the block that is now where the cursor stands; None where the endpoint has none."""
+        """Returns the hash of the block that is now where the cursor stands; None where the endpoint has none."""
         if cursor.newest == cursor.tip:
             return latest.hash
         if cursor.newest == cursor.tip + 1:
@@ -195,7 +198,10 @@ class Informer:
         return True
 
     async def _back(self, cursor: LogCursor, *, strict: bool = False) -> Rollback:
-        """To the newest remembered block that is still canonical, or to the start. See :meth:`_proven` for ``strict``."""
+        """Goes back to the newest remembered block that is still canonical, or to the start.
+
+        See :meth:`_proven` for ``strict``.
+        """
         has_any = False
         older = [block for block in cursor.seen if block.number < cursor.tip or cursor.tip_hash is not None]
         for first in range(len(older), 0, -32):
@@ -218,22 +224,22 @@ class Informer:
         return cursor.back_to(self._start, EMPTY_HEAD)
 
     async def _proven(self, cursor: LogCursor, block: SeenBlock, *, strict: bool) -> RegistryHead | None:
-        """The head after a remembered block that is canonical; None when this endpoint contradicts what is remembered.
+        """Returns the head after a remembered block that is canonical; None when this endpoint contradicts what is remembered.
 
         ``strict``: also when it cannot say, because it has no state of that block.
         """
         if block.head is not None and not cursor.told_by_another:
             return block.head
-        told = await self._head_at(cursor, "0x" + block.hash.hex(), expected=block.head)
-        if told is None and not strict:
+        head = await self._head_at(cursor, "0x" + block.hash.hex(), expected=block.head)
+        if head is None and not strict:
             return block.head
-        if block.head not in (None, told):
+        if block.head not in (None, head):
             return None
         cursor.told_by_another = False
-        return told
+        return head
 
     async def _forward(self, cursor: LogCursor, latest: Header) -> list[Item]:
-        """Fetch the next range, check it against head(), give out its blocks."""
+        """Fetches the next range, checks it against head(), and gives out its blocks."""
         target, marks = latest, list[Header]()
         quiet = await self._quiet(cursor, latest)
         if quiet is not None:
@@ -254,7 +260,9 @@ class Informer:
         return await self._mismatch(cursor, target, head)
 
     async def _quiet(self, cursor: LogCursor, latest: Header) -> list[Header] | None:
-        """Blocks to remember before ``latest`` when nothing happened in the registry since the cursor. None: ask for logs.
+        """Returns blocks to remember before ``latest`` when nothing happened in the registry since the cursor.
+
+        None: ask for logs.
 
         That is tried once for a stretch of blocks, and not while something is expected.
         """
@@ -322,7 +330,7 @@ class Informer:
         return [*blocks, Finalized(Finality.LATEST, cursor.tip)]
 
     def _wanted_levels(self, cursor: LogCursor) -> list[Finality]:
-        """Those that the newest event has not reached. One that the chain does not have is seldom asked for."""
+        """Returns the levels that the newest event has not reached. One that the chain does not have is seldom asked for."""
         cursor.looks += 1
         in_doubt = any(0 < looks < LEVEL_LOOKS for looks in self._without.values())
         if self._pace.is_slow and cursor.looks % SLOW_LEVEL_REST != 1 and not in_doubt:
@@ -345,7 +353,7 @@ class Informer:
         return items
 
     async def _head_at(self, cursor: LogCursor, block_hash: str, *, expected: RegistryHead | None = None) -> RegistryHead | None:
-        """head() after a block, None when the endpoint has no state of it.
+        """Returns head() after a block, None when the endpoint has no state of it.
 
         One that is ahead of what is ``expected`` is asked for twice: while a block is being mined it can be that block's.
         """
@@ -358,7 +366,7 @@ class Informer:
 
 @collector_paused()
 def _blocks(marks: Sequence[Header], pending: Sequence[RawLog], heads: Sequence[RegistryHead]) -> list[BlockEvents]:
-    """The blocks of ``marks`` and those of ``pending``, in order, each with its events and the head after them."""
+    """Returns the blocks of ``marks`` and those of ``pending``, in order, each with its events and the head after them."""
     found: dict[int, tuple[Block, tuple[ChainEvent, ...]]] = {}
     for mark in marks:
         number = int(mark.number, 16)
@@ -376,7 +384,7 @@ def _blocks(marks: Sequence[Header], pending: Sequence[RawLog], heads: Sequence[
 
 
 def _splits_a_block(found: Sequence[RawLog], count: int) -> bool:
-    """Whether the block of the log before ``count`` goes on after it: no state is between those two."""
+    """True if the block of the log before ``count`` goes on after it: no state is between those two."""
     return count < len(found) and found[count].block == found[count - 1].block
 
 

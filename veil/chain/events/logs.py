@@ -1,4 +1,4 @@
-"""Logs of the registry: the hash chain over them, and what they mean.
+"""Decodes the registry's logs, and computes the hash chain over them.
 
 All events of the registry have one shape (four topics, the second is rv), so a reader folds them without knowing any.
 OpenZeppelin's own events stand outside and are skipped: what they say is said again in the chain. Decoding is by hand: the
@@ -24,11 +24,11 @@ from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
 
 STATUSES = (None, NodeStatus.PENDING, NodeStatus.ACTIVE, NodeStatus.CORDONED, NodeStatus.LEAVING, NodeStatus.GONE)
 DISPUTE_STATUSES = tuple(DisputeStatus)
-"""The contract's enums, in their order."""
+"""Both tuples have the order of the contract's enums."""
 
 
 class RawLog(msgspec.Struct, frozen=True, gc=False):
-    """One log in bytes."""
+    """Holds one log in bytes."""
 
     block: int
     block_hash: bytes
@@ -42,7 +42,7 @@ class RawLog(msgspec.Struct, frozen=True, gc=False):
 
 
 def parse(entry: LogEntry) -> RawLog:
-    """The bytes of a JSON log. Raises HeadMismatch for anything that is none."""
+    """Returns the bytes of a JSON log. Raises HeadMismatch for anything that is none."""
     try:
         block, block_hash, timestamp_s = _block(entry.block_number, entry.block_hash, entry.block_timestamp)
         topics = tuple([bytes.fromhex(topic[2:]) for topic in entry.topics])
@@ -58,19 +58,19 @@ def _block(number: str, block_hash: str, timestamp: str | None) -> tuple[int, by
 
 
 def in_chain(log: RawLog) -> bool:
-    """Whether this is an event of the registry itself, and so in the chain of ``head()``."""
+    """True if this is an event of the registry itself, and so in the chain of ``head()``."""
     return len(log.topics) == 4 and log.topics[0] not in _foreign()
 
 
 def fold(head: RegistryHead, log: RawLog) -> RegistryHead:
-    """The head after ``log``. The preimage is that of HeadChain.sol; rv is taken as told, the caller compares it."""
+    """Returns the head after ``log``. The preimage is that of HeadChain.sol; rv is taken as told, the caller compares it."""
     topic0, rv, topic2, topic3 = log.topics
     words = head.accumulator + bytes(8) + rv + topic0 + topic2 + topic3 + keccak(log.data)
     return RegistryHead(int.from_bytes(rv, "big"), bytes(keccak(words)[:24]))
 
 
 def decode(log: RawLog) -> ChainEvent:
-    """What a log of the chain means. An event that this release does not know is an OtherEvent."""
+    """Returns what a log of the chain means. An event that this release does not know is an OtherEvent."""
     name = _names().get(log.topics[0], "Unknown")
     reader = _READERS.get(name)
     if reader is None:
@@ -82,13 +82,13 @@ def decode(log: RawLog) -> ChainEvent:
 
 
 def topic_of(name: str) -> bytes:
-    """The first topic of the registry's event ``name``."""
+    """Returns the first topic of the registry's event ``name``."""
     return next(topic for topic, known in _names().items() if known == name)
 
 
 @functools.cache
 def _topics() -> dict[bytes, tuple[str, bool]]:
-    """Topic to name, and whether the event is in the chain."""
+    """Maps each topic to its event's name, and to whether the event is in the chain."""
     result = {}
     for item in artifacts.load("VeilRegistry").abi:
         if item["type"] == "event":

@@ -1,12 +1,12 @@
-"""When a reader looks for the next block: once when one is due, more often while something is expected.
+"""Decides when a reader looks for the next block: once when one is due, more often while something is expected.
 
 Looking costs this node and the endpoint the same whether there is something or not, and providers sell looks. Most chains make a
 block every so many seconds, so that it is known when the next one can be seen: it is looked for a little earlier each time, until
-one look is too early. Who is about to write, has just written, or has heard that another one does, says so:
+one look is too early. A caller that is about to write, has just written, or has heard that another node does, says so:
 :meth:`PollPace.expect`.
 
 A chain whose blocks come within SHORT_S, or when they like, is looked at with even pauses instead: short ones on this machine,
-where nobody counts looks.
+where no provider counts looks.
 """
 
 import asyncio
@@ -21,39 +21,42 @@ from veil.types import Clock, SystemClock
 logger = logging.getLogger(__name__)
 
 POLL_S = 0.05
-"""Between looks while something is expected, on a chain that mines at once."""
+"""How long the pause between polls is while something is expected, on a chain that mines at once."""
 
 IDLE_POLLS = 8
-"""How many times longer the pause is while nothing is expected: a block that nobody announced is seen within half a second."""
+"""How many times longer the pause is while nothing is expected: an unannounced block is seen within half a second."""
 
 FAR_POLL_S = 0.25
 FAR_IDLE_S = 3.0
-"""The same two for an endpoint on another machine, whose owner may count calls."""
+"""These replace the pauses above for an endpoint on another machine, whose owner may count calls."""
 
 SHORT_S = 2.0
 """Blocks that come faster are not waited for one by one."""
 
 LOOKS_A_BLOCK = 20
-"""Of a slow chain, while something is expected and its block is due, or could come at any time."""
+"""How often a slow chain is polled in one block time while something is expected and its block is due, or could come at any time.
+"""
 
 LATE_LOOKS_A_BLOCK = 8
-"""While nothing is expected, when a block that is due is not there. The pauses grow."""
+"""How often a chain is polled in one block time while nothing is expected and a block is overdue. The pauses grow."""
 
 EARLIER_SHARE = 0.01
-"""Of the time between blocks: so much earlier than the last time a block is looked for."""
+"""How much earlier than the last time a block is polled for, as a share of the block time."""
 
 BLOCK_TIME_MAX_S = 12.0
-"""Ethereum's. A chain that is silent for longer is looked at as if it were that."""
+"""A chain that is silent for longer than Ethereum's block time is polled as if it had that block time."""
 
 EXPECTED_S = 3.0
 """For how long something is expected after it was said; for two blocks where that is longer."""
 
 GAPS_KEPT = 15
-"""Times between blocks of which the median counts as the chain's."""
+"""The median of so many gaps between blocks counts as the chain's block time."""
 
 REGULAR_SHARE, REGULAR_SHARE_FAR = 0.9, 0.5
-"""Of the blocks of a chain that has a rhythm, which come after the same time, to a second. Where looks cost nothing it is not
-believed in soon, since a block that comes out of turn would be seen late."""
+"""A chain has a rhythm if this share of its blocks come after the same time, to a second.
+
+Where looks cost nothing it is not believed in soon, since a block that comes out of turn would be seen late.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -61,34 +64,37 @@ class PollIntervals:
     """Says how often a client asks its endpoints."""
 
     poll_s: float = POLL_S
-    """The shortest pause between two polls."""
+    """How long the pause between two polls is at least."""
     idle_s: float = 0
-    """The shortest pause while nothing is expected. With 0 it follows from the chain's block time."""
+    """How long the pause is at least while nothing is expected. With 0 it follows from the chain's block time."""
     compare_s: float = 0
-    """The pause between two comparisons of the endpoints. With 0 the client chooses it."""
+    """How long the pause between two comparisons of the endpoints is. With 0 the client chooses it."""
 
 
 class PollPace:
-    """``poll_s``: the shortest pause. ``idle_s``: the shortest while nothing is expected; 0 leaves it to the chain."""
+    """Times the polls of one chain.
+
+    ``poll_s``: the shortest pause. ``idle_s``: the shortest while nothing is expected; 0 leaves it to the chain.
+    """
 
     def __init__(self, poll_s: float = POLL_S, idle_s: float = 0, *, far: bool = False, clock: Clock | None = None) -> None:
         self._far = far
         self._poll_s = max(poll_s, FAR_POLL_S) if far else poll_s
         self._idle_s = idle_s
         self._even_s = idle_s or (FAR_IDLE_S if far else poll_s * IDLE_POLLS)
-        """Between looks at a chain whose blocks are not waited for."""
+        """How long the pause between polls is for a chain whose blocks are not waited for."""
         self._clock = clock or SystemClock()
         self._said = asyncio.Event()
         self._until_s = float("-inf")
         self._newest: tuple[int, int] | None = None
         self._gaps_s: deque[float] = deque(maxlen=GAPS_KEPT)
         self._delay_s: float | None = None
-        """From a block's timestamp, which is of another clock, to when it can be seen; None while that is not known."""
+        """How long after its timestamp, which is of another clock, a block can be seen; None while that is not known."""
         self.looked_s = self._clock.monotonic_s()
         """When the chain was last seen, with a new block or without."""
 
     def expect(self, reason: str) -> None:
-        """Something is about to be on the chain, or is there already: look at once, and often for a while."""
+        """Polls at once, and often for a while: something is about to be on the chain, or is there already."""
         now = self._clock.monotonic_s()
         if now >= self._until_s:
             logger.debug("looking at the chain more often: %s", reason)
@@ -100,7 +106,7 @@ class PollPace:
         return self._clock.monotonic_s() < self._until_s
 
     def saw(self, number: int, timestamp_s: int) -> None:
-        """The newest block, new or not."""
+        """Notes the newest block, be it new or not."""
         now, before_s = self._clock.monotonic_s(), self.looked_s
         self.looked_s = now
         if self._newest is None or number < self._newest[0]:
@@ -117,17 +123,17 @@ class PollPace:
 
     @property
     def knows_the_chain(self) -> bool:
-        """Whether it has seen how often blocks come."""
+        """True once the pace has seen how often blocks come."""
         return bool(self._gaps_s)
 
     @property
     def is_slow(self) -> bool:
-        """Whether its blocks are waited for one by one."""
+        """True if the chain's blocks are waited for one by one."""
         return self._block_time_s >= SHORT_S
 
     @property
     def _block_time_s(self) -> float:
-        """0 where it is not known, and for a chain of this machine that has no rhythm: its next block can come at once."""
+        """Returns the block time; 0 if it is unknown, or a local chain has no rhythm: its next block can come at once."""
         if not self._gaps_s or not (self._far or self._is_regular):
             return 0.0
         return min(statistics.median(self._gaps_s), BLOCK_TIME_MAX_S)
@@ -140,7 +146,7 @@ class PollPace:
 
     @property
     def pause_s(self) -> float:
-        """Until the next look, unless something is said before."""
+        """Returns the time until the next poll, unless :meth:`expect` is called before."""
         block_s = self._block_time_s
         if self.expecting:
             often_s = max(self._poll_s, block_s / LOOKS_A_BLOCK)
@@ -155,7 +161,7 @@ class PollPace:
 
     @property
     def _late_s(self) -> float | None:
-        """How long the next block could have been seen already; negative before that, None where nobody knows."""
+        """How long the next block could have been seen already; negative before that, None if that is not known."""
         if self._newest is None or self._delay_s is None or not (self.is_slow and self._is_regular):
             return None
         return self._clock.monotonic_s() - (self._newest[1] + self._block_time_s + self._delay_s)

@@ -1,8 +1,8 @@
-"""Ranges of a registry's logs from one endpoint, read ahead: while one is checked and written the endpoint makes the next.
+"""Reads ranges of a registry's logs ahead: while one is checked and written, the endpoint makes the next.
 
 The size of a range follows what was in the one before, so that nothing is hundreds of requests or one answer of a hundred
 megabytes. How many blocks the endpoint takes at once is learnt from its refusals, and kept with it: some name the number, others
-are tried. Whether the logs are all, and true, is checked by who reads (the informer).
+are tried. Whether the logs are all, and true, is checked by the informer.
 """
 
 import asyncio
@@ -30,7 +30,7 @@ RANGE_GROWTH_MAX = 8
 """How many times larger a range may be than the one before."""
 
 LOGS_WANTED = 2_000
-"""In one range: some megabytes of JSON, read in a twentieth of a second."""
+"""How many logs a range should have: some megabytes of JSON, read in a twentieth of a second."""
 
 WORTH_A_TRY = 1.25
 """How many times more blocks than are granted already are worth a refusal."""
@@ -41,7 +41,7 @@ MARK_DEPTHS = (4096, 1024, 240, 64, 16)
 
 @dataclass(frozen=True, slots=True)
 class LogRange:
-    """The logs up to block ``end``, and the registry's ``head`` after it: None where the endpoint has no state of it.
+    """Holds the logs up to block ``end``, and the registry's ``head`` after it: None where the endpoint has no state of it.
 
     ``marks``: blocks before ``end``, oldest first.
     """
@@ -54,7 +54,7 @@ class LogRange:
 
 @dataclass(frozen=True, slots=True)
 class _Ahead:
-    """Logs after block ``after`` up to ``last`` that are on their way."""
+    """Holds logs after block ``after`` up to ``last`` that are on their way."""
 
     after: int
     last: int
@@ -62,22 +62,25 @@ class _Ahead:
 
 
 class Ranges:
-    """Raises what :class:`veil.chain.endpoints.rpc.Rpc` raises, and HeadMismatch for logs that are none."""
+    """Reads ranges of logs from one endpoint.
+
+    Raises what :class:`veil.chain.endpoints.rpc.Rpc` raises, and HeadMismatch for logs that are none.
+    """
 
     def __init__(self, rpc: Rpc, registry: Address) -> None:
         self._rpc = rpc
         self._registry = registry
         self._blocks = min(RANGE_FIRST_BLOCKS, max(rpc.log_blocks_granted, 1)) if rpc.log_blocks_refused else RANGE_FIRST_BLOCKS
         self._ahead: deque[_Ahead] = deque()
-        """The next range, and while that is read the one after it."""
+        """Holds the next range, and while that is read the one after it."""
 
     def forget(self) -> None:
-        """What is on its way is of no use any more."""
+        """Cancels the ranges that are on their way."""
         while self._ahead:
             self._ahead.pop().answer.cancel()
 
     async def read(self, after: int, latest: Header, *, known: int) -> LogRange | None:
-        """The range after block ``after``, which is below ``latest``. ``known``: no marks up to it.
+        """Returns the range after block ``after``, which is below ``latest``. ``known``: no marks up to it.
 
         None when it has to be asked for again: it was refused and is smaller now, or the chain has changed under it.
         """
@@ -93,9 +96,12 @@ class Ranges:
         return found
 
     async def quiet(self, head: RegistryHead, end: Header, *, known: int) -> list[Header] | None:
-        """The marks of the range up to ``end`` when the registry is still at ``head`` there: then it has no logs. Else None."""
-        told, *marks = await self._rpc.batch(self._about(end, known))
-        return _headers(marks) if head_of(told) == head else None
+        """Returns the marks of the range up to ``end`` when the registry is still at ``head`` there: then it has no logs.
+
+        Else None.
+        """
+        answer, *marks = await self._rpc.batch(self._about(end, known))
+        return _headers(marks) if head_of(answer) == head else None
 
     async def _next(self, after: int, latest: Header, known: int) -> LogRange | None:
         newest = int(latest.number, 16)
@@ -123,7 +129,9 @@ class Ranges:
         return None if found is None else await self._range(end, found, others)
 
     async def _arrived(self, ahead: _Ahead, end: Header, known: int) -> LogRange | None:
-        """What was asked for ahead, unless a reorg came between: ``end`` is of now, and so must be the block of the last log."""
+        """Returns what was asked for ahead, unless a reorg came between: ``end`` is of now, and so must be the block of the last
+        log.
+        """
         found = self._found((await ahead.answer)[0], ahead.last - ahead.after)
         if found is None:
             return None
@@ -139,7 +147,7 @@ class Ranges:
         return LogRange(end, await self._with_times(found), head_of(head), _headers(marks))
 
     async def _with_times(self, found: list[RawLog]) -> list[RawLog]:
-        """Not every endpoint puts the timestamps of the blocks into the logs."""
+        """Adds the blocks' timestamps, which not every endpoint puts into the logs."""
         missing = sorted({log.block for log in found if log.timestamp_s is None})
         if not missing:
             return found
@@ -156,7 +164,7 @@ class Ranges:
         return [head_call(self._registry, end.hash), *(("eth_getBlockByNumber", [hex(number), False]) for number in marks)]
 
     def _found(self, answer: RpcAnswer, blocks: int) -> list[RawLog] | None:
-        """The registry's logs of a range of so many ``blocks``, or None when that was too large."""
+        """Returns the registry's logs of a range of so many ``blocks``, or None when that was too large."""
         try:
             found = _logs_in(answer)
         except RpcRefused as error:
@@ -181,7 +189,7 @@ class Ranges:
         self._blocks = granted or (known if 0 < known < blocks else blocks // 2)
 
     def _larger(self, blocks: int) -> int:
-        """The size after one of so many blocks, which was granted: half way to what was refused, until that is near."""
+        """Returns the size after one of so many blocks, which was granted: half way to what was refused, until that is near."""
         wanted, refused = min(blocks * RANGE_GROWTH_MAX, RANGE_MAX_BLOCKS), self._rpc.log_blocks_refused
         if refused is None or wanted < refused:
             return wanted
@@ -190,12 +198,12 @@ class Ranges:
 
 
 def head_call(registry: Address, block_hash: str) -> Call:
-    """``head()`` after a block; :func:`head_of` reads the answer."""
+    """Returns the call of ``head()`` after a block; :func:`head_of` reads the answer."""
     return "eth_call", [{"to": registry, "data": HEAD_CALL}, {"blockHash": block_hash}]
 
 
 def head_of(answer: RpcAnswer) -> RegistryHead | None:
-    """None when the endpoint has no state of that block."""
+    """Returns the head in ``answer``, or None if the endpoint has no state of that block."""
     try:
         value = bytes.fromhex(answer.value(str)[2:])
     except RpcRefused:
@@ -206,7 +214,7 @@ def head_of(answer: RpcAnswer) -> RegistryHead | None:
 
 
 def _headers(answers: list[RpcAnswer]) -> list[Header]:
-    """One that the endpoint does not have is a fork point less, and no reason to wait."""
+    """Returns the headers that the endpoint has. A missing one is a fork point less, and no reason to wait."""
     return [mark for answer in answers if (mark := answer.optional(Header))]
 
 

@@ -1,4 +1,4 @@
-"""Logs that were read and cannot be proven yet, kept over a restart.
+"""Keeps logs over a restart that were read and cannot be proven yet.
 
 Most endpoints have the states of the newest blocks only. A first sync from such a one is proven as a whole, at its end: until
 then nothing is given out. What was read of it is in this file meanwhile, so that a restart goes on with it. It is proven as
@@ -20,7 +20,7 @@ logger = logging.getLogger(__name__)
 
 
 class _Begin(msgspec.Struct, frozen=True):
-    """The first line: what follows came after block ``tip``, where the registry was at ``rv``."""
+    """The first line says that what follows came after block ``tip``, where the registry was at ``rv``."""
 
     registry: str
     tip: int
@@ -29,14 +29,14 @@ class _Begin(msgspec.Struct, frozen=True):
 
 
 class _Part(msgspec.Struct, frozen=True):
-    """Each other line: the next logs, up to block ``last``."""
+    """Each other line holds the next logs, up to block ``last``."""
 
     last: int
     logs: list[RawLog]
 
 
 class Unproven:
-    """The file at ``path``; None keeps nothing."""
+    """Keeps unproven logs in the file at ``path``; with None it keeps nothing."""
 
     def __init__(self, path: Path | None, registry: Address) -> None:
         self._path = path
@@ -45,7 +45,7 @@ class Unproven:
         """How many logs this reader has put into the file; None: it begins the file anew."""
 
     def recall(self, tip: int, head: RegistryHead) -> tuple[list[RawLog], int]:
-        """What was kept of the logs after block ``tip``, and the block up to which that goes."""
+        """Returns what was kept of the logs after block ``tip``, and the block up to which that goes."""
         found: list[RawLog] = []
         last = tip
         try:
@@ -60,7 +60,7 @@ class Unproven:
         return found, last
 
     def keep(self, tip: int, head: RegistryHead, logs: Sequence[RawLog], last: int) -> None:
-        """``logs``: all that were read after block ``tip``, up to block ``last``."""
+        """Stores ``logs``, which are all that were read after block ``tip``, up to block ``last``."""
         if self._path is None:
             return
         begin = [self._begin(tip, head)] if self._written is None else []
@@ -74,7 +74,7 @@ class Unproven:
         self._written = len(logs)
 
     def forget(self) -> None:
-        """It is proven, or wrong."""
+        """Deletes the file, once its logs are proven or wrong."""
         if self._path is not None:
             with contextlib.suppress(OSError):
                 self._path.unlink()

@@ -1,4 +1,4 @@
-"""Calls of a registry and its timelock in words, for who signs them or has to live with them; and written by people."""
+"""Puts calls of a registry and its timelock into words for signers and members, and parses calls that people write."""
 
 import functools
 import re
@@ -20,7 +20,7 @@ from veil.identity import peer_id_text
 from veil.types import PeerId
 
 TEXT_MAX = 96
-"""Characters of one value in a description. What is signed is the call's data, not the description."""
+"""How many characters of one value a description shows. What is signed is the call's data, not the description."""
 
 
 _EFFECTS = {
@@ -39,7 +39,7 @@ _ROLES = {role_id(name): name for name in (*ROLES, *timelock.ROLES)}
 
 
 def effect(data: bytes) -> str:
-    """What a call of the registry, or of the timelock itself, changes: a sentence, or else :func:`described`."""
+    """Returns what a call of the registry, or of the timelock itself, changes: a sentence, or else :func:`described`."""
     name, said = _decoded(data)
     if name not in _EFFECTS:
         return described(data)
@@ -48,7 +48,7 @@ def effect(data: bytes) -> str:
 
 
 def described(data: bytes) -> str:
-    """A call in words: ``approveNode(peerID: 12D3KooW…)``; one that a timelock is to make, with what it is."""
+    """Returns a call in words: ``approveNode(peerID: 12D3KooW…)``; one that a timelock is to make, with what it is."""
     name, said = _decoded(data)
     if not data:
         return "no data"
@@ -58,7 +58,9 @@ def described(data: bytes) -> str:
 
 
 def _decoded(data: bytes) -> tuple[str, dict[str, str]]:
-    """The function and its arguments; no name for what is none of ours, or no call at all: anybody can write such bytes."""
+    """Returns the function and its arguments; the name is empty for a foreign call or for no call: any account can write such
+    bytes.
+    """
     name, inputs = _functions().get(data[:4], ("", []))
     try:
         values = abi_decode([collapse_if_tuple(part) for part in inputs], data[4:])
@@ -68,7 +70,7 @@ def _decoded(data: bytes) -> tuple[str, dict[str, str]]:
 
 
 def written_call(text: str) -> bytes:
-    """The calldata of ``function(value, …)`` of this release's registry; or 0x and the data itself. Raises ValueError."""
+    """Returns the calldata of ``function(value, …)`` of this release's registry; or 0x and the data itself. Raises ValueError."""
     if re.fullmatch(r"0x([0-9a-fA-F]{2}){4,}", text):
         return bytes.fromhex(text[2:])
     call = re.fullmatch(r"(\w+)\((.*)\)", text.strip())
@@ -97,7 +99,7 @@ def _value(text: str, kind: str) -> Any:
 
 
 def _said(value: Any, part: dict[str, Any]) -> str:
-    """A value as people know it. ``part`` is its place in the ABI."""
+    """Returns a value as people know it. ``part`` is its place in the ABI."""
     if isinstance(value, tuple | list):
         if part["type"].endswith("]"):
             one = {**part, "type": part["type"].rpartition("[")[0]}
@@ -130,7 +132,7 @@ def _signatures() -> list[tuple[str, list[str]]]:
 
 @functools.cache
 def _functions() -> dict[bytes, tuple[str, list[dict[str, Any]]]]:
-    """Selector to name and inputs, of the registry and of who governs it."""
+    """Maps each selector to name and inputs, for the registry and the contracts that govern it."""
     found = {}
     contracts = ("VeilChannel", "VeilVotes", "VeilGovernor", "TimelockController", "VeilRegistry")
     for item in (item for contract in contracts for item in artifacts.load(contract).abi):

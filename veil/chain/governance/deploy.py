@@ -1,4 +1,4 @@
-"""Putting a registry on a chain: the implementation in its two halves, the proxy that everybody talks to, and who governs it."""
+"""Deploys a registry: the implementation in its two halves, the proxy that all clients talk to, and what governs it."""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -24,19 +24,19 @@ from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 NOWHERE = Address("0x" + "0" * 40)
 ADMIN = "DEFAULT_ADMIN_ROLE"
 UNBOND_PERIOD_S = 7 * 24 * 3600
-"""Of a new registry: for so long a stake stays liable after its node left. The contract's own figure."""
+"""How long a stake in a new registry stays liable after its node left. It is the contract's own figure."""
 
 BLOCK_GAS_MIN = 5_500_000
-"""What the largest transaction of a deployment takes of a block, a little more."""
+"""How much gas a block must have room for: a little more than the largest transaction of a deployment takes."""
 
 _NEEDED_OPERATIONS = "0x46475000"
-"""chainid, selfbalance, pop, stop: the youngest that the contracts need, those of the Istanbul fork."""
+"""This code runs the youngest operations that the contracts need, of the Istanbul fork: chainid, selfbalance, pop, stop."""
 
 VOTERS_MAX = 50
-"""Of a new Governor: more do not fit into BLOCK_GAS_MIN. Others get their vote by a vote."""
+"""How many voters a new Governor has at most: more do not fit into BLOCK_GAS_MIN. Others get their vote by a vote."""
 
 DAILY_ROLES = ("NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN")
-"""What those who run a cluster do every day, without the timelock."""
+"""A cluster's administrators use these roles every day, without the timelock."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -58,7 +58,7 @@ class Governance:
 
 @dataclass(frozen=True, slots=True)
 class Deployment:
-    """A new registry; ``block`` is that of its first event, where reading starts."""
+    """Describes a new registry; ``block`` is that of its first event, where reading starts."""
 
     registry: Address
     block: int
@@ -69,9 +69,11 @@ class Deployment:
 
 
 async def deploy_registry(rpc_url: str, signer: Signer, admin: Address) -> tuple[Address, int]:
-    """The registry's address and the block of its first event. ``admin`` gets every role; ``signer`` only pays.
+    """Deploys a registry, and returns its address and the block of its first event.
 
-    The proxy is initialized in its constructor, so that nobody can do it first.
+    ``admin`` gets every role; ``signer`` only pays.
+
+    The proxy is initialized in its constructor, so that no other account can do it first.
     """
     async with sending([rpc_url], signer) as sender:
         return await _deploy_proxy(sender, await deploy_code(sender), admin)
@@ -114,14 +116,14 @@ async def deploy_governed(
 
 
 async def _deploy_beside(sender: Sender, registry: Contract, creation: bytes) -> Address:
-    """A contract that takes stakes by itself."""
+    """Deploys a contract that takes stakes by itself."""
     made, _ = _created(await sender.send(None, creation))
     await sender.send(registry.address, registry.encode("grantRole", role_id("ARBITER"), made))
     return made
 
 
 async def _deploy_governor(sender: Sender, payer: Address, timelock: Address, voters: Sequence[Address]) -> Address:
-    """It alone schedules and executes afterwards; ``payer`` administers the timelock no more."""
+    """Deploys a Governor that alone schedules and executes; ``payer`` then stops administering the timelock."""
     votes, _ = _created(await sender.send(None, votes_creation(timelock, voters)))
     governor, _ = _created(await sender.send(None, governor_creation(votes, timelock)))
     steps = [("grantRole", "PROPOSER_ROLE", governor), ("grantRole", "EXECUTOR_ROLE", governor), ("renounceRole", ADMIN, payer)]
@@ -132,7 +134,7 @@ async def _deploy_governor(sender: Sender, payer: Address, timelock: Address, vo
 
 @asynccontextmanager
 async def sending(rpc: Sequence[str], signer: Signer) -> AsyncIterator[Sender]:
-    """A sender for what is no registry yet."""
+    """Opens a sender that needs no registry."""
     endpoints = Endpoints(rpc, registry=NOWHERE)
     sender = Sender(endpoints, signer)
     try:
@@ -143,7 +145,7 @@ async def sending(rpc: Sequence[str], signer: Signer) -> AsyncIterator[Sender]:
 
 
 async def check_chain(endpoints: Endpoints) -> None:
-    """Whether the chain can take and run the contracts. Raises ConfigInvalid with what it lacks."""
+    """Checks that the chain can take and run the contracts. Raises ConfigInvalid with what it lacks."""
 
     async def read(rpc: Rpc) -> tuple[int, bool]:
         newest, any_code, needed = await rpc.batch(
@@ -177,7 +179,7 @@ def _runs(answer: RpcAnswer) -> bool:
 
 
 async def deploy_code(sender: Sender) -> Address:
-    """This release's implementation, with its administration; no proxy uses it yet."""
+    """Deploys this release's implementation, with its administration; no proxy uses it yet."""
     await check_chain(sender.endpoints)
     administration, _ = _created(await sender.send(None, artifacts.load("VeilRegistryExtension").bytecode))
     code = artifacts.load("VeilRegistry").bytecode + abi_encode(["address"], [administration])
@@ -189,24 +191,24 @@ async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[
 
 
 def proxy_creation(code: Address, admin: Address) -> bytes:
-    """What makes a registry of the implementation at ``code``."""
+    """Returns the creation code of a registry with the implementation at ``code``."""
     initialize = keccak(b"initialize(address)")[:4] + abi_encode(["address"], [admin])
     return artifacts.load("ERC1967Proxy").bytecode + abi_encode(["address", "bytes"], [code, initialize])
 
 
 def timelock_creation(delay_s: int, proposers: Sequence[Address], admin: Address = NOWHERE) -> bytes:
-    """What makes a timelock that is its own administrator, beside ``admin`` until that renounces it."""
+    """Returns the creation code of a timelock that administers itself, beside ``admin`` until that account renounces."""
     arguments = abi_encode(["uint256", "address[]", "address[]", "address"], [delay_s, proposers, proposers, admin])
     return artifacts.load("TimelockController").bytecode + arguments
 
 
 def votes_creation(timelock: Address, voters: Sequence[Address]) -> bytes:
-    """What gives each of ``voters`` a vote."""
+    """Returns the creation code of a contract that gives each of ``voters`` a vote."""
     return artifacts.load("VeilVotes").bytecode + abi_encode(["address", "address[]"], [timelock, voters])
 
 
 def governor_creation(votes: Address, timelock: Address) -> bytes:
-    """What makes a Governor of who has one of ``votes``."""
+    """Returns the creation code of a Governor for the holders of ``votes``."""
     return artifacts.load("VeilGovernor").bytecode + abi_encode(["address", "address"], [votes, timelock])
 
 

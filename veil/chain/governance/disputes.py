@@ -1,4 +1,4 @@
-"""Which disputes a registry has had, and what became of them: their ids are in the events only."""
+"""Reads which disputes a registry has had, and what became of them: their ids are in the events only."""
 
 import asyncio
 
@@ -10,7 +10,7 @@ from veil.types import Digest
 
 
 async def read_disputes(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> dict[Digest, DisputeStatus]:
-    """By id, oldest first, of the events up to the registry's present head: an endpoint can hide none and close none.
+    """Returns the disputes by id, oldest first, from the events up to the present head: an endpoint can hide none and close none.
 
     Raises ChainUnavailable, HeadMismatch, DeadlineExceeded.
     """

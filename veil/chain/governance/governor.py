@@ -1,4 +1,4 @@
-"""A Governor that decides by vote what a registry's timelock does: OpenZeppelin's, with one vote for each organisation."""
+"""Drives OpenZeppelin's Governor, which decides what a registry's timelock does, with one vote for each organisation."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -19,10 +19,10 @@ from veil.errors import Refused, Untrusted
 from veil.types import Address
 
 STATES = ("Pending", "Active", "Cancelled", "Defeated", "Succeeded", "Scheduled", "Expired", "Done")
-"""Of a proposal, in the order of the contract's enumeration."""
+"""A proposal's states stand in the order of the contract's enum."""
 
 CHOICES = ("against", "for", "abstain")
-"""Of who votes, likewise."""
+"""A voter's choices stand in the order of the contract's enum."""
 
 _PROPOSED = keccak(b"ProposalCreated(uint256,address,address[],uint256[],string[],bytes[],uint256,uint256,string)")
 _VOTES_CHANGED = keccak(b"DelegateVotesChanged(address,uint256,uint256)")
@@ -30,7 +30,7 @@ _VOTES_CHANGED = keccak(b"DelegateVotesChanged(address,uint256,uint256)")
 
 @dataclass(frozen=True, slots=True)
 class Proposal:
-    """What one organisation wants the timelock to do, and why. Votes are taken until ``ends_at_s``."""
+    """Says what one organisation wants the timelock to do, and why. Votes are taken until ``ends_at_s``."""
 
     proposer: Address
     calls: tuple[ContractCall, ...]
@@ -43,7 +43,7 @@ class Proposal:
 
 
 def id_of(calls: Sequence[ContractCall], reason: bytes) -> bytes:
-    """The name under which a Governor knows a proposal. ``reason``: its hash."""
+    """Returns the name under which a Governor knows a proposal. ``reason``: its hash."""
     return bytes(keccak(abi_encode(["address[]", "uint256[]", "bytes[]", "bytes32"], [*_lists(calls), reason])))
 
 
@@ -52,7 +52,7 @@ def _lists(calls: Sequence[ContractCall]) -> tuple[list[Address], list[int], lis
 
 
 class Governor:
-    """One deployed VeilGovernor."""
+    """Reads one deployed VeilGovernor, and encodes calls of it."""
 
     def __init__(self, endpoints: Endpoints, address: Address) -> None:
         self.address = address
@@ -60,11 +60,11 @@ class Governor:
         self._contract = Contract(endpoints, address, "VeilGovernor")
 
     async def votes(self) -> Contract:
-        """The VeilVotes that say who has one."""
+        """Returns the VeilVotes contract, which says which accounts have a vote."""
         return Contract(self._endpoints, Address(await self._contract.read("token")), "VeilVotes")
 
     async def voters(self, near_block: int) -> list[Address]:
-        """Who has a vote. ``near_block``: no later than the Governor's own."""
+        """Returns the accounts that have a vote. ``near_block``: no later than the Governor's own."""
         votes, newest = (await self.votes()).address, await _newest_block(self._endpoints)
         found: dict[Address, bool] = {}
         for event in await events_between(self._endpoints, votes, min(near_block, newest), newest):
@@ -73,7 +73,7 @@ class Governor:
         return sorted(account for account, has_one in found.items() if has_one)
 
     async def proposals(self, near_block: int) -> list[Proposal]:
-        """All that any endpoint shows, the oldest first. Raises ChainUnavailable, Untrusted."""
+        """Returns all proposals that any endpoint shows, the oldest first. Raises ChainUnavailable, Untrusted."""
         answers = await told_by_all(self._endpoints, lambda url: self._told_by(url, near_block))
         return sorted({one.id: one for answer in answers for one in answer}.values(), key=lambda one: one.ends_at_s)
 
@@ -90,57 +90,57 @@ class Governor:
         return bool(await self._contract.read("proposalSnapshot", _number(proposal)))
 
     async def state(self, proposal: bytes) -> str:
-        """One of STATES."""
+        """Returns the proposal's state, one of STATES."""
         return STATES[await self._contract.read("state", _number(proposal))]
 
     async def ends_at_s(self, proposal: bytes) -> int:
         return int(await self._contract.read("proposalDeadline", _number(proposal)))
 
     async def tally(self, proposal: bytes) -> dict[str, int]:
-        """How many voted for each of CHOICES."""
+        """Returns how many voted for each of CHOICES."""
         return dict(zip(CHOICES, await self._contract.read("proposalVotes", _number(proposal)), strict=True))
 
     async def has_voted(self, proposal: bytes, account: Address) -> bool:
         return bool(await self._contract.read("hasVoted", _number(proposal), account))
 
     async def could_vote(self, proposal: bytes, account: Address) -> bool:
-        """Whether ``account`` had a vote when that was proposed."""
+        """True if ``account`` had a vote when that was proposed."""
         since = await self._contract.read("proposalSnapshot", _number(proposal))
         return bool(await self._contract.read("getVotes", account, since))
 
     def propose(self, calls: Sequence[ContractCall], reason: str) -> bytes:
-        """The calldata that proposes them."""
+        """Returns the calldata that proposes ``calls``."""
         return self._contract.encode("propose", *_lists(calls), reason)
 
     def vote(self, proposal: bytes, choice: str) -> bytes:
-        """The calldata of one vote."""
+        """Returns the calldata of one vote."""
         return self._contract.encode("castVote", _number(proposal), CHOICES.index(choice))
 
     def schedule(self, proposal: Proposal) -> bytes:
-        """The calldata that gives what was accepted to the timelock."""
+        """Returns the calldata that gives what was accepted to the timelock."""
         return self._contract.encode("queue", *_lists(proposal.calls), keccak(proposal.reason.encode()))
 
     def execute(self, operation: Operation) -> bytes:
-        """The calldata that does it after the timelock's delay."""
+        """Returns the calldata that executes ``operation`` after the timelock's delay."""
         return self._contract.encode("execute", *_lists(operation.calls), self._mixed(operation.salt))
 
     def operation(self, proposal: Proposal, timelock: Address) -> Operation:
-        """What the timelock knows the proposal as; not when it is ready."""
+        """Returns the operation that the timelock knows the proposal as, without the time when it is ready."""
         salt = self._mixed(keccak(proposal.reason.encode()))
         return Operation(operation_id(proposal.calls, NONE, salt, is_batch=True), timelock, 0, proposal.calls, NONE, salt)
 
     async def decided(self, operation: Operation) -> bool:
-        """Whether the timelock has ``operation`` from this Governor."""
+        """True if the timelock has ``operation`` from this Governor."""
         return await self.exists(id_of(operation.calls, self._mixed(operation.salt)))
 
     def _mixed(self, word: bytes) -> bytes:
-        """A reason's hash as the timelock's salt, and back."""
+        """Returns a reason's hash as the timelock's salt, and back."""
         own = bytes.fromhex(self.address[2:]).ljust(32, b"\0")
         return bytes(one ^ other for one, other in zip(word, own, strict=True))
 
 
 async def governor_among(endpoints: Endpoints, timelock: Address, proposers: Iterable[Address]) -> Governor | None:
-    """The first of ``proposers`` that is a Governor of ``timelock``."""
+    """Returns the first of ``proposers`` that is a Governor of ``timelock``."""
     for account in sorted(proposers):
         asked = {"to": account, "data": "0x" + calldata("timelock", artifact="VeilGovernor").hex()}
         try:

@@ -1,4 +1,4 @@
-"""Whether what is on a chain is the code of this release, byte for byte: nobody has to trust who put it there.
+"""Checks that the code on a chain is this release's, byte for byte, so that no member has to trust its deployer.
 
 The chain runs a constructor without keeping what it makes, and the result is compared with what is there.
 """
@@ -15,11 +15,11 @@ from veil.errors import NotFound, Untrusted, VeilError
 from veil.types import Address
 
 ANYBODY = Address("0x" + "11" * 20)
-"""For constructors that take an account and keep it elsewhere than in the code."""
+"""This account goes to constructors that take one and keep it elsewhere than in the code."""
 
 
 async def check_code(endpoints: Endpoints, code: Address) -> None:
-    """Whether the implementation at ``code`` and its extension are this release's. Raises Untrusted, NotFound."""
+    """Checks that the implementation at ``code`` and its extension are this release's. Raises Untrusted, NotFound."""
     if not await _code_at(endpoints, code):
         raise NotFound(f"there is no code at {code}", hint="`veil cluster upgrade --only-code` puts it on the chain")
     try:
@@ -41,8 +41,9 @@ async def released_parts(
     timelock: Address | None,
     governor: Address | None,
 ) -> list[str]:
-    """Which parts are this release's: ``registry`` (the proxy), ``implementation`` (with its extension), ``timelock``,
-    ``governor`` (with its votes)."""
+    """Returns which parts are this release's: ``registry`` (the proxy), ``implementation`` (with its extension), ``timelock``,
+    ``governor`` (with its votes).
+    """
     found = {
         "registry": await is_made_by(endpoints, registry, proxy_creation(implementation, ANYBODY)),
         "implementation": await _is_released(endpoints, implementation, extension),
@@ -67,9 +68,10 @@ async def _is_governor(endpoints: Endpoints, governor: Address, timelock: Addres
 
 
 async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, domain: str = "") -> bool:
-    """Whether the code at ``address`` is what ``creation`` makes.
+    """True if the code at ``address`` is what ``creation`` makes.
 
-    ``domain``: under which the contract takes signatures (EIP-712), if its code says so."""
+    ``domain``: under which the contract takes signatures (EIP-712), if its code says so.
+    """
     asked = {"data": "0x" + creation.hex()}
     made = bytes.fromhex((await reach(endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest")))[2:])
     found, own = await _code_at(endpoints, address), bytes.fromhex(address[2:])
@@ -85,7 +87,7 @@ async def is_made_by(endpoints: Endpoints, address: Address, creation: bytes, do
 
 
 def _separator(domain: str, chain_id: int, contract: bytes) -> bytes:
-    """Of signatures for ``contract``, as its constructor computes it."""
+    """Returns the EIP-712 domain separator of ``contract``, as its constructor computes it."""
     kind = b"EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)"
     hashes = [bytes(keccak(text)) for text in (kind, domain.encode(), b"1")]
     return bytes(keccak(abi_encode(["bytes32", "bytes32", "bytes32", "uint256", "address"], [*hashes, chain_id, contract])))

@@ -1,7 +1,7 @@
-"""What a timelock is to do: named by its calls and a salt, scheduled, and done after its delay or cancelled before.
+"""Describes a timelock's operations: each is named by its calls and a salt, scheduled, then executed or cancelled.
 
-A timelock does nothing twice under one name, so that whatever is to be done again (a role that was given, taken and is given
-again) takes the next salt.
+An operation is executed only after its delay. A timelock does nothing twice under one name, so that whatever is to be done again
+(a role that was given, taken and is given again) takes the next salt.
 """
 
 from collections.abc import Sequence
@@ -17,17 +17,17 @@ from veil.chain.records import role_id
 from veil.types import Address
 
 NONE = bytes(32)
-"""No predecessor; the first salt."""
+"""This word stands for no predecessor, and is the first salt."""
 
 ROLES = (ADMIN, "PROPOSER_ROLE", "EXECUTOR_ROLE", "CANCELLER_ROLE")
 
 DONE = 1
-"""What a timelock has for the time of an operation that was executed."""
+"""A timelock has this in place of the time of an operation that was executed."""
 
 
 @dataclass(frozen=True, slots=True)
 class ContractCall:
-    """One call of another contract."""
+    """Holds one call of another contract."""
 
     to: Address
     data: bytes
@@ -36,7 +36,7 @@ class ContractCall:
 
 @dataclass(frozen=True, slots=True)
 class Operation:
-    """Something scheduled: ``ready_at_s`` is Unix time, 0 when it is not scheduled, DONE when it was executed."""
+    """Describes one operation: ``ready_at_s`` is Unix time, 0 if it is not scheduled, DONE if it was executed."""
 
     id: bytes
     timelock: Address
@@ -47,12 +47,12 @@ class Operation:
 
     @property
     def is_waiting(self) -> bool:
-        """Whether it is scheduled and was not executed."""
+        """True if it is scheduled and was not executed."""
         return self.ready_at_s > DONE
 
 
 def id_of(calls: Sequence[ContractCall], predecessor: bytes, salt: bytes, *, is_batch: bool = False) -> bytes:
-    """The name under which a timelock knows these calls. A batch of one has another than the call alone."""
+    """Returns the name under which a timelock knows these calls. A batch of one has another than the call alone."""
     targets, values, data = [one.to for one in calls], [one.value_wei for one in calls], [one.data for one in calls]
     if is_batch:
         words = abi_encode(
@@ -66,7 +66,7 @@ def id_of(calls: Sequence[ContractCall], predecessor: bytes, salt: bytes, *, is_
 
 
 class Timelock:
-    """One deployed TimelockController."""
+    """Reads one deployed TimelockController, and encodes calls of it."""
 
     def __init__(self, endpoints: Endpoints, address: Address) -> None:
         self.address = address
@@ -76,15 +76,15 @@ class Timelock:
         return int(await self._contract.read("getMinDelay"))
 
     async def may(self, role: str, account: Address) -> bool:
-        """Whether ``account`` holds a role of the timelock, or everybody does."""
+        """True if ``account`` holds a role of the timelock, or everybody does."""
         return any([await self._contract.read("hasRole", role_id(role), one) for one in (account, NOWHERE)])
 
     async def ready_at_s(self, operation: bytes) -> int:
-        """As in :class:`Operation`."""
+        """Returns when the operation is ready, as :class:`Operation` has it."""
         return int(await self._contract.read("getTimestamp", operation))
 
     async def newest(self, call: ContractCall) -> tuple[Operation, bool]:
-        """``call`` under the first salt with which it was not executed, and whether it was executed with another."""
+        """Returns ``call`` under the first salt with which it was not executed, and whether it was executed with another."""
         count = 0
         while True:
             salt = count.to_bytes(32, "big")
@@ -95,14 +95,14 @@ class Timelock:
             count += 1
 
     def schedule(self, operation: Operation, delay_s: int) -> bytes:
-        """The calldata that schedules an operation of one call."""
+        """Returns the calldata that schedules an operation of one call."""
         (call,) = operation.calls
         return self._contract.encode(
             "schedule", call.to, call.value_wei, call.data, operation.predecessor, operation.salt, delay_s
         )
 
     def execute(self, operation: Operation) -> bytes:
-        """The calldata that does what was scheduled."""
+        """Returns the calldata that does what was scheduled."""
         rest = (operation.predecessor, operation.salt)
         if operation.id == id_of(operation.calls, *rest):
             (call,) = operation.calls
@@ -111,5 +111,5 @@ class Timelock:
         return self._contract.encode("executeBatch", targets, values, [call.data for call in operation.calls], *rest)
 
     def cancel(self, operation: Operation) -> bytes:
-        """The calldata that takes it back."""
+        """Returns the calldata that cancels ``operation``."""
         return self._contract.encode("cancel", operation.id)

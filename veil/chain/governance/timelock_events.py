@@ -1,4 +1,4 @@
-"""What a timelock is to do, and who may tell it to: from its events.
+"""Reads from a timelock's events what it is to do, and which accounts hold its roles.
 
 The registry's ``head()`` does not cover them, and an endpoint that left one out would hide an upgrade from those who want to
 leave before it. So every endpoint is asked, and what any of them shows counts.
@@ -37,14 +37,14 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class TimelockState:
-    """``waiting``: soonest first. ``holders``: of each of the timelock's roles."""
+    """Holds the operations that are ``waiting``, soonest first, and the ``holders`` of each of the timelock's roles."""
 
     waiting: list[Operation]
     holders: dict[str, set[Address]]
 
 
 async def read_timelock(endpoints: Endpoints, timelock: Address, near_block: int) -> TimelockState:
-    """``near_block``: about when it was deployed; its events are looked for from its first one on.
+    """Returns the timelock's state. ``near_block``: about when it was deployed; its events are looked for from its first one on.
 
     Raises ChainUnavailable, Untrusted.
     """
@@ -58,7 +58,7 @@ async def read_timelock(endpoints: Endpoints, timelock: Address, near_block: int
 
 
 async def told_by_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]]) -> list[T]:
-    """What each endpoint answers. Raises ChainUnavailable or Untrusted when none does."""
+    """Returns what each endpoint answers. Raises ChainUnavailable or Untrusted when none does."""
     answers = await asyncio.gather(*map(ask, endpoints.urls), return_exceptions=True)
     found: list[T] = []
     failures: list[ChainUnavailable | Untrusted] = []
@@ -87,7 +87,10 @@ async def _told_by(url: str, timelock: Address, near_block: int) -> TimelockStat
 
 
 async def _events(endpoints: Endpoints, timelock: Address, near_block: int) -> list[RawLog]:
-    """All of them. A timelock may be much older than the registry, and have something waiting for it since then."""
+    """Returns all events of the timelock.
+
+    A timelock may be much older than the registry, and have something waiting for it since then.
+    """
     newest = int(await reach(endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
     first = min(near_block, newest)
     found = await events_between(endpoints, timelock, first, newest)
@@ -99,7 +102,7 @@ async def _events(endpoints: Endpoints, timelock: Address, near_block: int) -> l
 
 
 def _is_first(event: RawLog, timelock: Address) -> bool:
-    """Whether this is of its constructor, which makes the timelock its own administrator."""
+    """True if the event comes from the constructor, which makes the timelock its own administrator."""
     return (
         len(event.topics) == 4
         and _names().get(event.topics[0]) == "RoleGranted"
@@ -109,7 +112,7 @@ def _is_first(event: RawLog, timelock: Address) -> bool:
 
 
 async def events_between(endpoints: Endpoints, contract: Address, first: int, last: int) -> list[RawLog]:
-    """Those of ``contract``, in ranges as large as the endpoint takes them."""
+    """Returns the events of ``contract``, read in ranges as large as the endpoint accepts."""
     found: list[RawLog] = []
     blocks = RANGE_MAX_BLOCKS
     while first <= last:
@@ -129,7 +132,7 @@ async def events_between(endpoints: Endpoints, contract: Address, first: int, la
 
 
 def holders(events: Sequence[RawLog]) -> dict[str, set[Address]]:
-    """Who may schedule, execute and cancel."""
+    """Returns the accounts that may schedule, execute and cancel, by role."""
     found: dict[str, set[Address]] = {}
     names = {role_id(name): name for name in ROLES}
     for event in events:
@@ -146,7 +149,7 @@ def holders(events: Sequence[RawLog]) -> dict[str, set[Address]]:
 
 
 def waiting(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
-    """What the events of ``timelock`` leave to do. Raises Untrusted for an operation that is not what its name says."""
+    """Returns what the events of ``timelock`` leave to do. Raises Untrusted for an operation that is not what its name says."""
     calls: dict[bytes, dict[int, ContractCall]] = {}
     predecessors: dict[bytes, bytes] = {}
     salts: dict[bytes, bytes] = {}
@@ -184,6 +187,6 @@ def _operation(name: bytes, timelock: Address, calls: tuple[ContractCall, ...], 
 
 @functools.cache
 def _names() -> dict[bytes, str]:
-    """The timelock's events by their first topic."""
+    """Returns the timelock's events by their first topic."""
     abi = artifacts.load("TimelockController").abi
     return {event_abi_to_log_topic(cast(ABIEvent, item)): item["name"] for item in abi if item["type"] == "event"}

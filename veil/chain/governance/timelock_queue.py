@@ -1,4 +1,4 @@
-"""What a timelock is to do, as people see it."""
+"""Shows people what a timelock is to do."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -9,7 +9,7 @@ from veil.types import rfc3339
 
 
 def effects(calls: Sequence[ContractCall], registry: str, timelock: str = "") -> list[str]:
-    """What each call changes."""
+    """Returns what each call changes."""
     does = []
     for call in calls:
         ours = call.to in (registry, timelock)

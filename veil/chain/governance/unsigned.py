@@ -1,4 +1,4 @@
-"""Writes that somebody else signs: a registry whose first write is given back as a call, for a multisig to make.
+"""Returns a registry's first write as a call instead of sending it, so that a multisig can make it.
 
 The file is that of Safe's Transaction Builder, in which its owners load, read and sign it: to, value, data, the chain's id, and
 in words what it does.
@@ -24,7 +24,7 @@ NOBODY = Address("0x" + "0" * 40)
 
 
 class CallToMake(Exception):
-    """What would have been sent. Not an error: it ends a command that has nothing else to do."""
+    """Carries what would have been sent. It is no error: it ends a command that has nothing else to do."""
 
     def __init__(self, to: Address | None, data: bytes, value_wei: int) -> None:
         super().__init__(described(data) if to is not None else "new code")
@@ -34,11 +34,11 @@ class CallToMake(Exception):
 
 
 class AccountUnknown(ConfigInvalid):
-    """It matters who sends the call, and nobody said it."""
+    """The call depends on its sender, and the command names none."""
 
 
 class _Nobody:
-    """An account without a key."""
+    """Stands for an account without a key."""
 
     def __init__(self, address: Address) -> None:
         self.address = address
@@ -88,23 +88,23 @@ class UnsignedRegistry(RegistryChain):
 
     @property
     def operator(self) -> Address:
-        """Raises AccountUnknown."""
+        """Returns the account that will make the call. Raises AccountUnknown."""
         if self.account is None:
             raise AccountUnknown("which account will make the call?", hint="name the multisig with --from 0x…")
         return self.account
 
     @operator.setter
     def operator(self, account: Address) -> None:
-        """It is :attr:`account`."""
+        """Does nothing: the operator is always :attr:`account`."""
 
 
 def sender_of(chain: RegistryChain) -> Address | None:
-    """Whose transactions ``chain`` sends; None while nobody knows."""
+    """Returns the account whose transactions ``chain`` sends, or None while that is not known."""
     return chain.account if isinstance(chain, UnsignedRegistry) else chain.operator
 
 
 def safe_batch(calls: Sequence[CallToMake], chain_id: int, account: Address | None) -> dict[str, Any]:
-    """A file for Safe's Transaction Builder."""
+    """Returns a file for Safe's Transaction Builder."""
     text = "; then ".join(map(str, calls))
     batch: dict[str, Any] = {
         "version": "1.0",
@@ -133,13 +133,13 @@ def safe_batch(calls: Sequence[CallToMake], chain_id: int, account: Address | No
 
 
 def checksum(batch: dict[str, Any]) -> str:
-    """By which the Transaction Builder sees whether a file was changed; the batch's name does not count."""
+    """Returns the checksum by which the Transaction Builder sees that a file was changed; the batch's name does not count."""
     meta = {name: value for name, value in batch["meta"].items() if name != "checksum"} | {"name": None}
     return "0x" + keccak(_serialized(batch | {"meta": meta}).encode()).hex()
 
 
 def _serialized(value: Any) -> str:
-    """Its own form: an object's sorted names as a list, then their values."""
+    """Returns the Transaction Builder's own form: an object's sorted names as a list, then their values."""
     if isinstance(value, list):
         return f"[{','.join(map(_serialized, value))}]"
     if isinstance(value, dict):

@@ -1,6 +1,6 @@
-"""Who governs a registry, and how its code is replaced: through the timelock that holds its highest role.
+"""Shows who governs a registry, and replaces its code through the timelock that holds its highest role.
 
-An upgrade is two transactions, ``delay`` apart: whoever does not agree with the new code has that time to leave.
+An upgrade is two transactions, ``delay`` apart: a member that does not agree with the new code has that time to leave.
 """
 
 from collections.abc import Sequence
@@ -28,7 +28,7 @@ IMPLEMENTATION_SLOT = "0x360894a13ba1a3210667c828492db98dca3e2076cc3735a920a3ca5
 
 @dataclass(frozen=True, slots=True)
 class Status:
-    """A registry as its chain shows it now."""
+    """Describes a registry as its chain shows it now."""
 
     implementation: Address
     administration: Address
@@ -42,14 +42,14 @@ class Status:
     unbond_period_s: int
     timelock_roles: dict[str, list[Address]]
     released: list[str]
-    """Its parts whose code is that of this release."""
+    """Names the parts whose code is that of this release."""
     governor: Address | None = None
     voters: tuple[Address, ...] = ()
-    """Who decides by vote what the timelock does, if that is so."""
+    """These accounts decide by vote what the timelock does, if there is a Governor."""
 
 
 def too_short(delay_s: int, unbond_period_s: int) -> str:
-    """What is wrong with a timelock's delay, for people; empty if all is well."""
+    """Returns returns what is wrong with a timelock's delay, for people; empty if all is well."""
     if delay_s > unbond_period_s:
         return ""
     return (
@@ -59,20 +59,20 @@ def too_short(delay_s: int, unbond_period_s: int) -> str:
 
 
 async def warning_of(chain: RegistryChain) -> str:
-    """:func:`too_short` of the registry as it is."""
+    """Returns what :func:`too_short` says of the registry as it is."""
     timelock, delay_s = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
     return too_short(delay_s, (await chain.stake_terms()).unbond_period_s) if timelock is not None else ""
 
 
 async def status(chain: RegistryChain, near_block: int = 0) -> Status:
-    """``near_block``: about when it was deployed. Raises ChainUnavailable, Untrusted."""
+    """Returns the registry's status. ``near_block``: about when it was deployed. Raises ChainUnavailable, Untrusted."""
     roles = await role_holders(chain)
     timelock, delay_s = await timelock_among(chain, roles.get(ADMIN, []))
     members, _ = await chain.read("memberCount", NOWHERE)
     code, extension = await implementation(chain), Address(await chain.read("extension"))
     where = timelock.address if timelock is not None else None
-    told = (await read_timelock(chain.endpoints, where, near_block)).holders if where is not None else {}
-    governor = await governor_among(chain.endpoints, where, told.get("PROPOSER_ROLE", ())) if where is not None else None
+    holders = (await read_timelock(chain.endpoints, where, near_block)).holders if where is not None else {}
+    governor = await governor_among(chain.endpoints, where, holders.get("PROPOSER_ROLE", ())) if where is not None else None
     return Status(
         implementation=code,
         administration=extension,
@@ -84,7 +84,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         timelock=where,
         delay_s=delay_s,
         unbond_period_s=(await chain.stake_terms()).unbond_period_s,
-        timelock_roles={name: sorted(held) for name, held in sorted(told.items())},
+        timelock_roles={name: sorted(held) for name, held in sorted(holders.items())},
         released=await released_parts(
             chain.endpoints,
             registry=chain.registry,
@@ -99,13 +99,13 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
 
 
 async def implementation(chain: RegistryChain) -> Address:
-    """The address of the code behind the proxy."""
+    """Returns the address of the code behind the proxy."""
     word = await chain.endpoints.current().call(str, "eth_getStorageAt", chain.registry, IMPLEMENTATION_SLOT, "latest")
     return Address(to_checksum_address("0x" + word[-40:]))
 
 
 async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
-    """Who holds which role, from the events, which are checked against ``head()``: the contract keeps no list."""
+    """Returns the holders of each role, from the events, which are checked against ``head()``: the contract keeps no list."""
     projection = await read_registry(chain)
     try:
         names = {role_id(name): name for name in ROLES}
@@ -118,10 +118,13 @@ async def role_holders(chain: RegistryChain) -> dict[str, list[Address]]:
 async def schedule_upgrade(
     chain: RegistryChain, code: Address | None = None, migration: bytes = b""
 ) -> tuple[Address, Operation | None]:
-    """Put this release's code on the chain, unless ``code`` is it, and schedule it. The new code, and the operation: None when
-    there is no timelock and it works at once. Raises Forbidden for an account that may do neither, Untrusted for other code.
+    """Puts this release's code on the chain, unless ``code`` is it, and schedules the upgrade.
 
-    ``migration``: a call of the new code, made in the same transaction as the upgrade."""
+    Returns the new code and the operation, which is None if there is no timelock and it works at once. Raises Forbidden for an
+    account that may do neither, Untrusted for other code.
+
+    ``migration``: a call of the new code, made in the same transaction as the upgrade.
+    """
     through = await _way(chain, ADMIN, "upgrade")
     if code is None:
         code = await deploy_code(chain.sender)
@@ -131,13 +134,16 @@ async def schedule_upgrade(
 
 
 async def execute_upgrade(chain: RegistryChain, code: Address, migration: bytes = b"") -> Operation:
-    """Execute what :func:`schedule_upgrade` scheduled. Raises NotFound, Conflict (too early, done already), Forbidden."""
+    """Executes what :func:`schedule_upgrade` scheduled. Raises NotFound, Conflict (too early, done already), Forbidden."""
     return await _execute(chain, ADMIN, chain.encode("upgradeToAndCall", code, migration), f"upgrade to {code}")
 
 
 async def change_role(chain: RegistryChain, role: str, account: Address, *, held: bool, execute: bool) -> Operation | None:
-    """Give ``role`` to ``account``, or take it, by an account that administers the role. None when it works at once; else the
-    timelock's operation, scheduled or (``execute``) executed. Raises as :func:`execute_upgrade` does."""
+    """Gives ``role`` to ``account``, or takes it, by an account that administers the role.
+
+    Returns None when it works at once; else the timelock's operation, scheduled or (``execute``) executed. Raises as
+    :func:`execute_upgrade` does.
+    """
     keeper = await role_admin(chain, role)
     call = chain.encode("grantRole" if held else "revokeRole", role_id(role), account)
     what = f"{'grant' if held else 'revocation'} of {role} for {account}"
@@ -147,7 +153,7 @@ async def change_role(chain: RegistryChain, role: str, account: Address, *, held
 
 
 async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *, execute: bool) -> Operation | None:
-    """Let the holders of ``admin_role`` grant and revoke ``role``. As :func:`change_role`."""
+    """Lets the holders of ``admin_role`` grant and revoke ``role``. As :func:`change_role`."""
     call = chain.encode("setRoleAdmin", role_id(role), role_id(admin_role))
     if execute:
         return await _execute(chain, ADMIN, call, f"change of who administers {role}")
@@ -155,7 +161,7 @@ async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *,
 
 
 async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execute: bool) -> Operation | None:
-    """Credit ``to`` with a part of what was forfeited. As :func:`change_role`."""
+    """Credits ``to`` with a part of what was forfeited. As :func:`change_role`."""
     call = chain.encode("payPool", to, amount_wei)
     if execute:
         return await _execute(chain, ADMIN, call, f"payment of {amount_wei} wei to {to}")
@@ -163,7 +169,7 @@ async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execut
 
 
 async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
-    """End a pause. As :func:`change_role`."""
+    """Ends a pause. As :func:`change_role`."""
     if not await chain.read("paused"):
         raise Conflict("the registry is not paused", hint="there is nothing to end")
     call = chain.encode("unpause")
@@ -173,16 +179,16 @@ async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
 
 
 async def scheduled(chain: RegistryChain, near_block: int) -> list[Operation]:
-    """What waits in the registry's timelock. Raises NotFound where there is none."""
+    """Returns what waits in the registry's timelock. Raises NotFound where there is none."""
     return (await read_timelock(chain.endpoints, (await the_timelock(chain)).address, near_block)).waiting
 
 
 async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
-    """Do what :func:`scheduled` shows under that name. Raises NotFound, Conflict, Forbidden."""
+    """Does what :func:`scheduled` shows under that name. Raises NotFound, Conflict, Forbidden."""
     timelock = await the_timelock(chain)
-    told = await read_timelock(chain.endpoints, timelock.address, near_block)
-    operation = _named(told.waiting, name)
-    governor = await governor_among(chain.endpoints, timelock.address, told.holders.get("PROPOSER_ROLE", ()))
+    state = await read_timelock(chain.endpoints, timelock.address, near_block)
+    operation = _named(state.waiting, name)
+    governor = await governor_among(chain.endpoints, timelock.address, state.holders.get("PROPOSER_ROLE", ()))
     if governor is None or not await governor.decided(operation):
         await _execute_now(chain, timelock, operation, f"operation {name.hex()}")
         return operation
@@ -192,7 +198,7 @@ async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operati
 
 
 async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
-    """Take back what :func:`scheduled` shows under that name. Raises NotFound, Forbidden."""
+    """Takes back what :func:`scheduled` shows under that name. Raises NotFound, Forbidden."""
     operation, timelock = _named(await scheduled(chain, near_block), name), await the_timelock(chain)
     await _may(chain, timelock, "CANCELLER_ROLE")
     await chain.sender.send(timelock.address, timelock.cancel(operation))
@@ -207,7 +213,7 @@ def _named(waiting: Sequence[Operation], name: bytes) -> Operation:
 
 
 async def the_timelock(chain: RegistryChain) -> Timelock:
-    """Raises NotFound where there is none."""
+    """Returns the registry's timelock. Raises NotFound if there is none."""
     timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
     if timelock is None:
         raise NotFound("the registry has no timelock", hint="what its administrators do works at once")
@@ -215,15 +221,15 @@ async def the_timelock(chain: RegistryChain) -> Timelock:
 
 
 async def role_admin(chain: RegistryChain, role: str) -> str:
-    """The role whose holders grant and revoke ``role``, by its name where that is known."""
+    """Returns the role whose holders grant and revoke ``role``, by its name where that is known."""
     found = bytes(await chain.read("getRoleAdmin", role_id(role)))
     return next((name for name in ROLES if role_id(name) == found), "0x" + found.hex())
 
 
 async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
-    """The timelock through which this account acts with ``role``; None if it holds the role itself. Raises Forbidden.
+    """Returns the timelock through which this account acts with ``role``; None if it holds the role itself. Raises Forbidden.
 
-    Where nobody knows the account, it is taken for one that may: a timelock's proposer if one holds the role, else a holder.
+    Where the account is not known, it is taken for one that may: a timelock's proposer if one holds the role, else a holder.
     """
     account = sender_of(chain)
     if account is not None and await chain.read("hasRole", role_id(role), account):
@@ -240,7 +246,7 @@ async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
 
 
 async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Operation | None:
-    """``call``, at once or scheduled in a timelock. Raises Conflict when it is scheduled already."""
+    """Makes ``call`` at once, or schedules it in a timelock. Raises Conflict when it is scheduled already."""
     if through is None:
         await chain.sender.send(chain.registry, call)
         return None
@@ -285,7 +291,7 @@ async def _may(chain: RegistryChain, timelock: Timelock, role: str) -> None:
 
 
 async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[Timelock | None, int]:
-    """The first of a role's holders that is a timelock, and its delay; None and 0 where none is."""
+    """Returns the first of a role's holders that is a timelock, and its delay; None and 0 where none is."""
     for holder in holders:
         code = await chain.endpoints.current().call(str, "eth_getCode", holder, "latest")
         if code == "0x":
@@ -299,6 +305,6 @@ async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[
 
 
 async def now_s_of(chain: RegistryChain) -> int:
-    """What time it is on the chain."""
+    """Returns what time it is on the chain."""
     newest = await chain.endpoints.current().call(dict[str, Any], "eth_getBlockByNumber", "latest", False)
     return int(newest["timestamp"], 16)

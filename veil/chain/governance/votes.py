@@ -1,4 +1,4 @@
-"""Organisations with a vote each: one proposes what the timelock is to do, all vote, and what is accepted is scheduled."""
+"""Lets organisations vote: one proposes what the timelock is to do, all vote, and what is accepted is scheduled."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -30,7 +30,7 @@ class _Batch(msgspec.Struct):
 
 
 def calls_of(printed: bytes) -> list[ContractCall]:
-    """What ``--print-call`` printed. Raises InvalidInput."""
+    """Returns the calls that ``--print-call`` printed. Raises InvalidInput."""
     hint = "a proposal is what a command prints with --print-call"
     try:
         batch = msgspec.json.decode(printed, type=_Batch)
@@ -51,7 +51,7 @@ async def propose(
     admitted: Sequence[Address],
     expelled: Sequence[Address],
 ) -> Proposal:
-    """Have the organisations vote on ``calls``, and on who is to have a vote. Raises Forbidden, Conflict, Refused."""
+    """Proposes ``calls``, and changes of who has a vote, to the organisations. Raises Forbidden, Conflict, Refused."""
     governor, timelock = await _governor(chain, near_block)
     votes, account = await governor.votes(), sender_of(chain)
     if account is not None and not await votes.read("getPastVotes", account, await now_s_of(chain) - 1):
@@ -72,7 +72,7 @@ async def propose(
 
 
 async def _try(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> None:
-    """Whether the timelock could do that now: nobody should vote for weeks on what fails in the end."""
+    """Checks that the timelock could make the call now, so that no vote of weeks is about what fails in the end."""
     asked = {"from": timelock.address, "to": call.to, "data": "0x" + call.data.hex(), "value": hex(call.value_wei)}
     try:
         await reach(chain.endpoints, lambda rpc: rpc.call(str, "eth_call", asked, "latest"), call=call.data)
@@ -83,13 +83,13 @@ async def _try(chain: RegistryChain, timelock: Timelock, call: ContractCall) -> 
 
 
 async def proposals(chain: RegistryChain, near_block: int) -> list[tuple[Proposal, str, dict[str, int]]]:
-    """Each with its state and its votes, the oldest first."""
+    """Returns each proposal with its state and its votes, the oldest first."""
     governor, _ = await _governor(chain, near_block)
     return [(one, await governor.state(one.id), await governor.tally(one.id)) for one in await governor.proposals(near_block)]
 
 
 async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) -> dict[str, int]:
-    """How many voted for what, with this one. Raises NotFound, Conflict, Forbidden."""
+    """Casts a vote, and returns the tally with it. Raises NotFound, Conflict, Forbidden."""
     governor, _ = await _governor(chain, near_block)
     proposal, account = await _proposed(governor, near_block, name), sender_of(chain)
     if (state := await governor.state(name)) == "Pending":
@@ -105,7 +105,7 @@ async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) 
 
 
 async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operation:
-    """Give the timelock what was accepted; anybody may. Raises NotFound, Conflict."""
+    """Gives the timelock what was accepted; any account may. Raises NotFound, Conflict."""
     governor, timelock = await _governor(chain, near_block)
     proposal = await _proposed(governor, near_block, name)
     if (state := await governor.state(name)) != "Succeeded":
@@ -117,8 +117,8 @@ async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operat
 
 async def _governor(chain: RegistryChain, near_block: int) -> tuple[Governor, Timelock]:
     timelock = await the_timelock(chain)
-    told = await read_timelock(chain.endpoints, timelock.address, near_block)
-    governor = await governor_among(chain.endpoints, timelock.address, told.holders.get("PROPOSER_ROLE", ()))
+    state = await read_timelock(chain.endpoints, timelock.address, near_block)
+    governor = await governor_among(chain.endpoints, timelock.address, state.holders.get("PROPOSER_ROLE", ()))
     if governor is None:
         raise NotFound("nobody votes on what this registry's timelock does", hint="`veil cluster deploy --governor` sets that up")
     return governor, timelock

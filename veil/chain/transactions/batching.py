@@ -1,4 +1,4 @@
-"""What many ask at the same moment, asked once for all of them."""
+"""Asks once for all what many callers ask at the same moment."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -11,10 +11,10 @@ Reply = TypeVar("Reply")
 
 
 class Batcher(Generic[Question, Reply]):
-    """Questions are collected while earlier ones are under way, and go out as one.
+    """Collects questions while earlier ones are under way, and sends them as one.
 
-    ``ask`` gets at most ``most`` questions and gives a reply or an error for each, in their order; what it raises is
-    everybody's. Whoever stops waiting takes nobody else along.
+    ``ask`` gets at most ``most`` questions and gives a reply or an error for each, in their order; every caller gets what it
+    raises. A caller that stops waiting cancels no other.
     """
 
     def __init__(
@@ -28,7 +28,7 @@ class Batcher(Generic[Question, Reply]):
         self._closed = False
 
     async def close(self) -> None:
-        """End what is under way: who waits, or asks from now on, gets ChainUnavailable."""
+        """Ends what is under way: callers that wait, or ask from now on, get ChainUnavailable."""
         self._closed = True
         if self._asking is not None:
             self._asking.cancel()
@@ -73,7 +73,7 @@ def _give(wanted: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: S
 
 
 def closed() -> ChainUnavailable:
-    """What whoever waits is told when a client of the chain is closed."""
+    """Returns the error that waiting callers get when a client of the chain is closed."""
     return ChainUnavailable(
         "this client of the chain was closed", hint="what was sent may still be mined: look before you repeat it"
     )

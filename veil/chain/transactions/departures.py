@@ -1,4 +1,4 @@
-"""Transactions of one account on their way: everything that is sent in one moment leaves together.
+"""Sends one account's transactions: all that come in one moment leave together.
 
 Two requests, however many transactions: one asks what each of them needs of gas, which nonce is free and what a block costs,
 the other hands over all that were signed. What the contract refuses shows at the estimate, before a nonce is taken. The nonce
@@ -32,16 +32,16 @@ ATTEMPT_PAUSE_MAX_S = 2.0
 """The first pauses between attempts are of milliseconds; all of them together are longer than a slot of 12 s."""
 
 GAS_MARGIN = 1.3
-"""Over the estimate: the state may have changed for the dearer (a slot that was set is empty again)."""
+"""The gas limit is this times the estimate: the state may have become more expensive (a slot that was set is empty again)."""
 
 TOGETHER_MAX = 64
-"""Transactions in one request: under a hundred kilobytes, and as many as pools keep in waiting for one account."""
+"""How many transactions one request holds: under a hundred kilobytes, and as many as pools keep waiting for one account."""
 
 NONCE_LAG_S = 3.0
 """For how long a server may not know a transaction that another one of the same name took."""
 
 FLOOR_TIP_WEI = 10**6
-"""The least that is offered once an endpoint wants a higher tip; it is doubled until the endpoint is content."""
+"""How much is offered at least once an endpoint wants a higher tip; it is doubled until the endpoint is content."""
 
 FLOOR_KEPT_S = 600.0
 """For how long a tip that an endpoint insisted on is offered without being asked for."""
@@ -49,7 +49,7 @@ FLOOR_KEPT_S = 600.0
 
 @dataclass(frozen=True, slots=True)
 class TransactionRequest:
-    """What somebody wants to send; ``gas`` is its limit, None for what the estimate says."""
+    """Describes a transaction to send; ``gas`` is its limit, or None for what the estimate says."""
 
     sender: str
     to: str | None
@@ -59,14 +59,16 @@ class TransactionRequest:
 
     @property
     def call(self) -> dict[str, str]:
-        """As the endpoint takes it."""
+        """Returns the request as the endpoint accepts it."""
         found = {"from": self.sender, "data": "0x" + self.data.hex(), "value": hex(self.value_wei)}
         return found if self.to is None else found | {"to": self.to}
 
 
 @dataclass(frozen=True, slots=True)
 class Market:
-    """What the chain says before a transaction is signed: the next free nonce, what a block costs, and how much gas it takes."""
+    """Holds what the chain says before a transaction is signed: the next free nonce, what a block costs, and how much gas it
+    takes.
+    """
 
     nonce: int
     fees: Fees
@@ -74,7 +76,7 @@ class Market:
 
 
 class Departures:
-    """One account's. Raises what :func:`veil.chain.endpoints.endpoint.reach` raises."""
+    """Signs and hands over one account's transactions. Raises what :func:`veil.chain.endpoints.endpoint.reach` raises."""
 
     def __init__(self, endpoints: Endpoints, signer: Signer, clock: Clock) -> None:
         self._endpoints = endpoints
@@ -84,15 +86,15 @@ class Departures:
         self._floor_wei = 0
         self._floor_until_s = 0.0
         self._used: dict[int, float] = {}
-        """Nonces that are used, whatever an endpoint says, and until when that is believed."""
-        self._leave_together = Batcher(self._depart, most=TOGETHER_MAX, name="send transactions")
+        """Holds the nonces that are used, whatever an endpoint says, and until when that is believed."""
+        self._batcher = Batcher(self._depart, most=TOGETHER_MAX, name="send transactions")
 
     async def close(self) -> None:
-        """Nothing is sent any more."""
-        await self._leave_together.close()
+        """Stops sending."""
+        await self._batcher.close()
 
-    async def leave(self, ask: TransactionRequest) -> Flight:
-        """Signed and handed over, or perhaps handed over: the endpoint may have left before it answered."""
+    async def leave(self, request: TransactionRequest) -> Flight:
+        """Signs a transaction and hands it over, or perhaps does: the endpoint may have left before it answered."""
         try:
             async for attempt in AsyncRetrying(
                 retry=retry_if_exception_type((NonceTaken, TooCheap, EndpointBehind)),
@@ -101,7 +103,7 @@ class Departures:
                 reraise=True,
             ):
                 with attempt:
-                    return await self._leave_together(ask)
+                    return await self._batcher(request)
         except NonceTaken as error:
             raise ChainUnavailable(
                 f"{self._signer.address}: another transaction had the nonce in each of {NONCE_ATTEMPTS} attempts",
@@ -117,26 +119,26 @@ class Departures:
         raise AssertionError("unreachable: AsyncRetrying returns or raises")
 
     def landed(self, nonce: int) -> None:
-        """Its transaction is mined: from now on the chain says that it is used, and after a reorg that it is not."""
+        """Notes that the nonce's transaction is mined: now the chain says that it is used, and after a reorg that it is not."""
         self._used.pop(nonce, None)
 
-    async def _depart(self, asks: Sequence[TransactionRequest]) -> list[Flight | Exception]:
-        limits, market = await self._prepare(asks)
-        free = self._free(market.nonce, len(asks))
+    async def _depart(self, requests: Sequence[TransactionRequest]) -> list[Flight | Exception]:
+        limits, market = await self._prepare(requests)
+        free = self._free(market.nonce, len(requests))
         found: dict[int, Flight | Exception] = {}
         signed: dict[int, Flight] = {}
-        for index, (ask, limit) in enumerate(zip(asks, limits, strict=True)):
+        for index, (request, limit) in enumerate(zip(requests, limits, strict=True)):
             if isinstance(limit, Exception):
                 found[index] = limit
                 continue
             try:
-                signed[index] = await self.sign(replace(ask, gas=limit), free[len(signed)], market.fees)
+                signed[index] = await self.sign(replace(request, gas=limit), free[len(signed)], market.fees)
             except VeilError as error:
                 found[index] = error
         refusals = await self._hand_over(list(signed.values()))
         for (index, flight), refusal in zip(signed.items(), refusals, strict=True):
             found[index] = refusal or flight
-        return [found[index] for index in range(len(asks))]
+        return [found[index] for index in range(len(requests))]
 
     def _free(self, first: int, count: int) -> list[int]:
         """``count`` nonces from ``first`` on, without those that were just used."""
@@ -145,32 +147,32 @@ class Departures:
         candidates = range(first, first + count + len(self._used))
         return [nonce for nonce in candidates if nonce not in self._used][:count]
 
-    async def _prepare(self, asks: Sequence[TransactionRequest]) -> tuple[list[int | VeilError], Market]:
-        """Each one's gas limit, or why it is refused; and the market."""
-        unknown = [ask for ask in asks if ask.gas is None]
+    async def _prepare(self, requests: Sequence[TransactionRequest]) -> tuple[list[int | VeilError], Market]:
+        """Returns each one's gas limit, or why it is refused; and the market."""
+        unknown = [request for request in requests if request.gas is None]
 
         async def read(rpc: Rpc) -> tuple[list[int | VeilError], Market]:
-            calls = [*(("eth_estimateGas", [ask.call]) for ask in unknown), *self._market_calls()]
+            calls = [*(("eth_estimateGas", [request.call]) for request in unknown), *self._market_calls()]
             answers = await rpc.batch(calls)
             market = self._market_in(answers[len(unknown) :])
             estimates = iter([await self._limit(rpc, *one, market) for one in zip(unknown, answers, strict=False)])
-            return [min(ask.gas, market.block_gas) if ask.gas else next(estimates) for ask in asks], market
+            return [min(request.gas, market.block_gas) if request.gas else next(estimates) for request in requests], market
 
         return await reach(self._endpoints, read)
 
-    async def _limit(self, rpc: Rpc, ask: TransactionRequest, answer: RpcAnswer, market: Market) -> int | VeilError:
-        """Of gas. Raises what is worth asking again."""
+    async def _limit(self, rpc: Rpc, request: TransactionRequest, answer: RpcAnswer, market: Market) -> int | VeilError:
+        """Returns the gas limit, or why the request is refused. Raises what is worth asking again."""
         try:
             needed = _number(answer)
         except RpcRefused as error:
             if is_behind(error):
                 raise
-            meant = translated(error, ask.data)
+            meant = translated(error, request.data)
             if meant is not error:
                 return meant
-            balance = int(await rpc.call(str, "eth_getBalance", ask.sender, "latest"), 16)
-            cannot_pay = balance < ask.value_wei or (not balance and market.fees.most)
-            return poor(ask.sender, balance, ask.value_wei) if cannot_pay else error
+            balance = int(await rpc.call(str, "eth_getBalance", request.sender, "latest"), 16)
+            cannot_pay = balance < request.value_wei or (not balance and market.fees.most)
+            return poor(request.sender, balance, request.value_wei) if cannot_pay else error
         if needed > market.block_gas:
             return LimitExceeded(
                 f"this needs {needed:,} gas, and a block of this chain has room for {market.block_gas:,}",
@@ -179,7 +181,7 @@ class Departures:
         return min(int(needed * GAS_MARGIN), market.block_gas)
 
     async def market(self) -> Market:
-        """Now."""
+        """Returns the present nonce, fees and block size."""
 
         async def read(rpc: Rpc) -> Market:
             return self._market_in(await rpc.batch(self._market_calls()))
@@ -212,28 +214,31 @@ class Departures:
         except RpcRefused:  # some endpoints only know the sum
             return Fees.of_market(base, max(_number(price) - base, floor))
 
-    async def sign(self, ask: TransactionRequest, nonce: int, fees: Fees) -> Flight:
-        """``ask`` as a transaction with that nonce; it is not sent yet."""
+    async def sign(self, request: TransactionRequest, nonce: int, fees: Fees) -> Flight:
+        """Signs the request as a transaction with that nonce, and does not send it yet."""
         transaction = {
             **fees.fields,
             "chainId": self._chain_id,
             "nonce": nonce,
-            "from": ask.sender,
-            "data": ask.data,
-            "value": ask.value_wei,
-            "gas": ask.gas,
-            **({} if ask.to is None else {"to": ask.to}),
+            "from": request.sender,
+            "data": request.data,
+            "value": request.value_wei,
+            "gas": request.gas,
+            **({} if request.to is None else {"to": request.to}),
         }
         return Flight(transaction, await self._signer.sign_transaction(transaction), self._clock.monotonic_s())
 
     async def hand_over(self, flight: Flight) -> None:
-        """Give a signed transaction to the endpoint; the same one twice is no error. Raises NonceTaken, TooCheap, Behind."""
+        """Gives a signed transaction to the endpoint; the same one twice is no error.
+
+        Raises NonceTaken, TooCheap, EndpointBehind.
+        """
         (refusal,) = await self._hand_over([flight])
         if refusal is not None:
             raise refusal
 
     async def _hand_over(self, flights: Sequence[Flight]) -> list[Exception | None]:
-        """Why each was not taken; None for those that were, or that may have been by an endpoint that left."""
+        """Returns why each was not taken; None for those that were, or that may have been by an endpoint that left."""
         tries = 0
 
         async def send(rpc: Rpc) -> list[Exception | None]:
@@ -259,7 +264,7 @@ class Departures:
         return found
 
     def _learn(self, flights: Sequence[Flight], refusals: Sequence[Exception | None]) -> None:
-        """Which nonces are used now, and what the endpoint wants for its gas."""
+        """Notes which nonces are used now, and what the endpoint wants for its gas."""
         now = self._clock.monotonic_s()
         for flight, refusal in zip(flights, refusals, strict=True):
             if refusal is None or isinstance(refusal, NonceTaken):
@@ -270,7 +275,7 @@ class Departures:
 
 
 class _Block(msgspec.Struct, frozen=True, rename="camel"):
-    """What a sender needs of the newest block. Chains without EIP-1559 have no base fee."""
+    """Holds what a sender needs of the newest block. Chains without EIP-1559 have no base fee."""
 
     gas_limit: str
     base_fee_per_gas: str | None = None

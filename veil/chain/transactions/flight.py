@@ -1,4 +1,4 @@
-"""One signed transaction until it is mined: its nonce, its fees, and everything that was broadcast for them.
+"""Tracks one signed transaction until it is mined: its nonce, its fees, and everything that was broadcast for them.
 
 A transaction that waits too long is replaced by one with the same nonce and higher fees. Any of the versions may be the one
 that is mined, so that all of them are looked for.
@@ -20,23 +20,23 @@ REPLACEMENTS_MAX = 4
 """How often one transaction is replaced."""
 
 GAP_FILLS_MAX = 16
-"""How many nonces that nobody uses are filled for one transaction."""
+"""How many unused nonces are filled for one transaction."""
 
 
 class Fees(NamedTuple):
-    """Per gas, in wei: as EIP-1559 has them, or one price and no tip on a chain whose blocks have no base fee."""
+    """Holds fees per gas in wei: as EIP-1559 has them, or one price and no tip on a chain whose blocks have no base fee."""
 
     most: int
     tip: int | None
 
     @classmethod
     def of_market(cls, base: int, tip: int) -> "Fees":
-        """Room for the base fee to double, which takes at least six full blocks."""
+        """Returns fees with room for the base fee to double, which takes at least six full blocks."""
         return cls(2 * base + tip, tip)
 
     @property
     def fields(self) -> dict[str, int]:
-        """What they are in a transaction."""
+        """Returns the fees as fields of a transaction."""
         if self.tip is None:
             return {"type": 0, "gasPrice": self.most}
         return {"type": 2, "maxFeePerGas": self.most, "maxPriorityFeePerGas": self.tip}
@@ -44,7 +44,7 @@ class Fees(NamedTuple):
 
 @dataclass(slots=True)
 class Flight:
-    """``versions``: the raw transactions, oldest first."""
+    """Tracks one nonce's transaction; ``versions`` are its raw forms, oldest first."""
 
     transaction: dict[str, Any]
     raw: bytes
@@ -53,7 +53,7 @@ class Flight:
     first: Fees = field(init=False)
     gap_fills: int = 0
     gap_seen: int | None = None
-    """The unused nonce before this one's that the last look found."""
+    """The last look found this unused nonce before the transaction's own."""
 
     def __post_init__(self) -> None:
         self.versions.append(self.raw)
@@ -71,21 +71,21 @@ class Flight:
 
     @property
     def cost_wei(self) -> int:
-        """What its account must have for it."""
+        """Returns what the account must have for the transaction."""
         return int(self.transaction["value"]) + int(self.transaction["gas"]) * self.fees.most
 
     @property
     def hash(self) -> str:
-        """Of the newest version, as endpoints write it."""
+        """Returns the hash of the newest version, as endpoints write it."""
         return "0x" + self.hashes[0].hex()
 
     @property
     def hashes(self) -> list[bytes]:
-        """Newest first."""
+        """Returns the hashes of all versions, newest first."""
         return [bytes(keccak(raw)) for raw in reversed(self.versions)]
 
     def next_fees(self, market: Fees) -> Fees | None:
-        """What the next version offers; None when it would be one too many, too dear, or no more than this one."""
+        """Returns what the next version offers; None when it would be one too many, too expensive, or no more than this one."""
         if len(self.versions) > REPLACEMENTS_MAX:
             return None
         now = self.fees
@@ -94,6 +94,6 @@ class Flight:
         return Fees(most, tip) if now.most < most <= self.first.most * FEE_GROWTH_MAX else None
 
     def replaced(self, by: "Flight") -> None:
-        """``by`` is its next version."""
+        """Makes ``by`` the newest version."""
         self.transaction, self.raw, self.sent_s = by.transaction, by.raw, by.sent_s
         self.versions.append(by.raw)

@@ -1,4 +1,4 @@
-"""Why an endpoint did not take a transaction, judged by the account's state: every client says it in other words.
+"""Judges by the account's state why an endpoint refused a transaction: every client says it in other words.
 
 What the endpoint knows by its hash was taken, whatever was answered. What it does not know is compared with the account: its
 nonces, its balance, the base fee. Words only decide where servers behind one name contradict each other, and between a pool's
@@ -19,11 +19,11 @@ from veil.types import Address
 _TOO_EARLY = re.compile(r"nonce ?gap|future|nonce.*(too high|distant)|pool.*full", re.IGNORECASE)
 _NONCE = re.compile(r"nonce|replace", re.IGNORECASE)
 _POOR = re.compile(r"insufficient|balance", re.IGNORECASE)
-"""Several that wait cost more together than there is."""
+"""These words say that several waiting transactions cost more together than the account has."""
 
 _FEE = re.compile(r"underpriced|fee|tip|gas ?price", re.IGNORECASE)
 _OVER_A_LIMIT = re.compile(r"exceed", re.IGNORECASE)
-"""Of the endpoint's own: offering more would be the wrong answer."""
+"""This word means a limit of the endpoint's own: offering more would be the wrong answer."""
 
 
 class NonceTaken(Exception):
@@ -35,7 +35,7 @@ class EndpointBehind(Exception):
 
 
 class TooCheap(Exception):
-    """Blocks cost more than it offers; or, with ``floor``, the endpoint takes nothing for that."""
+    """Blocks cost more than the transaction offers; or, with ``floor``, the endpoint accepts nothing at that price."""
 
     def __init__(self, offered: str, said: str, *, floor: bool) -> None:
         super().__init__()
@@ -46,20 +46,20 @@ class TooCheap(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Account:
-    """What an endpoint says of an account after it refused transactions."""
+    """Holds what an endpoint says of an account after it refused transactions."""
 
     known: frozenset[str]
-    """Hashes of those transactions that it has all the same."""
+    """Holds the hashes of the refused transactions that the endpoint has all the same."""
     used: int
-    """The first nonce that no block has."""
+    """This is the first nonce that no block has."""
     free: int
-    """The first that the pool does not have either."""
+    """This is the first nonce that the pool does not have either."""
     balance_wei: int
     base_fee_wei: int
 
     @classmethod
     async def read(cls, rpc: Rpc, address: Address, refused: Sequence[Flight]) -> "Account":
-        """Raises ChainUnavailable."""
+        """Asks the endpoint about the account. Raises ChainUnavailable."""
         used, free, balance, newest, *found = await rpc.batch(
             [
                 ("eth_getTransactionCount", [address, "latest"]),
@@ -80,8 +80,10 @@ class Account:
 
 
 def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) -> Exception | None:
-    """What ``error`` means; None where the transaction was taken. ``again``: it may have been by an earlier attempt, of which no
-    answer came."""
+    """Returns what ``error`` means; None where the transaction was taken.
+
+    ``again``: it may have been by an earlier attempt, of which no answer came.
+    """
     said, fees = error.said, flight.fees
     if flight.hash in account.known:
         return None
@@ -104,7 +106,7 @@ def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) 
 
 
 def poor(address: str, balance_wei: int, needed_wei: int) -> VeilError:
-    """An account that cannot pay."""
+    """Returns the error for an account that cannot pay."""
     return Refused(
         f"{address} cannot pay for the gas: it has {balance_wei / 10**18:g} ether, and up to {needed_wei / 10**18:g} are needed",
         hint="send ether to it",

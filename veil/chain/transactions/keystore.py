@@ -1,7 +1,7 @@
-"""From what a person names as their key to a :class:`~veil.chain.transactions.signer.Signer`.
+"""Turns what a person names as their key into a :class:`~veil.chain.transactions.signer.Signer`.
 
-An Ethereum keystore (JSON, encrypted, as geth, foundry and wallets write it), a file with the raw key (for development), or
-a signing server as ``URL#ADDRESS``.
+That is an Ethereum keystore (JSON, encrypted, as geth, foundry and wallets write it), a file with the raw key (for development),
+or a signing server as ``URL#ADDRESS``.
 """
 
 import json
@@ -18,11 +18,11 @@ from veil.errors import ConfigInvalid, Forbidden
 from veil.types import Secret
 
 RAW_KEY = "VEIL_OPERATOR_KEY"
-"""The environment variable with a raw key, for development: others on a machine may read a process's environment."""
+"""This environment variable holds a raw key, for development: others on a machine may read a process's environment."""
 
 
 def open_signer(where: Path | str, *, passphrase_file: Path | None = None, ask: Callable[[str], str] | None = None) -> Signer:
-    """The signer that ``where`` (a file, or ``URL#ADDRESS``) means.
+    """Returns the signer that ``where`` (a file, or ``URL#ADDRESS``) means.
 
     An encrypted key's passphrase is the first line of ``passphrase_file``, as for geth, or all of it; without such a file ``ask``
     is called with a question.
@@ -53,7 +53,7 @@ def open_signer(where: Path | str, *, passphrase_file: Path | None = None, ask: 
 
 
 def signer_of_environment() -> Signer | None:
-    """The raw key in the environment, if there is one. Raises ConfigInvalid."""
+    """Returns the raw key in the environment, if there is one. Raises ConfigInvalid."""
     text = os.environ.get(RAW_KEY, "")
     if not text:
         return None
@@ -64,7 +64,7 @@ def signer_of_environment() -> Signer | None:
 
 
 def save_keystore(signer: LocalSigner, path: Path, passphrase: str) -> None:
-    """Write ``signer``'s key encrypted (scrypt), readable by its owner only. Never overwrites."""
+    """Writes ``signer``'s key encrypted (scrypt), readable by its owner only. Never overwrites."""
     text = json.dumps(signer.encrypted(passphrase))
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
     with os.fdopen(descriptor, "w") as file:

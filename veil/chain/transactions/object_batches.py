@@ -1,6 +1,6 @@
-"""Objects that one account applies in the same moment: one transaction carries them, where the registry takes many.
+"""Applies in one transaction the objects that an account writes in the same moment, if the registry accepts many.
 
-The registry is asked first which of them it refuses, so that these cost no gas. One that is refused after all (somebody was
+The registry is asked first which of them it refuses, so that these cost no gas. One that is refused after all (another writer was
 faster) has no event in the receipt, and takes no other with it.
 """
 
@@ -22,8 +22,11 @@ from veil.errors import Conflict, HeadMismatch, VeilError
 from veil.types import Generation, ObjectId
 
 OBJECTS_MAX = 64
-"""Objects in one transaction. New ones with the longest envelopes take 4.5 million gas and 50 kilobytes: blocks have room for 15
-million and more, pools take 128 kilobytes."""
+"""How many objects one transaction carries at most.
+
+New ones with the longest envelopes take 4.5 million gas and 50 kilobytes: blocks have room for 15 million and more, pools take
+128 kilobytes.
+"""
 
 log = logging.getLogger(__name__)
 
@@ -32,7 +35,7 @@ Key = tuple[int, ObjectId]
 
 @dataclass(frozen=True)
 class Application:
-    """What ``applyObject`` takes, in its order."""
+    """Holds what ``applyObject`` takes, in its order."""
 
     kind: int
     object_id: ObjectId
@@ -50,20 +53,22 @@ class Application:
 
     @cached_property
     def call(self) -> bytes:
-        """The calldata that applies this object alone."""
+        """Returns the calldata that applies this object alone."""
         return calldata("applyObject", *self.arguments)
 
 
 @dataclass(frozen=True, slots=True)
 class _Place:
-    """Where the outcome of one object will be."""
+    """Says where the outcome of one object will be."""
 
     transaction: "asyncio.Task[list[Generation | VeilError]]"
     index: int
 
 
 class Applying:
-    """One account's. What comes while a transaction leaves is in the next one; nobody waits for another's to be mined.
+    """Applies one account's objects in batches.
+
+    What comes while a transaction leaves is in the next one; no caller waits for another's to be mined.
 
     ``ask`` gives what a call of the registry would give back now, ``send`` sends one
     (:meth:`veil.chain.transactions.sender.Sender.send`).
@@ -74,32 +79,38 @@ class Applying:
     ) -> None:
         self._ask = ask
         self._send = send
-        self._together = Batcher(self._leave, most=OBJECTS_MAX, name="apply objects")
+        self._batcher = Batcher(self._leave, most=OBJECTS_MAX, name="apply objects")
         self._under_way: set[asyncio.Task[list[Generation | VeilError]]] = set()
         self.takes_many = False
-        """Whether the registry has ``applyObjects``."""
+        """True if the registry has ``applyObjects``."""
 
     async def close(self) -> None:
-        """What was sent may still be mined; whoever waits for it gets ChainUnavailable."""
-        await self._together.close()
+        """Stops applying. What was sent may still be mined; callers that wait for it get ChainUnavailable."""
+        await self._batcher.close()
         for transaction in self._under_way:
             transaction.cancel()
         await asyncio.gather(*self._under_way, return_exceptions=True)
 
     async def __call__(self, wanted: Application) -> Generation:
-        """The object's new generation. Raises what the registry says of this object, or what became of the transaction."""
+        """Applies the object, and returns its new generation.
+
+        Raises what the registry says of this object, or what became of the transaction.
+        """
         alone = wanted.call  # arguments that do not fit their types fail here, with nobody else
         if not self.takes_many:
             return _generation(await self._send(alone, lambda: None), wanted)
-        place = await self._together(wanted)
+        place = await self._batcher(wanted)
         outcome = (await asyncio.shield(place.transaction))[place.index]
         if isinstance(outcome, VeilError):
             raise outcome
         return outcome
 
     async def in_order(self, wanted: Sequence[Application]) -> Generation:
-        """One object's generations, each made of the one before; the last one. OBJECTS_MAX in a transaction: readers see the
-        last of each. Raises what the registry says of the first that it refuses."""
+        """Applies one object's generations, each made of the one before, and returns the last.
+
+        A transaction carries OBJECTS_MAX: readers see the last of each. Raises what the registry says of the first that it
+        refuses.
+        """
         generation = Generation(0)
         for first in range(0, len(wanted), OBJECTS_MAX):
             chunk = wanted[first : first + OBJECTS_MAX]
@@ -115,7 +126,7 @@ class Applying:
         return generation
 
     async def _leave(self, wanted: Sequence[Application]) -> list[_Place]:
-        """Begin their transactions, and return when these are on their way."""
+        """Begins the objects' transactions, and returns when these are on their way."""
         places: dict[int, _Place] = {}
         for indices in _each_once(wanted):
             left = asyncio.Event()
@@ -128,7 +139,7 @@ class Applying:
         return [places[index] for index in range(len(wanted))]
 
     async def _carry(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
-        """What became of each."""
+        """Sends one transaction, and returns what became of each object."""
         try:
             if len(wanted) == 1:
                 return [_generation(await self._send(wanted[0].call, left.set), wanted[0])]
@@ -151,18 +162,18 @@ class Applying:
         return [refused.get(one.key) or applied[one.key] for one in wanted]
 
     async def _refusals(self, wanted: Sequence[Application]) -> dict[Key, VeilError]:
-        """Why the registry would not apply some of them now."""
+        """Returns why the registry would not apply some of them now."""
         (answers,) = abi_decode(["bytes[]"], await self._ask(_call(wanted)))
         return {one.key: reverts.from_data(data, one.call) for one, data in zip(wanted, answers, strict=True) if data}
 
     async def _late_refusals(self, missing: Sequence[Application], receipt: SentReceipt) -> dict[Key, VeilError]:
-        """Why some were refused in a transaction that was to apply them."""
-        told: dict[Key, VeilError] = {}
+        """Returns why some were refused in a transaction that was to apply them."""
+        refused: dict[Key, VeilError] = {}
         try:
-            told = await self._refusals(missing) if missing else {}
+            refused = await self._refusals(missing) if missing else {}
         except VeilError as error:
             log.warning("the registry refused %d objects, and cannot be asked why: %s", len(missing), error.message)
-        return {one.key: told.get(one.key) or _overtaken(one, receipt) for one in missing}
+        return {one.key: refused.get(one.key) or _overtaken(one, receipt) for one in missing}
 
 
 def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:
@@ -173,7 +184,10 @@ def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:
 
 
 def _each_once(wanted: Sequence[Application]) -> list[list[int]]:
-    """The indices that go into one transaction each. No object is in one twice: its events would not tell which was applied."""
+    """Returns the indices that go into one transaction each.
+
+    No object is in one twice: its events would not tell which was applied.
+    """
     transactions: list[list[int]] = []
     times = Counter[Key]()
     for index, one in enumerate(wanted):
@@ -185,7 +199,7 @@ def _each_once(wanted: Sequence[Application]) -> list[list[int]]:
 
 
 def no_objects() -> bytes:
-    """A call that only a registry with ``applyObjects`` answers."""
+    """Returns a call that only a registry with ``applyObjects`` answers."""
     return _call([])
 
 
@@ -203,7 +217,7 @@ def _events(receipt: SentReceipt) -> list[ports.ObjectApplied]:
 
 
 def _generation(receipt: SentReceipt, wanted: Application) -> Generation:
-    """Of a transaction with this object alone, which would have failed without applying it."""
+    """Returns the generation from a transaction with this object alone, which would have failed without applying it."""
     generation = _applied(receipt).get(wanted.key)
     if generation is None:
         raise HeadMismatch(

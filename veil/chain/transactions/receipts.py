@@ -1,4 +1,4 @@
-"""What became of transactions: receipts, decoded as far as they are used."""
+"""Decodes the receipts of transactions, as far as they are used."""
 
 from dataclasses import dataclass
 
@@ -12,7 +12,7 @@ from veil.types import Address
 
 
 class RpcReceipt(msgspec.Struct, frozen=True, rename="camel"):
-    """As ``eth_getTransactionReceipt`` gives it; numbers are hexadecimal text."""
+    """Holds a receipt as ``eth_getTransactionReceipt`` gives it; numbers are hexadecimal text."""
 
     transaction_hash: str
     block_number: str
@@ -24,7 +24,7 @@ class RpcReceipt(msgspec.Struct, frozen=True, rename="camel"):
 
 @dataclass(frozen=True, slots=True)
 class SentReceipt:
-    """A mined transaction that succeeded."""
+    """Holds a mined transaction that succeeded."""
 
     tx_hash: bytes
     block: int

@@ -1,4 +1,4 @@
-"""A key that is elsewhere: a signing server that speaks JSON-RPC, as web3signer, clef and geth's own accounts do.
+"""Signs through a server that speaks JSON-RPC, as web3signer, clef and geth's own accounts do.
 
 They have two names for signing a transaction and three for signing typed data; geth's accounts sign no typed data at all, so
 that a node with one of them cannot accuse a dead node, which it says when it starts. What a server gives back is checked: one
@@ -29,7 +29,7 @@ SIGN_DEADLINE_S = 10.0
 
 _TRANSACTION = ("eth_signTransaction", "account_signTransaction")
 _TYPED = ("eth_signTypedData", "eth_signTypedData_v4", "account_signTypedData")
-"""Of web3signer; of nodes for development; of clef."""
+"""The methods are those of web3signer, of nodes for development, and of clef."""
 
 _SIGNED_FIELDS = ("chainId", "data", "gas", "gasPrice", "maxFeePerGas", "maxPriorityFeePerGas", "nonce", "to", "value")
 _LEGACY_FIELDS = ("nonce", "gasPrice", "gas", "to", "value", "data")
@@ -42,17 +42,17 @@ _TRIAL: dict[str, Any] = {
     "domain": {"name": "Veil"},
     "message": {"purpose": "a node looks whether this server signs typed data"},
 }
-"""Good for nothing else: no contract knows such a message."""
+"""This message is good only as a trial: no contract knows it."""
 
 
 class _Filled(msgspec.Struct):
-    """What some servers give instead of the raw bytes alone."""
+    """Holds what some servers give instead of the raw bytes alone."""
 
     raw: str
 
 
 class RemoteSigner:
-    """The account ``address`` of the server at ``url``."""
+    """Signs as the account ``address`` of the server at ``url``."""
 
     def __init__(self, url: str, address: Address) -> None:
         self.address = address
@@ -61,7 +61,7 @@ class RemoteSigner:
         """Which of several names the server knows, once it has signed."""
 
     async def check(self) -> None:
-        """See :class:`veil.chain.transactions.signer.Signer`. Raises ChainUnavailable, SignatureInvalid."""
+        """Warns if the server signs no typed data. Raises ChainUnavailable, SignatureInvalid."""
         try:
             await self.sign_typed(_TRIAL)
         except RpcRefused as error:
@@ -73,7 +73,7 @@ class RemoteSigner:
             )
 
     async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
-        """See :class:`veil.chain.transactions.signer.Signer`. Raises ChainUnavailable, SignatureInvalid."""
+        """Returns the raw transaction that the server signed, once it is checked. Raises ChainUnavailable, SignatureInvalid."""
         asked = {name: _quantity(value) for name, value in transaction.items() if name not in ("type", "from")}
         answer = await self._ask_any(_TRANSACTION, {**asked, "from": self.address})
         raw = bytes(HexBytes(answer))
@@ -81,7 +81,7 @@ class RemoteSigner:
         return raw
 
     async def sign_typed(self, message: dict[str, Any]) -> bytes:
-        """See :class:`veil.chain.transactions.signer.Signer`. Raises ChainUnavailable, SignatureInvalid."""
+        """Returns the server's signature of an EIP-712 message, once it is checked. Raises ChainUnavailable, SignatureInvalid."""
         answer = await self._ask_any(_TYPED, self.address, _jsonable(message))
         signature = bytes(HexBytes(answer))
         try:
@@ -93,7 +93,7 @@ class RemoteSigner:
         return signature
 
     async def _ask_any(self, methods: tuple[str, ...], *params: Any) -> str:
-        """The answer of the first method that the server has. Raises as :meth:`_ask`: a reason before an unknown name."""
+        """Returns the answer of the first method that the server has. Raises as :meth:`_ask`: a reason before an unknown name."""
         refusals = []
         for method in self._method.get(methods, methods):
             try:
@@ -133,12 +133,12 @@ class RemoteSigner:
 
 
 def _is_unknown(error: RpcRefused) -> bool:
-    """Whether the server has no such method."""
+    """True if the server has no such method."""
     return error.code == METHOD_NOT_FOUND or re.search("method|not (implemented|supported)", error.said.lower()) is not None
 
 
 def _fields(raw: bytes) -> dict[str, Any]:
-    """Of a signed transaction, of either kind."""
+    """Returns the fields of a signed transaction of either kind."""
     if raw[0] < 0xC0:  # a list begins there, and a typed transaction with its type
         return dict(TypedTransaction.from_bytes(HexBytes(raw)).as_dict())
     *values, v, _, _ = rlp.decode(raw)
@@ -148,7 +148,7 @@ def _fields(raw: bytes) -> dict[str, Any]:
 
 
 def remote(where: str) -> RemoteSigner:
-    """The signer that ``URL#ADDRESS`` means. Raises ConfigInvalid."""
+    """Returns the signer that ``URL#ADDRESS`` means. Raises ConfigInvalid."""
     url, _, address = where.partition("#")
     if not is_address(address):
         raise ConfigInvalid(f"{url}: which account?", hint="append it: http://HOST:PORT#0x… (40 hexadecimal digits)")
@@ -162,7 +162,7 @@ def _quantity(value: Any) -> Any:
 
 
 def _number(value: Any) -> Any:
-    """A field in a form in which both sides' are equal: bytes of what may be text, numbers as they are."""
+    """Returns a field in a form in which both sides' are equal: bytes of what may be text, numbers as they are."""
     if value is None:
         return b""
     if isinstance(value, str):

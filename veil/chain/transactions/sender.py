@@ -1,9 +1,9 @@
-"""One account's transactions, from what is to be done to the receipt.
+"""Sends one account's transactions, and follows each to its receipt.
 
-They leave as :mod:`veil.chain.transactions.departures` says; whoever loses a race for a nonce takes the next one. While one waits
-it is looked what became of it: somebody used the nonce (then it is sent with a new one), the pool forgot it (the same again), it
-stays there (the same with higher fees, within bounds), or an earlier nonce is used by nobody (then nothing is sent to oneself
-there, so that it can be mined).
+They leave as :mod:`veil.chain.transactions.departures` says; a transaction that loses a race for a nonce takes the next one.
+While one waits the sender looks what became of it: another transaction used the nonce (then it is sent with a new one), the pool
+forgot it (the same again), it stays there (the same with higher fees, within bounds), or an earlier nonce is unused (then nothing
+is sent to oneself there, so that it can be mined).
 """
 
 import asyncio
@@ -39,7 +39,7 @@ OUT_OF_GAS_SHARE = 0.95
 
 POLL_FIRST_S = 0.01
 POLL_LAST_S = 0.5
-"""Between looks for a receipt: the first ones are quick for chains that mine at once."""
+"""How long the pauses between polls for a receipt are: the first ones are short for chains that mine at once."""
 
 POLL_GROWTH = 1.4
 
@@ -57,7 +57,7 @@ GAS_FOR_NOTHING = 21_000
 
 
 class Sender:
-    """One per key and process (several work too: they only race)."""
+    """Sends the transactions of one key. A process needs one; several work too, they only race."""
 
     def __init__(
         self,
@@ -78,13 +78,13 @@ class Sender:
         self._departures = Departures(endpoints, signer, self._clock)
         self._receipts = Batcher(self._read_receipts, most=2 * LOOKED_AFTER, name="read receipts")
         self._waiting: list[int] = []
-        """The nonces of what is on its way, in their order."""
+        """Holds the nonces of what is on its way, in their order."""
         self._landed_s = float("-inf")
-        """When one of them was last mined."""
+        """When a waiting transaction was last mined."""
         self._closed = False
 
     async def close(self) -> None:
-        """What was sent may still be mined; whoever waits for it gets ChainUnavailable."""
+        """Stops sending. What was sent may still be mined; callers that wait for it get ChainUnavailable."""
         self._closed = True
         await self._departures.close()
         await self._receipts.close()
@@ -98,11 +98,14 @@ class Sender:
         gas: int | None = None,
         left: Callable[[], None] = lambda: None,
     ) -> SentReceipt:
-        """Mined and successful, or an error: the contract's (:mod:`veil.chain.reverts`), ChainUnavailable,
-        DeadlineExceeded (it may still be mined), Refused (no ether). ``left`` is called when the endpoint has it."""
-        ask, fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
+        """Sends a transaction, and returns its receipt once it is mined and has succeeded.
+
+        Raises the contract's error (:mod:`veil.chain.reverts`), ChainUnavailable, DeadlineExceeded (it may still be mined),
+        Refused (no ether). ``left`` is called when the endpoint has it.
+        """
+        request, fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
         for _ in range(NONCE_ATTEMPTS):
-            flight = await self._departures.leave(ask)
+            flight = await self._departures.leave(request)
             left()
             receipt = await self._wait(flight)
             if receipt is None:
@@ -111,9 +114,9 @@ class Sender:
                 return SentReceipt.of(receipt)
             limit = int(flight.transaction["gas"])
             if not fixed and int(receipt.gas_used, 16) >= limit * OUT_OF_GAS_SHARE:
-                ask, fixed = TransactionRequest(ask.sender, to, data, value_wei, 2 * limit), True
+                request, fixed = TransactionRequest(request.sender, to, data, value_wei, 2 * limit), True
                 continue
-            raise await self._why(ask, receipt)
+            raise await self._why(request, receipt)
         raise ChainUnavailable(
             f"{self._signer.address}: {NONCE_ATTEMPTS} transactions in a row lost their nonce or their gas",
             hint="is another program sending with the same key all the time?",
@@ -122,7 +125,7 @@ class Sender:
     # waiting
 
     async def _wait(self, flight: Flight) -> RpcReceipt | None:
-        """The receipt, or None when another transaction used the nonce."""
+        """Returns the receipt, or None when another transaction used the nonce."""
         bisect.insort(self._waiting, flight.nonce)
         try:
             receipt = await self._watch(flight)
@@ -173,7 +176,10 @@ class Sender:
         return bisect.bisect_left(self._waiting, flight.nonce) < LOOKED_AFTER
 
     async def _settled(self, flight: Flight) -> RpcReceipt | None:
-        """The receipt once its nonce is used. Nodes count a nonce before they know the receipt: it is looked for again."""
+        """Returns the receipt once its nonce is used.
+
+        Nodes count a nonce before they know the receipt: it is looked for again.
+        """
         for look in range(RECEIPT_LOOKS):
             receipt = await self._mined(flight)
             if receipt is not None:
@@ -182,7 +188,7 @@ class Sender:
         return None
 
     async def _is_known(self, flight: Flight) -> bool:
-        """Whether the endpoint has any version of it. Raises ChainUnavailable."""
+        """True if the endpoint has any version of it. Raises ChainUnavailable."""
 
         async def read(rpc: Rpc) -> bool:
             asked = [("eth_getTransactionByHash", ["0x" + tx_hash.hex()]) for tx_hash in flight.hashes]
@@ -202,7 +208,7 @@ class Sender:
         return await reach(self.endpoints, read)
 
     async def _can_be_mined(self, flight: Flight) -> bool:
-        """Whether it still can; sends it again in case that it was forgotten, and fills a gap before it."""
+        """True if the transaction can still be mined; sends it again in case it was forgotten, and fills a gap before it."""
         used, free = await self._nonces()
         if used > flight.nonce:
             return False
@@ -216,14 +222,14 @@ class Sender:
         except (EndpointBehind, VeilError) as error:
             logger.info("transaction %s is not taken once more, and may be mined all the same: %s", flight.hash, error)
             return True
-        # Seen twice, because whoever has that nonce sends it again by itself.
+        # Seen twice, because the sender that has that nonce sends it again by itself.
         if free < flight.nonce and free == flight.gap_seen and flight.gap_fills < GAP_FILLS_MAX:
             await self._fill(free, flight)
         flight.gap_seen = free if free < flight.nonce else None
         return True
 
     async def _nonces(self) -> tuple[int, int]:
-        """The first that no block has, and the first that the pool does not have either."""
+        """Returns the first nonce that no block has, and the first that the pool does not have either."""
 
         async def read(rpc: Rpc) -> tuple[int, int]:
             asked = [("eth_getTransactionCount", [self._signer.address, block]) for block in ("latest", "pending")]
@@ -243,7 +249,7 @@ class Sender:
             logger.debug("nonce %d cannot be filled now", nonce)
 
     async def _replace(self, flight: Flight) -> None:
-        """The same nonce with higher fees, unless that is once too often or too dear."""
+        """Sends the same nonce with higher fees, unless that is once too often or too expensive."""
         fees = flight.next_fees((await self._departures.market()).fees)
         flight.sent_s = self._clock.monotonic_s()
         if fees is None:
@@ -260,13 +266,15 @@ class Sender:
         logger.info("transaction with nonce %d replaced: up to %d wei per gas", flight.nonce, fees.most)
         flight.replaced(newer)
 
-    async def _why(self, ask: TransactionRequest, receipt: RpcReceipt) -> VeilError:
-        """Why a mined transaction reverted, by asking for it again on top of its block, or of the newest where that is gone."""
+    async def _why(self, request: TransactionRequest, receipt: RpcReceipt) -> VeilError:
+        """Returns why a mined transaction reverted, by asking for it again on top of its block, or of the newest where that is
+        gone.
+        """
         for block in (receipt.block_number, "latest"):
             try:
-                await self.endpoints.current().call(str, "eth_call", ask.call, block)
+                await self.endpoints.current().call(str, "eth_call", request.call, block)
             except RpcRefused as error:
-                known = reverts.from_refusal(error, ask.data)
+                known = reverts.from_refusal(error, request.data)
                 if known is not None:
                     return known
                 continue

@@ -1,4 +1,4 @@
-"""Who signs transactions: a key in this process, or anything else that has an address and signs."""
+"""Defines what signs transactions: a key in this process, or anything else that has an address and signs."""
 
 import os
 from pathlib import Path
@@ -20,25 +20,25 @@ LEGACY_V = 35
 
 
 class Signer(Protocol):
-    """One secp256k1 account. Asynchronous, because the key may be elsewhere."""
+    """Signs for one secp256k1 account. It is asynchronous, because the key may be elsewhere."""
 
     address: Address
 
     async def check(self) -> None:
-        """Look whether it signs; by nodes, when they start."""
+        """Checks that the signer works. Nodes call it when they start."""
         ...
 
     async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
-        """The raw signed transaction, ready to be sent."""
+        """Returns the raw signed transaction, ready to be sent."""
         ...
 
     async def sign_typed(self, message: dict[str, Any]) -> bytes:
-        """65 bytes (r, s, v with v 27 or 28) over ``message``, an EIP-712 message with its types and domain."""
+        """Returns 65 bytes (r, s, v with v 27 or 28) over ``message``, an EIP-712 message with its types and domain."""
         ...
 
 
 class LocalSigner:
-    """A key in memory."""
+    """Signs with a key in memory."""
 
     def __init__(self, key: Secret) -> None:
         try:
@@ -54,7 +54,7 @@ class LocalSigner:
 
     @classmethod
     def load(cls, path: Path) -> "LocalSigner":
-        """The key in ``path`` (64 hexadecimal digits, 0x allowed, readable by its owner only). Raises ConfigInvalid."""
+        """Returns the key in ``path`` (64 hexadecimal digits, 0x allowed, readable by its owner only). Raises ConfigInvalid."""
         try:
             text = private_text(path).strip().removeprefix("0x")
             key = Secret(bytes.fromhex(text))
@@ -63,20 +63,20 @@ class LocalSigner:
         return cls(key)
 
     def save(self, path: Path) -> None:
-        """Write the key, readable by its owner only. Never overwrites."""
+        """Writes the key, readable by its owner only. Never overwrites."""
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with os.fdopen(descriptor, "w") as file:
             file.write(bytes(self._account.key).hex() + "\n")
 
     def encrypted(self, passphrase: str) -> dict[str, Any]:
-        """The key as an Ethereum keystore (version 3, scrypt)."""
+        """Returns the key as an Ethereum keystore (version 3, scrypt)."""
         return dict(Account.encrypt(self._account.key, passphrase))
 
     async def check(self) -> None:
-        """A key that is here signs."""
+        """Does nothing: a key in memory always signs."""
 
     async def sign_transaction(self, transaction: dict[str, Any]) -> bytes:
-        """Put together here: eth_account takes ten times as long, and a burst is signed in one go."""
+        """Assembles and signs the transaction itself: eth_account takes ten times as long, and a burst is signed in one go."""
         to = bytes.fromhex(transaction["to"][2:]) if transaction.get("to") else b""
         what = [transaction["gas"], to, transaction["value"], bytes(transaction["data"])]
         chain = transaction["chainId"]
@@ -94,7 +94,7 @@ class LocalSigner:
 
 
 def private_text(path: Path) -> str:
-    """What is in ``path``, which its owner alone may read. Raises ConfigInvalid, OSError."""
+    """Returns what is in ``path``, which its owner alone may read. Raises ConfigInvalid, OSError."""
     if path.stat().st_mode & 0o077:
         raise ConfigInvalid(
             f"{path}: others may read this key", hint=f"chmod 600 {path}; for a secret that Kubernetes mounts: defaultMode: 0400"

@@ -1,1 +1,1 @@
-"""Commands that explain what is wrong: why and doctor, with their checks and texts."""
+"""Holds commands that explain what is wrong: why and doctor, with their checks and texts."""

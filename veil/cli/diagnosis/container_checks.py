@@ -1,4 +1,4 @@
-"""`veil doctor` on what keeps containers from the machine, as the node found it when it was last started."""
+"""Checks for `veil doctor` what keeps containers from the machine, as the node found it when it was last started."""
 
 import asyncio
 import shutil
@@ -24,7 +24,7 @@ ANSWER_S = 10.0
 
 
 def findings(directory: Path) -> Iterator[CheckResult]:
-    """Nothing where the settings are wrong, the runtime is away or no node was started yet: others say so."""
+    """Yields the checks, or none if the settings are wrong, the runtime is away or no node has started: other checks say so."""
     try:
         settings = load_settings(directory)
         if settings.runtime != "containerd":
@@ -40,7 +40,9 @@ def findings(directory: Path) -> Iterator[CheckResult]:
 
 
 def _of_class(name: str, runs: str) -> CheckResult:
-    """Whether what runs the runtime class ``name`` is there: a program by its answer, a shim where containerd looks for it."""
+    """Checks whether what runs the runtime class ``name`` is there: a program by its answer, a shim where containerd looks for
+    it.
+    """
     program = runs or RUNC
     if runs and not runs.startswith("/"):
         program = "containerd-shim-" + runs.removeprefix("io.containerd.").replace(".", "-")

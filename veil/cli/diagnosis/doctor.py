@@ -1,4 +1,4 @@
-"""`veil doctor`: what works of a node and its surroundings, what does not, and what to do.
+"""Implements `veil doctor`: what works of a node and its surroundings, what does not, and what to do.
 
 Through the node's API it shows what the node says of itself and of the others; with the node's directory it looks besides at
 settings, keys, journal, chain and runtime itself, also while the node does not run.
@@ -45,9 +45,9 @@ def doctor(connection: NodeConnection, directory: Path | None, output: str) -> N
 
 
 def exit_code(found: list[CheckResult]) -> int:
-    """Of all findings together: warnings are no failure."""
-    failed = [finding for finding in found if finding.level is Level.FAIL]
-    if any(finding.untrusted for finding in failed):
+    """Returns the exit code of all results together: warnings are no failure."""
+    failed = [result for result in found if result.level is Level.FAIL]
+    if any(result.untrusted for result in failed):
         return Untrusted.exit_code
     return NodeUnavailable.exit_code if failed else 0
 
@@ -93,14 +93,14 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
 
 
 def _table(found: list[CheckResult]) -> Iterator[str]:
-    rows = [[finding.check, str(finding.level), finding.said] for finding in found]
+    rows = [[result.check, str(result.level), result.said] for result in found]
     widths = columns(["CHECK", "STATE", "WHAT"], rows)
     yield widths[0]
-    for finding, line in zip(found, widths[1:], strict=True):
-        yield click.style(line, fg=_COLOURS[finding.level]) if finding.level is not Level.OK else line
-        if finding.todo:
-            yield f"  do: {finding.todo}"
-    counts = {level: sum(finding.level is level for finding in found) for level in Level}
+    for result, line in zip(found, widths[1:], strict=True):
+        yield click.style(line, fg=_COLOURS[result.level]) if result.level is not Level.OK else line
+        if result.todo:
+            yield f"  do: {result.todo}"
+    counts = {level: sum(result.level is level for result in found) for level in Level}
     yield f"{counts[Level.OK]} ok, {counts[Level.WARN]} to look at, {counts[Level.FAIL]} failed"
 
 

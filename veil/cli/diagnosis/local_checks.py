@@ -1,4 +1,4 @@
-"""What can be found out about a node from its directory, also while it does not run: settings, keys, journal, chain, runtime.
+"""Checks a node from its directory, also while it does not run: settings, keys, journal, chain, runtime.
 
 The chain is asked directly, not through the node, so that a node that cannot read it and a chain that is away look different.
 Nothing is written.
@@ -35,7 +35,10 @@ NETWORK_FILE_SYSTEMS = {"nfs", "nfs4", "cifs", "smb3", "smbfs", "ceph", "fuse.gl
 
 
 def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
-    """Never raises a VeilError: what is wrong is a finding. ``now_s``: this machine's clock, Unix seconds."""
+    """Yields the checks, and never raises a VeilError: what is wrong is a result.
+
+    ``now_s``: this machine's clock, Unix seconds.
+    """
     try:
         settings = load_settings(directory)
     except ConfigInvalid as error:
@@ -116,7 +119,7 @@ def _journal(settings: NodeSettings) -> Iterator[CheckResult]:
 
 
 def _file_system(path: Path) -> str:
-    """The kind that ``path`` is on; empty for not known."""
+    """Returns the kind of file system that ``path`` is on; empty for not known."""
     mounts = {Path(part.mountpoint): part.fstype for part in psutil.disk_partitions(all=True)}
     return next((mounts[place] for place in path.resolve().parents if place in mounts), "")
 
@@ -124,7 +127,9 @@ def _file_system(path: Path) -> str:
 async def _chain(
     settings: NodeSettings, now_s: float, connect: Callable[[str], Rpc] = lambda url: Rpc(url, deadline_s=CONNECT_TIMEOUT_S)
 ) -> list[CheckResult]:
-    """Whether each endpoint answers, the contract is there, blocks become final, and this machine's clock agrees with them."""
+    """Checks whether each endpoint answers, the contract is there, blocks become final, and this machine's clock agrees with
+    them.
+    """
     found = await asyncio.gather(*(_endpoint(connect(url), settings, now_s) for url in settings.rpc_urls))
     return [finding for findings in found for finding in findings]
 
@@ -156,7 +161,10 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Chec
 
 
 def _wrong_block(block: int, newest: int, before: RpcAnswer) -> str:
-    """What is wrong with VEIL_CONTRACT_BLOCK. ``before``: the registry's code a block earlier, which few endpoints still know."""
+    """Returns what is wrong with VEIL_CONTRACT_BLOCK.
+
+    ``before``: the registry's code a block earlier, which few endpoints still know.
+    """
     if block > newest:
         return f"VEIL_CONTRACT_BLOCK={block} is after the chain's newest block, {newest}"
     try:
@@ -203,7 +211,7 @@ def _runtime(settings: NodeSettings) -> Iterator[CheckResult]:
 
 
 def _evaluator() -> CheckResult:
-    """Whoever is not in a key committee works without: then it is no fault, and a member's condition FheReady says so itself."""
+    """Checks for the evaluator. Only members of a key committee need it, and their condition FheReady says if it is missing."""
     missing = installed.missing()
     if not missing:
         return CheckResult("evaluator", Level.OK, "installed")

@@ -1,4 +1,4 @@
-"""What a node's API says of its health, as findings with something to do. Pure: objects in, findings out.
+"""Turns what a node's API says of its health into results with advice. It is pure: objects in, results out.
 
 The node judges itself (:mod:`veil.node.conditions.health`) and its conditions are the truth; here they get words for an operator.
 Only the node that is asked has its own conditions, so the Node object that has them is the one that answered.
@@ -15,7 +15,7 @@ from veil.types import Obj
 
 
 class Level(StrEnum):
-    """``warn``: it works, and should not be left so. ``fail``: something does not work."""
+    """Says how a check ended. ``warn``: it works, and should not be left so. ``fail``: something does not work."""
 
     OK = "ok"
     WARN = "warn"
@@ -23,7 +23,7 @@ class Level(StrEnum):
 
 
 class CheckResult(NamedTuple):
-    """One check. ``untrusted``: not down, but something is not what it claims to be."""
+    """Holds the result of one check. ``untrusted``: not down, but something is not what it claims to be."""
 
     check: str
     level: Level
@@ -71,7 +71,7 @@ ADVICE = {
     "ControllersRunning": "see controllers.log in the node's directory",
     "Reachable": "is the node running, and does its machine reach this one?",
 }
-"""What to do about a condition that is False."""
+"""Holds what to do about a condition that is False."""
 
 ADVICE_BY_REASON = {
     "OtherOperator": "start the node with the operator's key, in its operator.key or named by VEIL_OPERATOR_KEYSTORE",
@@ -92,32 +92,32 @@ ADVICE_BY_REASON = {
     "bring a login (docs/how-to/pull-from-a-private-registry.md)",
     "JournalLost": "rotate the keys: only the journal that took the share may use it",
 }
-"""Where a condition has several reasons to be False."""
+"""Holds the advice for conditions that have several reasons to be False."""
 
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
 _DIALLED = "Dialled"
 _DISPENSABLE = (_DIALLED,)
-"""Conditions without which a node does its part all the same."""
+"""Holds conditions without which a node does its part all the same."""
 
 _IN_PART = ("BySome", "LoginNotShared")
-"""Reasons of what is True, and should not be left so."""
+"""With these reasons a condition is True, and should not be left so."""
 
 _OTHERS = "Reachable"
 _MARKS = "Eligible"
-"""Of every node, as the registry has it; what it means for this one is in Registered."""
+"""The registry gives every node this condition. For the node that answered, ``Registered`` says what it means."""
 
 _OWN = "Registered"
-"""A condition that a node writes on its own object only."""
+"""A node writes this condition on its own object only."""
 
 
 def own_node(nodes: Sequence[Obj]) -> Obj | None:
-    """The Node object of the node that answered; None while the registry does not have it under its name."""
+    """Returns the Node object of the node that answered; None while the registry does not have it under its name."""
     return next((node for node in nodes if _OWN in _conditions(node)), None)
 
 
 def findings(nodes: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Everything that the node's own list of Nodes tells."""
+    """Yields everything that the node's own list of Nodes tells."""
     own = own_node(nodes)
     if own is None:
         yield CheckResult(_OWN, Level.FAIL, "the registry does not have the node that answered under its name", ADVICE[_OWN])
@@ -146,7 +146,7 @@ def _advice(kind: str, reason: str) -> str:
 
 
 def _of_epoch(own: Obj) -> Iterator[CheckResult]:
-    """What is public of the key epoch that the node works with."""
+    """Yields what is public of the key epoch that the node works with."""
     epoch: Obj = (own.get("status") or {}).get("keyEpoch") or {}
     if not epoch:
         return
@@ -171,7 +171,7 @@ def _of_epoch(own: Obj) -> Iterator[CheckResult]:
 
 
 def key_holders(nodes: Sequence[Obj], epochs: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Whether those who hold shares of the key that rounds use are members still."""
+    """Warns if holders of shares of the key that rounds use are no longer members."""
     active = next((one for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]), None)
     if active is None:
         return
@@ -184,7 +184,7 @@ def key_holders(nodes: Sequence[Obj], epochs: Sequence[Obj]) -> Iterator[CheckRe
 
 
 def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
-    """Members of the mesh as SWIM sees them from the node that answered."""
+    """Yields members of the mesh as SWIM sees them from the node that answered."""
     name = own["metadata"]["name"] if own else ""
     others = [node for node in nodes if node["metadata"]["name"] != name]
     others = [node for node in others if (node.get("status") or {}).get("phase") in ("Active", "Cordoned")]
@@ -204,7 +204,7 @@ def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
 
 
 def _of_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:
-    """Who needs others to be reached, and whether all of them depend on one."""
+    """Warns of members that are reached only through others, and says if all of them depend on one."""
     members = [*others, own] if own else others
     dialled = {str(node["metadata"]["name"]): _conditions(node).get(_DIALLED, {}).get("status") for node in members}
     in_reach = [name for name, status in dialled.items() if status == "True"]
@@ -217,7 +217,7 @@ def _of_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult
 
 
 def _of_versions(members: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Nothing while all that were heard run one version."""
+    """Warns if the members that were heard run different versions."""
     by_version: dict[str, list[str]] = {}
     for node in members:
         if version := (node.get("status") or {}).get("version"):

@@ -1,4 +1,4 @@
-"""Whether the addresses of a node's containers are also somewhere else on its machine, and which a new node takes.
+"""Checks whether a node's container addresses are also used elsewhere on its machine, and picks them for a new node.
 
 The setting's default lies within podman's first network. The narrower route wins: what the other leads to is not reached then.
 """
@@ -13,17 +13,17 @@ from veil.config import NodeSettings
 from veil.runtime.machine.routes import ROUTES, routes
 
 SUBNETS = tuple(map(IPv4Network, ("10.162.0.0/24", "10.163.0.0/24", "172.30.162.0/24", "192.168.162.0/24")))
-"""For new nodes: what Docker, podman, Kubernetes, libvirt and home routers take by default is elsewhere."""
+"""New nodes take one of these: the defaults of Docker, podman, Kubernetes, libvirt and home routers are elsewhere."""
 
 
 def free_subnet(table: Path = ROUTES) -> IPv4Network:
-    """The first that no route of this machine leads to."""
+    """Returns the first of SUBNETS that no route of this machine leads to."""
     taken = [route.to for route in routes(table.read_text())] if table.exists() else []
     return next((subnet for subnet in SUBNETS if not any(map(subnet.overlaps, taken))), SUBNETS[0])
 
 
 def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResult]:
-    """Nothing for a runtime that makes its networks itself."""
+    """Yields the check of the routes, or none for a runtime that makes its networks itself."""
     if settings.runtime != "containerd" or not table.exists():
         return
     root, subnet, there = settings.directory / "networks", settings.network_subnet, [*routes(table.read_text())]

@@ -1,4 +1,4 @@
-"""What the registry's timelock is to do, for an operator who does not look every day: until then there is time to leave."""
+"""Shows an operator who does not look every day what the registry's timelock is to do: until then there is time to leave."""
 
 import asyncio
 from collections.abc import Iterator
@@ -17,7 +17,7 @@ TODO = "if you disagree, leave before that, with your stake: `veil node leave`"
 
 
 def findings(directory: Path) -> Iterator[CheckResult]:
-    """One for each thing that is scheduled. None where there is no timelock, as in a development cluster."""
+    """Yields a result for each scheduled operation, and none if there is no timelock, as in a development cluster."""
     try:
         found = asyncio.run(_scheduled(directory))
     except NotFound:

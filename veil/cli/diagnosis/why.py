@@ -1,7 +1,8 @@
-"""`veil why`: why a replica does not run, or a workload is not complete: the class of reason, what it means, what to do.
+"""Implements `veil why`, which explains why a replica does not run or a workload is not complete, and what to do.
 
-It reads what the node's API shows anyway (conditions and reasons) and adds words. Nobody's capacity or demand comes into it:
-there is none in a status, and nothing else is asked. Instances that wait for the same reason are told together.
+It reads what the node's API shows anyway (conditions and reasons) and adds words. It gives the class of reason and its meaning.
+No capacity or demand comes into it: there is none in a status, and nothing else is asked. Instances that wait for the same reason
+are reported together.
 """
 
 from collections.abc import Iterator
@@ -18,11 +19,11 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 NAMED_MAX = 5
-"""Instances named in one finding's text; `-o json` names all."""
+"""How many instances the text of one diagnosis names; `-o json` names all."""
 
 
 class Diagnosis(NamedTuple):
-    """Why ``subjects`` (names of one kind) are as they are. ``notes`` are public facts about the surroundings."""
+    """Says why ``subjects`` (names of one kind) are as they are. ``notes`` are public facts about the surroundings."""
 
     kind: str
     subjects: tuple[str, ...]
@@ -53,16 +54,16 @@ def why(connection: NodeConnection, target: str | None, reason: str | None, outp
     if (target is None) == (reason is None):
         raise ConfigInvalid("either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
     if target is None:
-        findings = [_of_reason(str(reason))]
+        diagnoses = [_of_reason(str(reason))]
         where = ""
     else:
         where = connection.namespace(namespace)
         with connection.client() as client:
-            findings = [_with_notes(client, where, finding) for finding in _findings(client, target, where)]
+            diagnoses = [_with_notes(client, where, diagnosis) for diagnosis in _diagnoses(client, target, where)]
     if output == "json":
-        click.echo(dump([_as_json(finding, where) for finding in findings], "json"))
+        click.echo(dump([_as_json(diagnosis, where) for diagnosis in diagnoses], "json"))
     else:
-        click.echo("\n\n".join("\n".join(_text(finding, where)) for finding in findings))
+        click.echo("\n\n".join("\n".join(_text(diagnosis, where)) for diagnosis in diagnoses))
 
 
 def _of_reason(reason: str) -> Diagnosis:
@@ -77,7 +78,7 @@ def _of_reason(reason: str) -> Diagnosis:
 # what is found
 
 
-def _findings(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
+def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
     """Raises NotFound."""
     from veil.client.kinds import GITSOURCES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
     from veil.errors import ConfigInvalid, NotFound
@@ -103,65 +104,65 @@ def _findings(client: "BlockingClient", target: str, where: str) -> list[Diagnos
 
 
 def of_instance(instance: Obj) -> list[Diagnosis]:
-    """The condition that keeps it back (or says that it runs), then what else is not as it should be."""
+    """Returns the condition that keeps it back (or says that it runs), then what else is not as it should be."""
     status = instance.get("status") or {}
     conditions = {entry["type"]: entry for entry in status.get("conditions") or []}
     placed, ready = conditions.pop("Placed", {}), conditions.pop("Ready", {})
     main = ("Placed", placed) if placed.get("status") != "True" else ("Ready", ready)
     reason = str(main[1].get("reason") or status.get("reason") or "")
-    found = [_finding("Instance", instance, main[0], main[1] | {"reason": reason})]
-    found += [_finding("Instance", instance, kind, entry) for kind, entry in conditions.items() if entry["status"] == "False"]
+    found = [_diagnosis("Instance", instance, main[0], main[1] | {"reason": reason})]
+    found += [_diagnosis("Instance", instance, kind, entry) for kind, entry in conditions.items() if entry["status"] == "False"]
     return found
 
 
 def of_workload(workload: Obj, instances: list[Obj]) -> list[Diagnosis]:
-    """What keeps its instances back, those of one reason together; its own conditions where no instance says more."""
+    """Returns what keeps its instances back, those of one reason together; its own conditions where no instance says more."""
     grouped: dict[tuple[str, str], Diagnosis] = {}
     for instance in instances:
-        for finding in of_instance(instance):
-            if finding.cause is Cause.WELL:
+        for diagnosis in of_instance(instance):
+            if diagnosis.cause is Cause.WELL:
                 continue
-            before = grouped.setdefault((finding.condition, finding.reason), finding)
-            if before is not finding:
-                grouped[finding.condition, finding.reason] = before._replace(subjects=before.subjects + finding.subjects)
+            before = grouped.setdefault((diagnosis.condition, diagnosis.reason), diagnosis)
+            if before is not diagnosis:
+                grouped[diagnosis.condition, diagnosis.reason] = before._replace(subjects=before.subjects + diagnosis.subjects)
     conditions = (workload.get("status") or {}).get("conditions") or []
     over = [entry for entry in conditions if entry["type"] == "Failed" and entry["status"] == "True"]
     against = over or [entry for entry in conditions if entry["type"] != "Failed" and entry["status"] == "False"]
-    told = {finding.reason for finding in grouped.values()}
-    own = [entry for entry in against if entry.get("reason") not in told]
+    reasons = {diagnosis.reason for diagnosis in grouped.values()}
+    own = [entry for entry in against if entry.get("reason") not in reasons]
     if grouped or len(own) > 1:  # why nobody is ready says more than that nobody is
         own = [entry for entry in own if entry["type"] != "Reachable"]
     if not grouped and not own:
         main = {entry.get("reason"): entry for entry in reversed(conditions) if entry["type"] in ("Placed", "Available")}
         own = list(reversed(main.values())) or [{"type": "Placed"}]
-    return [_finding("Workload", workload, entry["type"], entry) for entry in own] + list(grouped.values())
+    return [_diagnosis("Workload", workload, entry["type"], entry) for entry in own] + list(grouped.values())
 
 
 def of_service(service: Obj) -> list[Diagnosis]:
-    """What keeps clients from it, inside and outside; else that it is reached."""
+    """Returns what keeps clients from it, inside and outside; else that it is reached."""
     conditions = (service.get("status") or {}).get("conditions") or []
     against = [entry for entry in conditions if entry["status"] != "True"]
-    return [_finding("Service", service, entry["type"], entry) for entry in against or conditions or [{"type": "Reachable"}]]
+    return [_diagnosis("Service", service, entry["type"], entry) for entry in against or conditions or [{"type": "Reachable"}]]
 
 
 def misread_by(workload: Obj, nodes: list[Obj]) -> list[Diagnosis]:
-    """What may go wrong because members run an earlier release."""
+    """Returns what may go wrong because members run an earlier release."""
     from veil.manifest.earlier_releases import warning
 
     text = warning(workload.get("spec") or {}, nodes)
-    return [_finding("Workload", workload, "Placed", {"reason": "EarlierRelease", "message": text})] if text else []
+    return [_diagnosis("Workload", workload, "Placed", {"reason": "EarlierRelease", "message": text})] if text else []
 
 
 def of_source(source: Obj) -> Diagnosis:
-    """Its condition Ready, unless it is suspended."""
+    """Returns the diagnosis of the source's condition Ready, unless it is suspended."""
     conditions = (source.get("status") or {}).get("conditions") or []
     ready: Obj = next((entry for entry in conditions if entry["type"] == "Ready"), {})
     if (source.get("spec") or {}).get("suspend") and not source["metadata"].get("deletionTimestamp"):
         ready = {"reason": "Suspended"}
-    return _finding("GitSource", source, "Ready", ready)
+    return _diagnosis("GitSource", source, "Ready", ready)
 
 
-def _finding(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
+def _diagnosis(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
     message, status = entry.get("message") or "", obj.get("status") or {}
     if kind == "Instance" and not message:
         message = status.get("message") or ""
@@ -172,48 +173,48 @@ def _finding(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
 # what the surroundings add
 
 
-def _with_notes(client: "BlockingClient", where: str, finding: Diagnosis) -> Diagnosis:
-    """Public facts that narrow the cause down: labels that no node has, members that this node does not reach."""
+def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+    """Adds public facts that narrow the cause down: labels that no node has, members that this node does not reach."""
     from veil.client.kinds import INSTANCES, NODES
 
-    if finding.kind == "Instance" and finding.reason == "DataStays":
-        one = client.find(INSTANCES, finding.subjects[0], where) or {"spec": {}}
-        workload = _workload_of(client, where, finding)
-        return finding._replace(notes=tuple(data_notes(workload, one["spec"].get("replica", 0), client.list(NODES)["items"])))
-    if finding.kind == "Instance" and finding.reason == "ObjectMissing":
-        return finding._replace(notes=tuple(missing_notes(client, where, _workload_of(client, where, finding))))
-    if finding.cause is Cause.NO_CANDIDATE:
-        placement, nodes = _placement_of(client, where, finding), client.list(NODES)["items"]
+    if diagnosis.kind == "Instance" and diagnosis.reason == "DataStays":
+        one = client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}}
+        workload = _workload_of(client, where, diagnosis)
+        return diagnosis._replace(notes=tuple(data_notes(workload, one["spec"].get("replica", 0), client.list(NODES)["items"])))
+    if diagnosis.kind == "Instance" and diagnosis.reason == "ObjectMissing":
+        return diagnosis._replace(notes=tuple(missing_notes(client, where, _workload_of(client, where, diagnosis))))
+    if diagnosis.cause is Cause.NO_CANDIDATE:
+        placement, nodes = _placement_of(client, where, diagnosis), client.list(NODES)["items"]
         notes = [
             *label_notes(placement.get("nodeSelector") or {}, nodes),
             *taint_notes(placement.get("tolerations") or {}, nodes),
             *(vouch_notes(nodes) if placement.get("vouchedLabels") else ()),
             *mark_notes(nodes),
         ]
-        return finding._replace(notes=tuple(notes))
-    if finding.cause is Cause.LEAVE_NEEDED:
-        placement, owner = _placement_of(client, where, finding), _owner_of(client, where)
-        return finding._replace(notes=tuple(leave_notes(placement, owner, client.list(NODES)["items"])))
-    if finding.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED):
-        return finding._replace(notes=tuple(node_notes(client.list(NODES)["items"])))
-    return finding
+        return diagnosis._replace(notes=tuple(notes))
+    if diagnosis.cause is Cause.LEAVE_NEEDED:
+        placement, owner = _placement_of(client, where, diagnosis), _owner_of(client, where)
+        return diagnosis._replace(notes=tuple(leave_notes(placement, owner, client.list(NODES)["items"])))
+    if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED):
+        return diagnosis._replace(notes=tuple(node_notes(client.list(NODES)["items"])))
+    return diagnosis
 
 
-def _workload_of(client: "BlockingClient", where: str, finding: Diagnosis) -> Obj:
+def _workload_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Obj:
     from veil.client.kinds import INSTANCES, WORKLOADS
 
-    name = finding.subjects[0]
-    if finding.kind == "Instance":
+    name = diagnosis.subjects[0]
+    if diagnosis.kind == "Instance":
         found = client.find(INSTANCES, name, where) or {"spec": {}}
         name = found["spec"].get("workload", "")
     return client.find(WORKLOADS, name, where) or {}
 
 
-def _placement_of(client: "BlockingClient", where: str, finding: Diagnosis) -> Obj:
-    """What the finding's workload asks of nodes."""
+def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Obj:
+    """Returns what the diagnosed workload asks of nodes."""
     from veil.manifest.runtime_class import selecting
 
-    workload = _workload_of(client, where, finding)
+    workload = _workload_of(client, where, diagnosis)
     spec: Obj = workload.get("spec") or {}
     placement: Obj = spec.get("placement") or {}
     return {**placement, "nodeSelector": {**(placement.get("nodeSelector") or {}), **selecting(spec.get("template") or {})}}
@@ -226,7 +227,7 @@ def _owner_of(client: "BlockingClient", where: str) -> str:
 
 
 def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterator[str]:
-    """What its template names and is not there, as far as this node can read it."""
+    """Yields what its template names and is not there, as far as this node can read it."""
     from veil.client.kinds import find
     from veil.manifest.references import references
 
@@ -236,7 +237,7 @@ def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterat
 
 
 def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
-    """Where its data is, if it has any: no other node can run it."""
+    """Yields where its data is, if it has any: no other node can run it."""
     from veil.identity import parse_peer_id
     from veil.manifest.steering import places_of
     from veil.wire.steering import APART, is_at
@@ -257,7 +258,7 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
 
 
 def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
-    """Whom to ask, and for what."""
+    """Yields which operators to ask for permission, and how they give it."""
     from veil.types import GIVEN
     from veil.wire.offers import LEAVE_LABEL
 
@@ -273,7 +274,7 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
 
 
 def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
-    """Which of the wanted labels no Active node has, and who matches."""
+    """Yields the wanted labels that no Active node has, and the nodes that match."""
     from veil.wire.offers import RUNTIME_LABEL
 
     active = [node for node in nodes if (node.get("status") or {}).get("phase") == "Active"]
@@ -292,7 +293,7 @@ def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
 
 
 def taint_notes(tolerations: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
-    """Which Active nodes have a taint that is not tolerated."""
+    """Yields which Active nodes have a taint that is not tolerated."""
     for node in nodes:
         taints = (node.get("spec") or {}).get("taints") or {}
         kept_off = sorted(taints.items() - tolerations.items())
@@ -301,7 +302,7 @@ def taint_notes(tolerations: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
 
 
 def vouch_notes(nodes: list[Obj]) -> Iterator[str]:
-    """For which Active nodes' labels no administrator vouches."""
+    """Yields for which Active nodes' labels no administrator vouches."""
     for node in nodes:
         status = node.get("status") or {}
         if status.get("phase") == "Active" and status.get("labelsVouchedBy", "") in ("", status.get("operator")):
@@ -309,7 +310,7 @@ def vouch_notes(nodes: list[Obj]) -> Iterator[str]:
 
 
 def mark_notes(nodes: list[Obj]) -> Iterator[str]:
-    """Which nodes members have marked down on chain."""
+    """Yields which nodes members have marked down on chain."""
     for node in nodes:
         conditions = (node.get("status") or {}).get("conditions") or []
         if any(entry["type"] == "Eligible" and entry.get("reason") == "MarkedDown" for entry in conditions):
@@ -317,7 +318,7 @@ def mark_notes(nodes: list[Obj]) -> Iterator[str]:
 
 
 def node_notes(nodes: list[Obj]) -> Iterator[str]:
-    """Nodes that are not reached from here, and parts of this node that do not work."""
+    """Yields nodes that are not reached from here, and parts of this node that do not work."""
     for node in nodes:
         name, status = node["metadata"]["name"], node.get("status") or {}
         for entry in status.get("conditions") or []:
@@ -330,36 +331,36 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
 # what is printed
 
 
-def _text(finding: Diagnosis, where: str) -> Iterator[str]:
-    words = explanation(finding.reason)
-    if finding.subjects:
-        shown = ", ".join(finding.subjects[:NAMED_MAX])
-        more = f" and {len(finding.subjects) - NAMED_MAX} more" if len(finding.subjects) > NAMED_MAX else ""
-        yield click.style(f"{finding.kind} {shown}{more}", bold=True) + f" (namespace {where}), {finding.condition}:"
-    code = f" ({finding.reason})" if finding.reason else ""
+def _text(diagnosis: Diagnosis, where: str) -> Iterator[str]:
+    words = explanation(diagnosis.reason)
+    if diagnosis.subjects:
+        shown = ", ".join(diagnosis.subjects[:NAMED_MAX])
+        more = f" and {len(diagnosis.subjects) - NAMED_MAX} more" if len(diagnosis.subjects) > NAMED_MAX else ""
+        yield click.style(f"{diagnosis.kind} {shown}{more}", bold=True) + f" (namespace {where}), {diagnosis.condition}:"
+    code = f" ({diagnosis.reason})" if diagnosis.reason else ""
     yield f"  why     {words.cause}{code}"
     yield f"          {words.meaning}"
     yield f"  do      {words.todo}"
-    if finding.message:
-        yield f"  said    {finding.message}"
-    for note in finding.notes:
+    if diagnosis.message:
+        yield f"  said    {diagnosis.message}"
+    for note in diagnosis.notes:
         yield f"  seen    {note}"
-    if finding.since:
-        yield f"  since   {finding.since}"
+    if diagnosis.since:
+        yield f"  since   {diagnosis.since}"
 
 
-def _as_json(finding: Diagnosis, where: str) -> Obj:
-    words = explanation(finding.reason)
+def _as_json(diagnosis: Diagnosis, where: str) -> Obj:
+    words = explanation(diagnosis.reason)
     return {
-        "kind": finding.kind,
+        "kind": diagnosis.kind,
         "namespace": where,
-        "names": list(finding.subjects),
-        "condition": finding.condition,
+        "names": list(diagnosis.subjects),
+        "condition": diagnosis.condition,
         "class": str(words.cause),
-        "reason": finding.reason,
+        "reason": diagnosis.reason,
         "meaning": words.meaning,
         "todo": words.todo,
-        "message": finding.message,
-        "notes": list(finding.notes),
-        "since": finding.since,
+        "message": diagnosis.message,
+        "notes": list(diagnosis.notes),
+        "since": diagnosis.since,
     }

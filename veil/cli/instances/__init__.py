@@ -1,1 +1,1 @@
-"""Commands for what runs: logs, exec, cp, port-forward, top, restart, rollout."""
+"""Holds commands for what runs: logs, exec, cp, port-forward, top, restart, rollout."""

@@ -1,4 +1,4 @@
-"""`veil cp`: files and directories to and from containers."""
+"""Implements `veil cp`: files and directories to and from containers."""
 
 import asyncio
 import re

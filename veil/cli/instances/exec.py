@@ -1,4 +1,4 @@
-"""`veil exec`: a command in a container, with this terminal's input, output and size."""
+"""Implements `veil exec`: a command in a container, with this terminal's input, output and size."""
 
 import asyncio
 import contextlib
@@ -66,7 +66,7 @@ async def _speak(
 
 
 async def _send(channels: "Channels", *, stdin: bool, tty: bool) -> None:
-    """Sizes as they change, and the standard input to its end."""
+    """Sends sizes as they change, and the standard input to its end."""
     loop = asyncio.get_running_loop()
     given: asyncio.Queue[bytes | None] = asyncio.Queue()
     if tty:
@@ -85,7 +85,10 @@ async def _send(channels: "Channels", *, stdin: bool, tty: bool) -> None:
 
 
 def _read(loop: asyncio.AbstractEventLoop, given: "asyncio.Queue[bytes | None]") -> None:
-    """In a thread of its own: the standard input may be a file, which no event loop waits for. Empty at the end."""
+    """Reads the standard input in a thread of its own: it may be a file, which no event loop waits for.
+
+    An empty piece ends it.
+    """
     data = b" "
     while data:
         data = os.read(sys.stdin.fileno(), PIECE_BYTES)

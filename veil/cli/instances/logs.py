@@ -1,4 +1,4 @@
-"""`veil logs`: of one instance, or of all replicas of a workload at once, each line with the instance's name before it."""
+"""Implements `veil logs`, for one instance or all replicas of a workload, each line with the instance's name before it."""
 
 import sys
 import threading
@@ -76,7 +76,7 @@ def logs(
 
 
 def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
-    """The instances that ``target`` means. Raises NotFound, Forbidden."""
+    """Returns the instances that ``target`` means. Raises NotFound, Forbidden."""
     from veil.client.kinds import INSTANCES, PODS, WORKLOADS, find
     from veil.errors import ConfigInvalid, Forbidden, NotFound
 
@@ -123,7 +123,7 @@ class _Printer:
         self.errors: list[VeilError] = []
 
     def guarded(self, name: str, label: str) -> None:
-        """As :meth:`print`; a replica without a log does not keep the others from theirs."""
+        """Prints as :meth:`print` does, and keeps the error: a replica without a log does not keep the others from theirs."""
         try:
             self.print(name, label)
         except VeilError as error:

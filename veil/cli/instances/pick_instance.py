@@ -1,4 +1,4 @@
-"""The instance that somebody means who names it, or a workload of which any will do."""
+"""Picks the instance that a command means: the one that is named, or any of a workload."""
 
 from typing import TYPE_CHECKING
 
@@ -7,7 +7,10 @@ if TYPE_CHECKING:
 
 
 def running_instance(connection: "NodeConnection", target: str, where: str) -> str:
-    """``target``: INSTANCE or workload/NAME; of a workload one that is ready, if any is. Raises ConfigInvalid, NotFound."""
+    """Returns the instance of ``target`` (INSTANCE or workload/NAME); of a workload one that is ready, if any is.
+
+    Raises ConfigInvalid, NotFound.
+    """
     from veil.cli.connection import names_of
     from veil.client.kinds import INSTANCES
     from veil.errors import ConfigInvalid, NotFound

@@ -1,4 +1,4 @@
-"""`veil port-forward`: ports of this machine that lead to those of an instance, wherever it runs."""
+"""Implements `veil port-forward`: ports of this machine that lead to those of an instance, wherever it runs."""
 
 import asyncio
 import contextlib
@@ -34,7 +34,7 @@ def port_forward(connection: NodeConnection, target: str, ports: tuple[str, ...]
 
 
 def _pair(word: str) -> tuple[int, int]:
-    """The port here (0 for any) and the one there. Raises ConfigInvalid."""
+    """Returns the port here (0 for any) and the one there. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
 
     here, colon, there = word.rpartition(":")

@@ -1,4 +1,4 @@
-"""`veil restart`: one replica begins anew, where it is."""
+"""Implements `veil restart`, which restarts one replica where it is."""
 
 import click
 

@@ -1,4 +1,4 @@
-"""`veil rollout`: replace all instances of a workload, see how far that has come, go back to what it ran before."""
+"""Implements `veil rollout`, which replaces all instances of a workload, shows how far that is, and goes back."""
 
 from datetime import UTC, datetime
 from typing import TYPE_CHECKING, Any
@@ -13,7 +13,7 @@ if TYPE_CHECKING:
     from veil.client.kinds import Obj
 
 RESTARTED_AT = "veil.dev/restartedAt"
-"""The annotation of the template that makes it another one."""
+"""This annotation makes the template another one."""
 
 
 @click.group()
@@ -125,7 +125,7 @@ def _set_paused(connection: NodeConnection, words: tuple[str, ...], namespace: s
 
 
 def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int, Obj]":
-    """The templates that a workload had, as Workloads with nothing but them, the oldest first. Raises NotFound."""
+    """Returns the templates that a workload had, as Workloads with nothing but them, the oldest first. Raises NotFound."""
     from veil.client.kinds import CONTROLLERREVISIONS, REPLICASETS, WORKLOADS
     from veil.errors import NotFound
     from veil.manifest.kubernetes import controller_revisions
@@ -161,7 +161,7 @@ def _workloads(words: tuple[str, ...]) -> list[str]:
 
 
 def _follow(client: "BlockingClient", name: str, where: str, timeout_s: float) -> None:
-    """Print each new sentence until it is complete. Raises Conflict when it cannot be, DeadlineExceeded."""
+    """Prints each new sentence until it is complete. Raises Conflict when it cannot be, DeadlineExceeded."""
     from veil.client.kinds import WORKLOADS
     from veil.errors import DeadlineExceeded
 
@@ -189,12 +189,15 @@ def _gone(name: str) -> tuple[str, bool]:
 
 
 def _say(workload: dict[str, Any], said: str) -> tuple[str, bool]:
-    """What stands now, and whether it is complete. Raises Conflict for one that has failed."""
+    """Prints the state if it is new, and returns it and whether the rollout is complete.
+
+    Raises Conflict for one that has failed.
+    """
     from veil.errors import Conflict
 
     name, generation = workload["metadata"]["name"], workload["metadata"].get("generation", 0)
-    told = (workload.get("status") or {}).get("conditions") or []
-    progress: dict[str, Any] = next((entry for entry in told if entry.get("type") == "Progressing"), {})
+    conditions = (workload.get("status") or {}).get("conditions") or []
+    progress: dict[str, Any] = next((entry for entry in conditions if entry.get("type") == "Progressing"), {})
     if progress.get("observedGeneration", 0) < generation:
         progress = {"message": f"generation {generation} has not been looked at yet"}
     if progress.get("status") == "False":

@@ -1,4 +1,4 @@
-"""Files to and from a container: a tar that a command there packs or unpacks, as `kubectl cp` has it.
+"""Copies files to and from a container, as `kubectl cp` does: by a tar that a command there packs or unpacks.
 
 A thread works on the tar and asks the event loop for each piece. What comes from a container is not trusted: only files and
 directories are taken, below the place that was named, and they are put there when all of them have arrived.
@@ -25,11 +25,11 @@ Run = Callable[[list[str], bool], AbstractAsyncContextManager[Channels]]
 PIECE_BYTES = 128 * tarfile.BLOCKSIZE
 COMPLAINT_MAX_BYTES = 4096
 _GREW = "file changed as we read it"
-"""What GNU tar says of logs, before it ends with 1."""
+"""GNU tar says this of logs, before it ends with 1."""
 
 
 async def send(run: Run, source: Path, destination: str) -> None:
-    """``source`` to ``destination``, or into it where that is a directory. Raises ConfigInvalid, ContainerFailed."""
+    """Copies ``source`` to ``destination``, or into it where that is a directory. Raises ConfigInvalid, ContainerFailed."""
     own = _own_name(source)
     is_folder = destination.endswith("/") or await _is_directory(run, destination)
     folder, name = (destination, own) if is_folder else posixpath.split(destination)
@@ -49,7 +49,10 @@ async def send(run: Run, source: Path, destination: str) -> None:
 
 
 async def fetch(run: Run, source: str, destination: Path) -> None:
-    """``source`` to ``destination``, or into it where that is a directory. Raises NotFound, ConfigInvalid, ContainerFailed."""
+    """Copies ``source`` to ``destination``, or into it where that is a directory.
+
+    Raises NotFound, ConfigInvalid, ContainerFailed.
+    """
     folder, name = posixpath.split(posixpath.normpath(source or "."))
     if name in ("", "..", "."):
         folder, name = source, "."
@@ -107,7 +110,7 @@ async def _is_directory(run: Run, path: str) -> bool:
 
 
 class _Input:
-    """What a tar is written to."""
+    """Takes a tar, and sends it to the command's input."""
 
     def __init__(self, channels: Channels) -> None:
         self._channels = channels
@@ -125,7 +128,7 @@ class _Input:
 
 
 class _Output:
-    """What a tar is read from. ``complaint`` is what the command says beside it."""
+    """Reads a tar from the command's output. ``complaint`` is what the command says beside it."""
 
     def __init__(self, pieces: AsyncIterator[tuple[int, bytes]]) -> None:
         self._pieces = pieces
@@ -208,7 +211,7 @@ def _settle(arrived: Path, target: Path) -> None:
 
 
 def _put(arrived: Path, target: Path) -> None:
-    """In the place of what is there; directories that are there keep their other files. Raises ConfigInvalid."""
+    """Replaces ``target`` with what arrived; directories that are there keep their other files. Raises ConfigInvalid."""
     if arrived.is_dir() and target.is_dir():
         for one in arrived.iterdir():
             _put(one, target / one.name)

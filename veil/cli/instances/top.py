@@ -1,4 +1,7 @@
-"""`veil top`: what one's own instances use, the largest first. Nobody sees what others' use, or what a node has left."""
+"""Implements `veil top`: what one's own instances use, the largest first.
+
+No user sees what others' use, or what a node has left.
+"""
 
 import sys
 import time
@@ -15,7 +18,7 @@ if TYPE_CHECKING:
 
 REFRESH_S = 3.0
 CLEARED = "\x1b[H\x1b[J"
-"""The cursor to the first line, and nothing below it."""
+"""This moves the cursor to the first line, and clears all below it."""
 
 
 @click.command()

@@ -1,1 +1,1 @@
-"""Commands for a node's operator: node, image, evaluator."""
+"""Holds commands for a node's operator: node, image, evaluator."""

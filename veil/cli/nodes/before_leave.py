@@ -1,4 +1,4 @@
-"""Emptying a node before it leaves, so that nothing it runs goes on beside the copy that another node starts."""
+"""Empties a node before it leaves, so that nothing it runs goes on beside the copy that another node starts."""
 
 import time
 from pathlib import Path
@@ -13,7 +13,7 @@ CORDON_READ_S = 60.0
 
 
 def is_running(directory: Path) -> bool:
-    """Whether the node in ``directory`` answers on its socket."""
+    """True if the node in ``directory`` answers on its socket."""
     try:
         with BlockingClient(unix_config(directory / "api.sock")) as client:
             client.version()
@@ -23,7 +23,7 @@ def is_running(directory: Path) -> bool:
 
 
 def refuse_with_remains(directory: Path) -> None:
-    """Of a node that is not running: containers go on without it. Raises Conflict while its journal has replicas."""
+    """Raises Conflict while the journal of a node that is not running has replicas: containers go on without the node."""
     from veil.store.journal import Journal
 
     path = directory / "journal.db"
@@ -42,7 +42,7 @@ def refuse_with_remains(directory: Path) -> None:
 
 
 def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
-    """Ask the running node to move away what it has, and return once nothing is left there. Raises DeadlineExceeded."""
+    """Asks the running node to move away what it has, and returns once nothing is left there. Raises DeadlineExceeded."""
     began_s, said = time.monotonic(), dict[str, str]()
     with BlockingClient(unix_config(directory / "api.sock")) as client:
         while True:

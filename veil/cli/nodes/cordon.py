@@ -1,4 +1,4 @@
-"""`veil node cordon`, `uncordon` and `drain`: keeping new replicas off a node, and moving away what it runs."""
+"""Implements `veil node cordon`, `uncordon` and `drain`: keeping new replicas off a node, and moving away what it runs."""
 
 import asyncio
 import time
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from veil.errors import DeadlineExceeded
 
 POLL_S = 1.0
-"""Between two questions; each keeps the drain going on the node for a while."""
+"""How long the pause between two requests is; each keeps the drain going on the node for a while."""
 
 directory_option = click.option(
     "--dir", "directory", type=PATH, envvar="VEIL_DIR", help="ask the node of this directory, not that of the kubeconfig"
@@ -76,7 +76,7 @@ def drain(connection: NodeConnection, node: str, timeout: str, directory: Path |
 
 
 def ask(client: "BlockingClient", node: str) -> list[dict[str, Any]]:
-    """Have the node go on with its drain; gives back what is left there."""
+    """Has the node go on with its drain, and returns what is left there."""
     from veil.client.kinds import NODES
     from veil.client.requests import subresource
 
@@ -85,7 +85,7 @@ def ask(client: "BlockingClient", node: str) -> list[dict[str, Any]]:
 
 
 def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
-    """Print what is waited for where it is something else than before; gives back what stands now."""
+    """Prints what is waited for where it is something else than before, and returns the present state."""
     described = _described(left)
     for name in [name for name in said if name not in described]:
         click.echo(f"{name} has left", err=True)
@@ -96,7 +96,7 @@ def say(left: list[dict[str, Any]], said: dict[str, str]) -> dict[str, str]:
 
 
 def waits_in_vain(node: str, left: list[dict[str, Any]], limit_s: float, hint: str) -> "DeadlineExceeded":
-    """What is said when the time is over. ``hint``: what can be done beside looking at the reasons."""
+    """Returns the error for a drain whose time is over. ``hint``: what can be done beside looking at the reasons."""
     from veil.errors import DeadlineExceeded
 
     return DeadlineExceeded(

@@ -1,4 +1,4 @@
-"""`veil evaluator`: what members of a key committee, and who makes keys, need besides Veil."""
+"""Implements `veil evaluator`: what members of a key committee, and machines that make keys, need besides Veil."""
 
 import importlib.util
 import shutil
@@ -15,7 +15,7 @@ OPTIONS = ("--no-deps", "--require-hashes", "-r")
 
 @click.group()
 def evaluator() -> None:
-    """What evaluates: for members of a key committee, and for who makes keys."""
+    """Install what evaluates: for members of a key committee, and for machines that make keys."""
 
 
 @evaluator.command()
@@ -39,7 +39,7 @@ def install() -> None:
 
 
 def installing(python: str, *, has_pip: bool) -> list[str]:
-    """The command that installs into the environment of ``python``. Raises ConfigInvalid where there can be none."""
+    """Returns the command that installs into the environment of ``python``. Raises ConfigInvalid where there can be none."""
     if has_pip:
         return [python, "-m", "pip", "install", *OPTIONS, str(installed.PACKAGES)]
     if uv := shutil.which("uv"):

@@ -1,4 +1,4 @@
-"""`veil node evict`: ending one Instance on its node."""
+"""Implements `veil node evict`: ending one Instance on its node."""
 
 import time
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""`veil image`: container images of a node, without any registry."""
+"""Implements `veil image`: container images of a node, without any registry."""
 
 import asyncio
 import tempfile
@@ -18,7 +18,7 @@ BUSYBOX = "busybox"
 
 @click.group()
 def image() -> None:
-    """Container images of a node."""
+    """Manage the container images of a node."""
 
 
 @image.command()

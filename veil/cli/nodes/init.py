@@ -1,4 +1,4 @@
-"""`veil node init`: a node's directory with everything that can be made without a chain, and what is left to do."""
+"""Implements `veil node init`: a node's directory with everything that can be made without a chain, and what is left to do."""
 
 import json
 import os
@@ -17,7 +17,7 @@ PORT = 4001
 """Other machines have to reach a node; the default of VEIL_LIBP2P_LISTEN is for clusters on one machine."""
 
 SERVICES_PORT = 4002
-"""The same for connections between instances."""
+"""Instances on other machines connect to this port, so it also listens on all addresses."""
 
 HEAD = """\
 # Settings of this node. A line that begins with # is a comment: what it sets is the default.
@@ -85,7 +85,7 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
 
 
 def _addresses(address: str | None) -> dict[str, str]:
-    """Where the node listens, and what others are told if that is ``address``. Raises ConfigInvalid."""
+    """Returns where the node listens, and what others are told if that is ``address``. Raises ConfigInvalid."""
     from veil.errors import ConfigInvalid
     from veil.mesh.addresses import parse_place
 
@@ -109,7 +109,10 @@ def _addresses(address: str | None) -> dict[str, str]:
 
 
 def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list[Path]]:
-    """What the node is, and which of its files were there. An account that cannot be opened leaves nothing behind."""
+    """Makes the node's files, and returns what the node is and which files were there.
+
+    An account that cannot be opened leaves nothing behind.
+    """
     from veil.chain.transactions.signer import LocalSigner
     from veil.config import ENV_FILE, read_env_file
     from veil.errors import ConfigInvalid
@@ -150,7 +153,7 @@ def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list
 
 
 def settings_text(values: dict[str, str]) -> str:
-    """Every setting with what it means; those in ``values`` are set, also where that is still empty and needed."""
+    """Returns every setting with what it means; those in ``values`` are set, also where that is still empty and needed."""
     from veil.config import settings_by_variable
 
     lines = [HEAD]
@@ -166,7 +169,7 @@ def settings_text(values: dict[str, str]) -> str:
 
 
 def _wrong(directory: Path) -> list[str]:
-    """What keeps the node from starting with these settings."""
+    """Returns what keeps the node from starting with these settings."""
     from veil.config import load_settings
     from veil.errors import ConfigInvalid
 
@@ -178,5 +181,5 @@ def _wrong(directory: Path) -> list[str]:
 
 
 def _machine_name() -> str:
-    """As a name in the cluster has to be: small letters, digits and dashes."""
+    """Returns this machine's name as a name in the cluster has to be: small letters, digits and dashes."""
     return re.sub(r"[^a-z0-9]+", "-", socket.gethostname().partition(".")[0].lower()).strip("-")[:63] or "node"

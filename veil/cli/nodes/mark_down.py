@@ -1,4 +1,7 @@
-"""`veil node mark-down`: operators say together that a node is dead, by hand. Nodes do it by themselves for what they see die."""
+"""Implements `veil node mark-down`: operators say together that a node is dead, by hand.
+
+Nodes do it by themselves for what they see die.
+"""
 
 import asyncio
 import json
@@ -59,7 +62,7 @@ def mark_down(
 
 
 def _operators(projection: "Projection", peer: "PeerId") -> "set[Address]":
-    """Who may sign that ``peer`` is dead. Raises NotFound, Conflict."""
+    """Returns the operators that may sign that ``peer`` is dead. Raises NotFound, Conflict."""
     from veil.errors import Conflict, NotFound
     from veil.store.rows import MEMBER_STATUSES
 
@@ -82,7 +85,7 @@ async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> 
 async def _mark(
     chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "set[Address]"
 ) -> dict[str, Any]:
-    """With the signature of who runs the command, unless that is to print a call."""
+    """Collects the signatures, with that of the command's own account unless it prints a call, and marks if they are enough."""
     from veil.chain.contract import contract_of
     from veil.errors import Forbidden
     from veil.identity import peer_id_text

@@ -1,4 +1,4 @@
-"""`veil node`: running one node, and its membership: registering, approving, staking, leaving."""
+"""Implements `veil node`: running one node, and its membership: registering, approving, staking, leaving."""
 
 import asyncio
 import logging
@@ -192,7 +192,7 @@ def leave(timeout: str, now: bool, output: str, keystore: "Path | str | None", d
 
 
 async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None) -> dict[str, Any]:
-    """``limit_s`` None: without waiting for what the node runs."""
+    """Takes the next step of leaving. With ``limit_s`` None it does not wait for what the node runs."""
     from veil.chain.ports import NodeStatus
     from veil.cli.diagnosis.node_checks import HOLDER_LEFT
     from veil.errors import Conflict, NotFound
@@ -275,7 +275,7 @@ async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", d
 def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Path | str | None", directory: Path) -> None:
     """Take AMOUNT (in ether, at most all of it) of the stake of PEER for the pool; by an arbiter.
 
-    The registry gets the digest of the file with the reason; the file itself is kept by the node in --dir, for whoever asks.
+    The registry gets the digest of the file with the reason; the file itself is kept by the node in --dir, for members that ask.
     """
 
     async def act() -> dict[str, Any]:

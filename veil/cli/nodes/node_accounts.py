@@ -1,4 +1,4 @@
-"""`veil node operator` and `payee`: which account speaks for a node, and which one is paid its stake."""
+"""Implements `veil node operator` and `payee`: which account speaks for a node, and which one is paid its stake."""
 
 import asyncio
 from pathlib import Path
@@ -47,7 +47,7 @@ def payee(account: "Address | None", peer: "PeerId | None", output: str, keystor
 @keystore_option
 @directory_option
 def operator(account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Have ACCOUNT operate the node of --dir from now on: a new key, or somebody else's. What runs on the node stays.
+    """Have ACCOUNT operate the node of --dir from now on: a new key, or another operator's. What runs on the node stays.
 
     By the node's payee if it has one, else by its present operator. The node signs with ACCOUNT's key once it is started with
     it. A multisig has none: let it be the payee.
@@ -77,7 +77,7 @@ def operator(account: "Address", output: str, keystore: "Path | str | None", dir
 
 
 async def _decided(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:
-    """What the registry has of the node. Raises NotFound, and Forbidden if the account that signs is not to change it."""
+    """Returns what the registry has of the node. Raises NotFound, and Forbidden if the account that signs is not to change it."""
     from veil.chain.governance.unsigned import sender_of
     from veil.errors import Forbidden, NotFound
 

@@ -1,1 +1,1 @@
-"""Commands that write and show objects: apply, get, delete and their like."""
+"""Holds commands that write and show objects: apply, get, delete and their like."""

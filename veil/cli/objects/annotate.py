@@ -1,4 +1,4 @@
-"""`veil annotate`: annotations of objects, without a manifest."""
+"""Implements `veil annotate`: annotations of objects, without a manifest."""
 
 import click
 

@@ -1,4 +1,4 @@
-"""Work on many objects, several at a time: a node waits for the chain most of the time that one of them takes."""
+"""Works on many objects, several at a time: a node waits for the chain most of the time that one of them takes."""
 
 import threading
 from collections import Counter, deque
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 AT_ONCE = 32
-"""Objects on their way to the node at a time. Those of one moment share a transaction."""
+"""How many objects are on their way to the node at a time. Those of one moment share a transaction."""
 
 IN_VAIN_MAX = 2 * AT_ONCE
 """After so many failures in a row, because a part is down, nothing more is begun. One transaction's objects fail together."""
@@ -32,7 +32,7 @@ R = TypeVar("R")
 
 @dataclass(frozen=True)
 class Deed(Generic[T]):
-    """What is done with each item, in words: ``doing`` as in "applying", ``done`` as in "applied". ``name``: an item's.
+    """Holds what is done with each item, in words: ``doing`` as in "applying", ``done`` as in "applied". ``name``: an item's.
 
     ``again``: what people do about items of which a part was down. ``tries``: how often each of several is begun while a part
     behind the node is slow or away.
@@ -47,14 +47,14 @@ class Deed(Generic[T]):
 
 @dataclass(frozen=True, slots=True)
 class _Ended(Generic[R]):
-    """How the work on one item ended. Neither: it was not begun."""
+    """Says how the work on one item ended. With neither a result nor an error, it was not begun."""
 
     result: R | None = None
     error: Exception | None = None
 
 
 def independent(items: Sequence[T], key: Callable[[T], tuple[str, str, str]]) -> Iterator[list[T]]:
-    """``items`` in groups that come one after the other: in a group nothing needs another of it, or is the same.
+    """Yields ``items`` in groups that come one after the other: in a group nothing needs another of it, or is the same.
 
     Each group waits for blocks of its own. ``key``: kind, namespace and name of an item's object.
     """
@@ -83,11 +83,11 @@ def several(
     *,
     needed: Callable[[T], bool] = lambda item: False,
 ) -> None:
-    """``work`` on each item of each group, with a client; ``tell`` hears the results, in the order of the items.
+    """Does ``work`` on each item of each group, with a client; ``tell`` hears the results, in the order of the items.
 
     A failure keeps no other item back, unless a whole row of them fails because a part is down, or later groups need the item
     (``needed``). An only item's error is raised as it is. Of several, each failure is printed, and what is raised names all items
-    that are not done. An interruption waits for nobody: what has ended is told.
+    that are not done. An interruption waits for no item: what has ended is reported.
     """
     waiting = [list(group) for group in groups]
     count, done = sum(map(len, waiting)), 0
@@ -107,7 +107,7 @@ def several(
 
 
 class _Group(Generic[T, R]):
-    """Items of which none needs another. ``left``: those that were not begun."""
+    """Holds items of which none needs another. ``left``: those that were not begun."""
 
     def __init__(
         self, connection: NodeConnection, items: Sequence[T], work: "Callable[[BlockingClient, T], R]", deed: Deed[T]
@@ -128,14 +128,14 @@ class _Group(Generic[T, R]):
         return self._in_vain >= IN_VAIN_MAX
 
     def run(self, tell: Callable[[R], None], before: int, count: int) -> None:
-        """``before``: how many of all ``count`` items ended before these."""
+        """Works on the items. ``before``: how many of all ``count`` items ended before these."""
         for client in [self._connection.client() for _ in range(min(AT_ONCE, len(self.items)))]:
             threading.Thread(target=self._serve, args=(client,), daemon=True).start()
-        told = 0
+        reported = 0
         try:
             for item in self.items:
-                one = self._await(told, before, count)
-                told += 1
+                one = self._await(reported, before, count)
+                reported += 1
                 if one.error is not None:
                     self.failures.append((item, one.error))
                 elif one.result is not None:
@@ -144,14 +144,14 @@ class _Group(Generic[T, R]):
                     self.left.append(item)
         except KeyboardInterrupt:
             self._waiting.clear()
-            for end in self._ends[told:]:
+            for end in self._ends[reported:]:
                 with suppress(Empty):
                     if (result := end.get_nowait().result) is not None:
                         tell(result)
             raise
 
     def _await(self, number: int, before: int, count: int) -> _Ended[R]:
-        """How the item ended; those before it are told."""
+        """Waits for an item, and returns how it ended; those before it are reported already."""
         about = f"{self._deed.doing} {self._deed.name(self.items[number])}"
         with progress(about) as show:
             while True:
@@ -178,7 +178,7 @@ class _Group(Generic[T, R]):
                     self._ends[number].put(ended)
 
     def _is_worth_another_try(self, error: Exception | None, begun: int) -> bool:
-        """After the others, which may take long enough for the part that was slow or away."""
+        """True if the item gets another try after the others, which may take long enough for the part that was slow or away."""
         self._in_vain = self._in_vain + 1 if isinstance(error, Unavailable) else 0
         behind_the_node = isinstance(error, Unavailable) and not isinstance(error, NodeUnavailable)
         return behind_the_node and len(self.items) > 1 and begun < self._deed.tries and not self.is_in_vain

@@ -1,4 +1,4 @@
-"""`veil convert`: a compose file as manifests."""
+"""Implements `veil convert`: a compose file as manifests."""
 
 import os
 from collections.abc import Iterator, Mapping
@@ -37,7 +37,7 @@ def convert(file: Path | None) -> None:
 
 
 def converted(path: Path) -> "list[Converted]":
-    """The manifests of the compose file at ``path``. Raises ConfigInvalid, ManifestInvalid."""
+    """Returns the manifests of the compose file at ``path``. Raises ConfigInvalid, ManifestInvalid."""
     from veil.errors import ConfigInvalid
     from veil.manifest.compose.convert import convert as manifests_of
 
@@ -68,7 +68,9 @@ def _variables(path: Path, content: bytes, unset: set[str]) -> dict[str, str]:
 
 
 class _Folder(Mapping[str, bytes]):
-    """The files below a directory. They are read when they are asked for: there may be a disk full of them.
+    """Maps the names of the files below a directory to their contents.
+
+    They are read when they are asked for: there may be a disk full of them.
 
     Raises OSError when those are asked for that it may not read.
     """
@@ -98,7 +100,7 @@ class _Folder(Mapping[str, bytes]):
 
 
 def _content(path: Path) -> bytes:
-    """As much as a manifest can have, and a byte more."""
+    """Reads as much as a manifest can have, and a byte more."""
     from veil.manifest.compose.draft import Program
     from veil.manifest.compose.volumes import CONTENT_MAX_BYTES
 
@@ -108,7 +110,7 @@ def _content(path: Path) -> bytes:
 
 
 def printed(manifests: "list[Converted]") -> str:
-    """As one file: each manifest below the remarks on it."""
+    """Returns the manifests as one file, each below the remarks on it."""
     documents = []
     for obj, remarks, _ in manifests:
         body: str = yaml.dump(obj, Dumper=_Readable, sort_keys=False, allow_unicode=True, width=120)
@@ -117,7 +119,7 @@ def printed(manifests: "list[Converted]") -> str:
 
 
 class _Readable(yaml.SafeDumper):
-    """Without aliases, and with files as they are."""
+    """Writes YAML without aliases, and with files as they are."""
 
     def ignore_aliases(self, data: object) -> bool:
         return True

@@ -1,4 +1,4 @@
-"""`veil delete`: by manifest or by name; waits until the objects, and the instances of workloads, are gone."""
+"""Implements `veil delete`, by manifest or by name; it waits until the objects, and the instances of workloads, are gone."""
 
 import time
 from typing import TYPE_CHECKING
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from veil.client.kinds import Resource
 
     Doomed = tuple[Resource, str, str]
-    """What is to be deleted: kind, namespace, name."""
+    """Holds what is to be deleted: kind, namespace, name."""
 
 POLL_S = 0.5
 
@@ -51,7 +51,7 @@ def delete(
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
 
     def delete_one(client: "BlockingClient", one: "Doomed") -> "tuple[Doomed, str | None]":
-        """And its uid, if it was there."""
+        """Deletes the object, and returns it with its uid if it was there."""
         resource, place, name = one
         try:
             answer = client.delete(resource, name, place)

@@ -1,4 +1,4 @@
-"""`veil describe`: one object for people: what is wanted, what is, why, and where."""
+"""Implements `veil describe`: one object for people: what is wanted, what is, why, and where."""
 
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from veil.client.kinds import Resource
 
 _NOTES = ("kopf.", "kubectl.kubernetes.io/")
-"""Annotations that only machines read."""
+"""Holds annotations that only machines read."""
 
 
 @click.command()
@@ -113,7 +113,7 @@ def _instances(client: "BlockingClient", metadata: dict[str, Any]) -> Iterator[s
 
 
 def _events(client: "BlockingClient", namespace: str, *, labels: str = "", fields: str = "") -> Iterator[str]:
-    """The newest last."""
+    """Yields the events, the newest last."""
     from veil.client.kinds import EVENTS
 
     items = client.list(EVENTS, namespace, labels=labels, fields=fields)["items"]

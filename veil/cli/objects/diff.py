@@ -1,4 +1,4 @@
-"""`veil diff`: what manifests would change, found by a dry run of the node's API. Nothing is sent to the chain."""
+"""Implements `veil diff`: what manifests would change, found by a dry run of the node's API. Nothing is sent to the chain."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -19,7 +19,7 @@ if TYPE_CHECKING:
 
 DIFFERENT = 1
 FAILED = 2
-"""The least exit code of an error: 1 says that something differs."""
+"""An error has at least this exit code: 1 says that something differs."""
 
 _COLOURS = {"+": "green", "-": "red", "@": "cyan"}
 
@@ -31,7 +31,7 @@ class _Change(NamedTuple):
 
 
 class Comparing(click.Command):
-    """As kubectl's diff: whoever reads the exit code has to know an error from a difference."""
+    """Ends as kubectl's diff does: a script that reads the exit code has to tell an error from a difference."""
 
     def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
         with _failing():
@@ -120,7 +120,7 @@ def diff(
 
 
 def show(lines: list[str]) -> None:
-    """A diff, in colours on a terminal."""
+    """Prints a diff, in colours on a terminal."""
     for line in lines:
         click.secho(line, fg=_COLOURS.get(line[:1]))
 

@@ -1,4 +1,4 @@
-"""Two versions of an object as a unified diff of YAML, without what only a node keeps and without secrets."""
+"""Shows two versions of an object as a unified diff of YAML, without what only a node keeps and without secrets."""
 
 from collections.abc import Iterator
 from difflib import unified_diff
@@ -12,7 +12,7 @@ from veil.types import Obj
 CONTEXT_LINES = 3
 
 _COMPARED = ("name", "namespace", "labels")
-"""Of metadata. The rest is each node's own."""
+"""These fields of metadata are compared. The rest is each node's own."""
 
 
 class _Dumper(yaml.SafeDumper):
@@ -30,7 +30,7 @@ _Dumper.add_representer(str, _text)
 
 
 def difference(before: Obj | None, after: Obj | None, name: str) -> list[str]:
-    """The lines of the diff, none when nothing differs. None: there is no such object."""
+    """Returns the lines of the diff, none when nothing differs. None: there is no such object."""
     old, new = _compared(before), _compared(after)
     if old == new and not _mark_credentials(before, after, old, new):
         return []
@@ -39,7 +39,7 @@ def difference(before: Obj | None, after: Obj | None, name: str) -> list[str]:
 
 
 def _compared(obj: Obj | None) -> Obj:
-    """A copy of what is compared."""
+    """Returns a copy of what is compared."""
     if obj is None:
         return {}
     metadata = {key: obj["metadata"][key] for key in _COMPARED if obj["metadata"].get(key)}
@@ -61,7 +61,10 @@ def _lines(obj: Obj) -> list[str]:
 
 
 def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj) -> bool:
-    """Nobody is shown credentials: that they differ is known by the next generation, when nothing else would make one."""
+    """True if credentials differ, which it marks.
+
+    They are never shown: a next generation that nothing else would make tells it.
+    """
     differ = before and after and before["metadata"].get("generation") != after["metadata"].get("generation")
     if not differ or not new["spec"].get("credentials"):
         return False
@@ -71,7 +74,7 @@ def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj)
 
 
 def _mask(old: Obj, new: Obj) -> None:
-    """Change both in place: a secret that is the same in both reads the same, another one says on which side it is."""
+    """Changes both in place: a secret that is the same in both reads the same, another one says on which side it is."""
     sealed = any(obj.get("spec", {}).get("confidential") for obj in (old, new))
     olds, news = (dict(_secrets(obj, sealed)) for obj in (old, new))
     values = {where: (place[key], news[where][0][news[where][1]]) for where, (place, key) in olds.items() if where in news}
@@ -82,7 +85,7 @@ def _mask(old: Obj, new: Obj) -> None:
 
 
 def _secrets(obj: Obj, sealed: bool) -> Iterator[tuple[tuple[str, str, str], tuple[Obj, str]]]:
-    """Every secret value: what it is called, and the mapping and key that have it.
+    """Yields every secret value: what it is called, and the mapping and key that have it.
 
     They are the files of secrets, and in a sealed template those of configs and the values of variables too.
     """

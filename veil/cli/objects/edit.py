@@ -1,4 +1,4 @@
-"""`veil edit`: an object in an editor, and what was changed applied."""
+"""Implements `veil edit`: an object in an editor, and what was changed applied."""
 
 import click
 

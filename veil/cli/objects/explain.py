@@ -1,4 +1,4 @@
-"""`veil explain`: the fields of a kind, from the schemas that validation uses. Needs no node."""
+"""Implements `veil explain`: the fields of a kind, from the schemas that validation uses. Needs no node."""
 
 from typing import Any
 
@@ -61,7 +61,7 @@ def _details(part: dict[str, Any]) -> str:
 
 
 def _object(part: dict[str, Any]) -> dict[str, Any]:
-    """The object schema itself, or that of a list's items."""
+    """Returns the object schema itself, or that of a list's items."""
     items: dict[str, Any] = part.get("items", part) if part.get("type") == "array" else part
     return items
 

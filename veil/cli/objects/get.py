@@ -1,4 +1,4 @@
-"""`veil get`: objects in columns (the node's own tables), or in another form; `-w` goes on with what changes."""
+"""Implements `veil get`: objects in columns (the node's own tables), or in another form; `-w` goes on with what changes."""
 
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NamedTuple
@@ -19,7 +19,7 @@ JSONPATH = "jsonpath="
 
 
 class OutputFormat(click.Choice[str]):
-    """One of the forms, or ``jsonpath=TEMPLATE``."""
+    """Accepts one of the forms, or ``jsonpath=TEMPLATE``."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         return value if str(value).startswith(JSONPATH) else super().convert(value, param, ctx)
@@ -61,23 +61,23 @@ def get(
     where = "" if all_namespaces else connection.namespace(namespace)
     if watch and len(wanted) > 1:
         raise ConfigInvalid("only one kind or object can be watched", hint="leave out -w, or name one")
-    asked = ObjectQuery(where, selector, fields, sort_by)
+    query = ObjectQuery(where, selector, fields, sort_by)
     with connection.client() as client:
         if output in ("json", "yaml", "name") or str(output).startswith(JSONPATH):
-            _objects(client, wanted, asked, str(output))
+            _objects(client, wanted, query, str(output))
             if watch:
                 resource, name = wanted[0]
                 for change in client.watch(resource, where, since="", labels=selector, fields=_by_name(name) or fields):
                     click.echo(_formatted(resource, change.object, str(output)))
             return
-        since, shown = _tables(client, wanted, asked, output == "wide", all_namespaces, no_headers)
+        since, shown = _tables(client, wanted, query, output == "wide", all_namespaces, no_headers)
         if watch:
             headed = bool(shown) or no_headers
-            _follow(client, wanted[0], asked, since, output == "wide", all_namespaces, headed)
+            _follow(client, wanted[0], query, since, output == "wide", all_namespaces, headed)
 
 
 class ObjectQuery(NamedTuple):
-    """Which objects, and in which order. An empty namespace: of all."""
+    """Says which objects are listed, and in which order. An empty namespace stands for all."""
 
     namespace: str
     labels: str
@@ -88,7 +88,10 @@ class ObjectQuery(NamedTuple):
         return client.list(resource, self.namespace, labels=self.labels, fields=self.fields, table=table)
 
     def sorted(self, items: list[Any], of: Callable[[Any], dict[str, Any]]) -> list[Any]:
-        """``of`` gives the object of an item. Those without the field come first, as with kubectl."""
+        """Returns the items in the query's order; ``of`` gives the object of an item.
+
+        Those without the field come first, as with kubectl.
+        """
         if not self.sort_by:
             return items
 
@@ -104,14 +107,14 @@ def _by_name(name: str) -> str:
     return f"metadata.name={name}" if name else ""
 
 
-def _objects(client: "BlockingClient", wanted: "list[tuple[Resource, str]]", asked: ObjectQuery, output: str) -> None:
+def _objects(client: "BlockingClient", wanted: "list[tuple[Resource, str]]", query: ObjectQuery, output: str) -> None:
     found: list[tuple[Any, Any]] = []
     for resource, name in wanted:
         if name:
-            found.append((resource, client.get(resource, name, asked.namespace)))
+            found.append((resource, client.get(resource, name, query.namespace)))
         else:
-            found += [(resource, item) for item in asked.listed(client, resource)["items"]]
-    found = asked.sorted(found, lambda one: one[1])
+            found += [(resource, item) for item in query.listed(client, resource)["items"]]
+    found = query.sorted(found, lambda one: one[1])
     if output == "name":
         for resource, obj in found:
             click.echo(_formatted(resource, obj, output))
@@ -138,25 +141,25 @@ def _dumped(value: Any, output: str) -> str:
 def _tables(
     client: "BlockingClient",
     wanted: "list[tuple[Resource, str]]",
-    asked: ObjectQuery,
+    query: ObjectQuery,
     wide: bool,
     all_namespaces: bool,
     no_headers: bool,
 ) -> tuple[str, int]:
-    """Print one table for each kind; gives back the version to watch from, and how many tables were not empty."""
+    """Prints one table for each kind; returns the version to watch from, and how many tables were not empty."""
     since, shown = "", 0
     tables: dict[Any, dict[str, Any]] = {}
     for resource, name in wanted:
-        table = client.get(resource, name, asked.namespace, table=True) if name else asked.listed(client, resource, table=True)
+        table = client.get(resource, name, query.namespace, table=True) if name else query.listed(client, resource, table=True)
         since = table["metadata"].get("resourceVersion", "")
         if resource in tables:
             tables[resource]["rows"] += table["rows"]
         else:
             tables[resource] = table
     for resource, table in tables.items():
-        if asked.sort_by:  # rows have metadata alone
-            whole = {item["metadata"]["name"]: item for item in asked.listed(client, resource)["items"]}
-            table["rows"] = asked.sorted(table["rows"], lambda row: whole.get(row["object"]["metadata"]["name"], {}))  # noqa: B023
+        if query.sort_by:  # rows have metadata alone
+            whole = {item["metadata"]["name"]: item for item in query.listed(client, resource)["items"]}
+            table["rows"] = query.sorted(table["rows"], lambda row: whole.get(row["object"]["metadata"]["name"], {}))  # noqa: B023
         header, rows = table_rows(table, wide=wide, namespaces=all_namespaces and resource.namespaced)
         if not rows:
             continue
@@ -164,7 +167,7 @@ def _tables(
         click.echo("\n" * bool(shown) + "\n".join(lines[1:] if no_headers else lines))
         shown += 1
     if not shown:
-        where = asked.namespace
+        where = query.namespace
         place = f" in namespace {where}" if where and any(resource.namespaced for resource in tables) else ""
         click.echo(f"no {', '.join(resource.plural for resource in tables)}{place}", err=True)
     return since, shown
@@ -173,15 +176,15 @@ def _tables(
 def _follow(
     client: "BlockingClient",
     wanted: "tuple[Resource, str]",
-    asked: ObjectQuery,
+    query: ObjectQuery,
     since: str,
     wide: bool,
     all_namespaces: bool,
     headed: bool,
 ) -> None:
     resource, name = wanted
-    fields = _by_name(name) or asked.fields
-    for change in client.watch(resource, asked.namespace, since=since, labels=asked.labels, fields=fields, table=True):
+    fields = _by_name(name) or query.fields
+    for change in client.watch(resource, query.namespace, since=since, labels=query.labels, fields=fields, table=True):
         header, rows = table_rows(change.object, wide=wide, namespaces=all_namespaces and resource.namespaced)
         note = "   (deleted)" if change.type == "DELETED" else ""
         lines = columns(header, rows)

@@ -1,4 +1,4 @@
-"""kubectl's templates of JSONPath: ``{range .items[*]}{.metadata.name}{"\\n"}{end}``.
+"""Renders kubectl's templates of JSONPath: ``{range .items[*]}{.metadata.name}{"\\n"}{end}``.
 
 Paths may have names, quoted names, numbers, slices, ``*``, ``..name`` and filters that compare one path with one value.
 https://kubernetes.io/docs/reference/kubectl/jsonpath/
@@ -34,7 +34,7 @@ Step = re.Match[str]
 
 
 def rendered(template: str, value: Any) -> str:
-    """``value`` as ``template`` says; a path alone needs no braces. Raises InvalidInput."""
+    """Returns ``value`` as ``template`` says; a path alone needs no braces. Raises InvalidInput."""
     if "{" not in template:
         template = f"{{{template if template.startswith(('.', '[', '$')) else f'.{template}'}}}"
     found: list[str] = []
@@ -43,7 +43,7 @@ def rendered(template: str, value: Any) -> str:
 
 
 def values(path: str, value: Any) -> list[Any]:
-    """Everything that ``path`` leads to; nothing where a field is not there. Raises InvalidInput."""
+    """Returns everything that ``path`` leads to; nothing where a field is not there. Raises InvalidInput."""
     found = [value]
     for step in _steps(path):
         found = [below for one in found for below in _below(step, one)]
@@ -51,7 +51,7 @@ def values(path: str, value: Any) -> list[Any]:
 
 
 def _parts(template: str) -> list[tuple[str, str]]:
-    """Literal texts and what stands in braces."""
+    """Returns literal texts and what stands in braces."""
     parts, at = [], 0
     for match in _PART.finditer(template):
         parts += [("text", template[at : match.start()])] * (match.start() > at) + [("path", match[1].strip())]

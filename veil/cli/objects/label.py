@@ -1,4 +1,4 @@
-"""`veil label`: labels of objects, without a manifest."""
+"""Implements `veil label`: labels of objects, without a manifest."""
 
 import click
 

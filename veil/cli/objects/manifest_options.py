@@ -1,4 +1,4 @@
-"""Objects that `apply`, `diff` and `delete` are given: manifests by -f, or a folder by -k, built as a GitSource builds it."""
+"""Loads what `apply`, `diff` and `delete` are given: manifests by -f, or a folder by -k, built as a GitSource builds it."""
 
 from collections.abc import Callable, Sequence
 from pathlib import Path
@@ -14,7 +14,7 @@ if TYPE_CHECKING:
 
 
 def described_options(command: Callable[..., Any]) -> Callable[..., Any]:
-    """``files``, ``recursive`` and ``kustomize``, for :func:`described`."""
+    """Adds the options ``files``, ``recursive`` and ``kustomize``, for :func:`described`."""
     options = (
         click.option("-f", "--filename", "files", multiple=True, help="a manifest, a directory, an address, or - (repeatable)"),
         click.option("-R", "--recursive", is_flag=True, help="look into directories below directories"),
@@ -26,7 +26,7 @@ def described_options(command: Callable[..., Any]) -> Callable[..., Any]:
 
 
 def described(files: Sequence[str], kustomize: str | None, *, recursive: bool) -> "list[Obj]":
-    """The valid objects, namespaces first. Raises what :func:`veil.cli.objects.manifests.load_manifests` raises."""
+    """Returns the valid objects, namespaces first. Raises what :func:`veil.cli.objects.manifests.load_manifests` raises."""
     if kustomize is None:
         if not files:
             raise click.UsageError("Missing option '-f' / '--filename', or '-k' / '--kustomize'.")

@@ -1,4 +1,4 @@
-"""Manifests that are named by an address, as `-f https://…`."""
+"""Fetches manifests that are named by an address, as `-f https://…`."""
 
 import urllib.request
 from http.client import HTTPException, HTTPMessage
@@ -13,7 +13,7 @@ TIMEOUT_S = 20.0
 
 
 class Redirects(urllib.request.HTTPRedirectHandler):
-    """To another web server, and never from one that proves who it is to one that does not."""
+    """Follows redirects to other web servers, but never from one that proves who it is to one that does not."""
 
     def redirect_request(
         self, req: urllib.request.Request, fp: IO[bytes], code: int, msg: str, headers: HTTPMessage, newurl: str
@@ -24,7 +24,7 @@ class Redirects(urllib.request.HTTPRedirectHandler):
 
 
 def fetch(address: str) -> bytes:
-    """What is there; one byte more than a manifest may have, at most. Raises ConfigInvalid."""
+    """Returns what is at the address; at most one byte more than a manifest may have. Raises ConfigInvalid."""
     opener = urllib.request.build_opener(Redirects())
     try:
         with opener.open(address, timeout=TIMEOUT_S) as response:

@@ -1,4 +1,4 @@
-"""The manifests that a verb is given: files, directories, standard input; all of them checked before anything is sent."""
+"""Loads the manifests that a command is given (files, directories, standard input), and checks all before anything is sent."""
 
 import sys
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ STDIN = "-"
 
 
 def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[Obj]":
-    """The valid objects of all manifests, namespaces first.
+    """Returns the valid objects of all manifests, namespaces first.
 
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
@@ -42,7 +42,10 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[Ob
 
 
 def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
-    """``obj`` with its namespace: its own, ``given``, or the context's. Raises ConfigInvalid when the first two differ."""
+    """Returns ``obj`` with its namespace: its own, ``given``, or the context's.
+
+    Raises ConfigInvalid when the first two differ.
+    """
     if obj["kind"] == "Namespace":
         return obj
     own = obj["metadata"].get("namespace", "")

@@ -1,4 +1,4 @@
-"""Labels and annotations of objects, set and taken away by words such as ``tier=front`` and ``tier-``."""
+"""Sets and removes labels and annotations of objects, by words such as ``tier=front`` and ``tier-``."""
 
 from typing import TYPE_CHECKING
 
@@ -11,14 +11,14 @@ if TYPE_CHECKING:
 
 
 def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done: str, overwrite: bool, namespace: str) -> None:
-    """Change ``field`` of the metadata of all objects that ``words`` name, or of none. ``done`` is printed of each.
+    """Changes ``field`` of the metadata of all objects that ``words`` name, or of none. ``done`` is printed of each.
 
     Raises ConfigInvalid for words that name no object or no change, Conflict for another value that is there.
     """
     from veil.client.requests import patch
     from veil.errors import ConfigInvalid, Conflict
 
-    wanted, names = _told_apart(words)
+    wanted, names = _changes_and_names(words)
     found = names_of(names) if names else []
     if not wanted or not found or not all(name for _, name in found):
         raise ConfigInvalid(
@@ -39,8 +39,8 @@ def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done
             click.echo(f"{resource.singular}/{name} {done if change else 'unchanged'}")
 
 
-def _told_apart(words: tuple[str, ...]) -> tuple[dict[str, str | None], tuple[str, ...]]:
-    """What each key is to be (None: nothing any more), and the words that name objects."""
+def _changes_and_names(words: tuple[str, ...]) -> tuple[dict[str, str | None], tuple[str, ...]]:
+    """Returns what each key is to be (None: nothing any more), and the words that name objects."""
     wanted: dict[str, str | None] = {}
     names = []
     for word in words:

@@ -1,4 +1,4 @@
-"""What `veil apply --prune` removes: objects that it applied before, and that the manifests do not have any more."""
+"""Finds what `veil apply --prune` removes: objects that it applied before, and that the manifests do not have any more."""
 
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
@@ -11,7 +11,7 @@ if TYPE_CHECKING:
 def left_over(
     client: "BlockingClient", applied: "Iterable[Obj]", *, labels: str, manager: str
 ) -> "Iterator[tuple[Resource, Obj]]":
-    """In the namespaces of ``applied``: what ``manager`` applied and has these ``labels``, dependants first.
+    """Yields what ``manager`` applied in the namespaces of ``applied`` and has these ``labels``, dependants first.
 
     Namespaces themselves stay: everything in them would go, too.
     """

@@ -1,4 +1,4 @@
-"""`veil scale`: another number of replicas, and nothing else."""
+"""Implements `veil scale`: another number of replicas, and nothing else."""
 
 import click
 

@@ -1,4 +1,4 @@
-"""`veil wait`: until a condition holds or an object is gone."""
+"""Implements `veil wait`, which waits until a condition holds or an object is gone."""
 
 import re
 from typing import TYPE_CHECKING, Any
@@ -15,7 +15,7 @@ if TYPE_CHECKING:
     from veil.client.kinds import Resource
 
 EXPLAINED = ("Workload", "GitSource")
-"""Kinds that `veil why` takes by kind and name."""
+"""Holds kinds that `veil why` takes by kind and name."""
 
 
 @click.command()
@@ -72,7 +72,7 @@ def _await_deletion(client: "BlockingClient", resource: "Resource", where: str, 
 def _await_value(
     client: "BlockingClient", resource: "Resource", where: str, name: str, wanted: tuple[str, str | None], left_s: float
 ) -> None:
-    """Until a field is there, or has this value."""
+    """Waits until a field is there, or has this value."""
     from veil.errors import DeadlineExceeded
 
     template, value = wanted
@@ -129,7 +129,7 @@ def _condition(obj: dict[str, Any], name: str) -> dict[str, Any]:
 
 
 def _holds(obj: dict[str, Any], wanted: tuple[str, str]) -> bool:
-    """Whether the condition is as wanted, and speaks of the newest generation."""
+    """True if the condition is as wanted, and speaks of the newest generation."""
     condition = _condition(obj, wanted[0])
     generation = obj["metadata"].get("generation", 0)
     return (

@@ -1,1 +1,1 @@
-"""Commands that administer a cluster through its registry: cluster, policy, key, role, rights, dispute, audit."""
+"""Holds commands that administer a cluster through its registry: cluster, policy, key, role, rights, dispute, audit."""

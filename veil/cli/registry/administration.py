@@ -1,4 +1,4 @@
-"""What verbs that administer a cluster have in common: their options, and the registry of a node's directory."""
+"""Provides what commands that administer a cluster share: their options, and the registry of a node's directory."""
 
 import json
 import os
@@ -23,7 +23,7 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 
 class _Path(click.ParamType[Path]):
-    """A path as people write it, made absolute."""
+    """Parses a path as people write it, made absolute."""
 
     name = "path"
 
@@ -35,7 +35,7 @@ PATH = _Path()
 
 
 class _Keystore(click.ParamType["Path | str"]):
-    """A file, made absolute, or a signing server as URL#ADDRESS."""
+    """Parses a file, made absolute, or a signing server as URL#ADDRESS."""
 
     name = "keystore"
 
@@ -59,11 +59,11 @@ def keystore_option(function: F) -> F:
 
 
 PRINT_CALL, CALL_FROM = "veil.print_call", "veil.call_from"
-"""Where a command's context has the two options: :func:`registry` does what they say, for every verb."""
+"""A command's context has the two options under these keys: :func:`registry` does what they say, for every command."""
 
 
 def print_call_option(function: F) -> F:
-    """``--print-call`` and ``--from``, for commands that write."""
+    """Adds ``--print-call`` and ``--from`` to a command that writes."""
 
     def keep(key: str) -> Callable[[click.Context, click.Parameter, Any], None]:
         return lambda ctx, _param, value: ctx.meta.update({key: value})
@@ -76,7 +76,7 @@ def print_call_option(function: F) -> F:
 
 
 def prints_call() -> bool:
-    """Whether the command that runs is to print its call."""
+    """True if the command that runs is to print its call."""
     context = click.get_current_context(silent=True)
     return context is not None and bool(context.meta.get(PRINT_CALL))
 
@@ -90,7 +90,7 @@ execute_option = click.option("--execute", is_flag=True, help="do what the same 
 
 
 def change_fields(operation: "Operation | None", executed: bool) -> dict[str, str]:
-    """How far a change is that may have to go through a timelock."""
+    """Returns how far a change is that may have to go through a timelock."""
     if operation is None or executed:
         return {"state": "Done"}
     ready = rfc3339(operation.ready_at_s)
@@ -98,7 +98,7 @@ def change_fields(operation: "Operation | None", executed: bool) -> dict[str, st
 
 
 def show_change(fields: dict[str, Any], output: str) -> None:
-    """With what is to be done after the delay."""
+    """Prints how far a change is, and what is to be done after the delay."""
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
@@ -116,7 +116,10 @@ def print_fields(fields: dict[str, Any]) -> None:
 
 
 def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, default: Path | None = None) -> "Signer":
-    """Who signs: what is named, else the raw key in the environment, else ``default``. Raises ConfigInvalid, Forbidden."""
+    """Returns the signer: the one that is named, else the raw key in the environment, else ``default``.
+
+    Raises ConfigInvalid, Forbidden.
+    """
     from veil.chain.transactions.keystore import RAW_KEY, open_signer, signer_of_environment
     from veil.errors import ConfigInvalid
 
@@ -133,7 +136,7 @@ def _ask_passphrase(question: str) -> str:
 
 @asynccontextmanager
 async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterator[RegistryChain]":
-    """The registry of the node in ``directory``. Raises ConfigInvalid, ChainUnavailable.
+    """Opens the registry of the node in ``directory``. Raises ConfigInvalid, ChainUnavailable.
 
     With ``--print-call`` the first write is printed instead of sent, and ends the command. Reading needs no key.
     """
@@ -196,7 +199,7 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
 
 @asynccontextmanager
 async def registry_read(directory: Path, keystore: Path | str | None) -> "AsyncIterator[tuple[RegistryChain, Projection]]":
-    """The same, with all that it says."""
+    """Opens the registry as :func:`registry` does, and reads all its events into a projection."""
     from veil.chain.events.history import read_registry
     from veil.cli.output import progress
 

@@ -1,4 +1,4 @@
-"""`veil audit`: checks a placement afterwards: leaf, signatures, digests, decision; on a committee member the evaluation too.
+"""Implements `veil audit`, which checks a placement: leaf, signatures, digests, decision; on a committee member the evaluation.
 
 The node does the checking, because it has the chain, the keys and (as a member) the telemetry; ask a node that you trust, best
 one of the round's committee.
@@ -53,7 +53,7 @@ def audit(connection: NodeConnection, target: str, output: str, contract: bool, 
 
 
 def _placement(client: "BlockingClient", target: str, where: str) -> str:
-    """The name of the placement that ``target`` means. Raises NotFound, ConfigInvalid."""
+    """Returns the name of the placement that ``target`` means. Raises NotFound, ConfigInvalid."""
     from veil.client.kinds import INSTANCES, PLACEMENTS, PODS, find
     from veil.errors import ConfigInvalid, NotFound
 
@@ -64,12 +64,12 @@ def _placement(client: "BlockingClient", target: str, where: str) -> str:
     if resource not in (INSTANCES, PODS):
         raise ConfigInvalid(f"{resource.plural} are not audited", hint="`veil audit PLACEMENT` or `veil audit INSTANCE`")
     status = client.get(INSTANCES, name, where).get("status") or {}
-    placed = status.get("placement")
-    if not placed:
+    placement = status.get("placement")
+    if not placement:
         raise NotFound(f"instance {name} has no placement yet", hint=f"`veil why {name}` says what it waits for")
-    listed = client.list(PLACEMENTS, labels=f"veil.dev/shard={placed['shard']}")["items"]
-    known = [one["metadata"]["name"] for one in listed if one["spec"].get("leaf") == placed["leaf"]]
-    return str(known[0]) if known else f"{placed['shard']}-{placed['sequence']}"
+    listed = client.list(PLACEMENTS, labels=f"veil.dev/shard={placement['shard']}")["items"]
+    known = [one["metadata"]["name"] for one in listed if one["spec"].get("leaf") == placement["leaf"]]
+    return str(known[0]) if known else f"{placement['shard']}-{placement['sequence']}"
 
 
 def _report(said: dict[str, Any]) -> Iterator[str]:

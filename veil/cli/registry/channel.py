@@ -1,4 +1,4 @@
-"""`veil cluster channel`: the contract of a state channel, for clusters that stay on Ethereum itself."""
+"""Implements `veil cluster channel`: the contract of a state channel, for clusters that stay on Ethereum itself."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""`veil cluster`: deploying a registry, looking at it, replacing its code."""
+"""Implements `veil cluster`: deploying a registry, looking at it, replacing its code."""
 
 import asyncio
 import json
@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from veil.types import Address
 
 DELAY_S = 10 * 24 * 3600
-"""Of a new timelock: three days to look at an upgrade, and the seven that it takes to leave with one's stake before it."""
+"""How long a new timelock waits: three days to look at an upgrade, and the seven that it takes to leave with one's stake."""
 
 
 @click.group()
@@ -43,7 +43,7 @@ for command in (*timelock.VERBS, *votes.VERBS, deploy_channel):
 
 
 class _CallText(click.ParamType[bytes]):
-    """A call of the registry as people write it."""
+    """Parses a call of the registry as people write it."""
 
     name = "call"
 
@@ -127,7 +127,10 @@ def deploy(
 
 
 def _too_mighty(arbiter: "Address | None", admin: "Address", proposers: "tuple[Address, ...]") -> str:
-    """What an account could do that is arbiter and proposer. Raises ConfigInvalid where it was named as arbiter on purpose."""
+    """Returns what an account could do that is arbiter and proposer.
+
+    Raises ConfigInvalid where it was named as arbiter on purpose.
+    """
     from veil.errors import ConfigInvalid
 
     judge = arbiter or admin
@@ -210,7 +213,7 @@ def status(output: str, directory: Path) -> None:
 
 
 async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, Any]:
-    """Nothing where the policy names no channel."""
+    """Returns the channel's fields, or none if the policy names no channel."""
     from veil.channel.contract import is_released
     from veil.types import Address
     from veil.wire.policy import read_policy

@@ -1,4 +1,4 @@
-"""`veil dispute`: accusing a node over what is in the placement log or was anchored, and what became of it.
+"""Implements `veil dispute`: accusing a node over what is in the placement log or was anchored, and what became of it.
 
 No contract can judge a decision on ciphertexts: an arbiter reads the evidence and decides. `veil audit` says first whether
 there is anything to accuse anybody of.
@@ -56,11 +56,11 @@ def open_(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Dispute PLACEMENT (SHARD-SEQUENCE-INDEX, as `veil get placements` names leaves), an append as a whole
-    (SHARD-SEQUENCE: its sender was not among the first ranks), or a note.
+    """Dispute PLACEMENT (SHARD-SEQUENCE-INDEX, as `veil get placements` names leaves), an append as a whole (SHARD-SEQUENCE: its
+    sender was not among the first ranks), or a note.
 
     The bond comes back unless the dispute is rejected. The registry gets the digest of the evidence; the file itself is kept by
-    the node in --dir, for whoever decides.
+    the node in --dir, for the arbiter.
     """
     from veil.errors import ConfigInvalid
 
@@ -98,7 +98,10 @@ async def _open(
 
 
 def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tuple[Shard, int]":
-    """The shard and the sequence. Raises NotFound, and ConfigInvalid where ``accused`` is no node of the append's sender."""
+    """Returns the shard and the sequence.
+
+    Raises NotFound, and ConfigInvalid where ``accused`` is no node of the append's sender.
+    """
     from veil.errors import ConfigInvalid, NotFound
     from veil.identity import peer_id_text
     from veil.types import Shard
@@ -115,7 +118,7 @@ def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tup
 
 
 def _leaf(placement: str, projection: "Projection", blobs: Any) -> Any:
-    """The shard, the sequence, the leaf and its proof. Raises NotFound."""
+    """Returns the shard, the sequence, the leaf and its proof. Raises NotFound."""
     from veil.errors import NotFound
     from veil.types import Digest, Shard
     from veil.wire.codec import decode
@@ -229,7 +232,7 @@ def lapse(which: "Digest", output: str, keystore: "Path | str | None", directory
 
 
 async def _fields(chain: "RegistryChain", which: "Digest") -> dict[str, Any]:
-    """What the registry has of a dispute. Raises NotFound."""
+    """Returns what the registry has of a dispute. Raises NotFound."""
     from veil.chain.records import DisputeStatus
     from veil.errors import NotFound
     from veil.identity import peer_id_text

@@ -1,4 +1,4 @@
-"""`veil key`: node keys, determinism classes, key ceremonies, and the life of key epochs on the chain."""
+"""Implements `veil key`: node keys, determinism classes, key ceremonies, and the life of key epochs on the chain."""
 
 import asyncio
 import hashlib
@@ -29,7 +29,7 @@ if TYPE_CHECKING:
 
 @click.group()
 def key() -> None:
-    """Node keys and key epochs."""
+    """Manage node keys and key epochs."""
 
 
 @key.command()
@@ -105,8 +105,8 @@ def ceremony(
 ) -> None:
     """Make a key epoch: compile circuits, generate keys, seal a share to each member, destroy the secret.
 
-    This machine is trusted for the time that it takes: whoever reads its memory then has the key. Nothing secret is left in
-    the --out directory. Publish it with `veil key publish`.
+    This machine is trusted for the time that it takes: a reader of its memory then has the key. Nothing secret is left in the
+    --out directory. Publish it with `veil key publish`.
     """
     plan = _plan(plan_file, threshold, parameters, mode)
     dealt, where = asyncio.run(_ceremony(plan, committee, epoch, out, directory))

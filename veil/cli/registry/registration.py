@@ -1,4 +1,4 @@
-"""What the registry has of a node, as the verbs of `veil node` show it."""
+"""Reads what the registry has of a node, as the verbs of `veil node` show it."""
 
 import json
 from pathlib import Path
@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 
 
 async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
-    """What the registry has of the node now."""
+    """Returns what the registry has of the node now."""
     from veil.chain.events.logs import STATUSES
     from veil.identity import peer_id_text
 
@@ -54,7 +54,7 @@ def show(fields: dict[str, Any], output: str, next_step: str) -> None:
 
 
 def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
-    """An epoch as the node in ``directory`` has it."""
+    """Returns an epoch as the node in ``directory`` has it."""
     from veil.errors import NotFound
     from veil.mesh.blobs import BlobStore
     from veil.wire.codec import decode
@@ -67,7 +67,7 @@ def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
 
 
 def holds_a_share(directory: Path, projection: "Projection", peer: "PeerId") -> bool:
-    """Whether ``peer`` is one of those who decrypt decisions now, as far as the node in ``directory`` knows."""
+    """True if ``peer`` is a member of the committee that decrypts decisions now, as far as the node in ``directory`` knows."""
     row = projection.active_epoch()
     epoch = fetched_epoch(directory, row.digest) if row is not None else None
     return epoch is not None and peer in epoch.committee

@@ -1,4 +1,4 @@
-"""`veil rights`: what the owner of a namespace lets other accounts do in it."""
+"""Implements `veil rights`: what the owner of a namespace lets other accounts do in it."""
 
 import asyncio
 import json
@@ -27,7 +27,7 @@ RIGHTS = click.argument("rights", type=click.Choice(NAMES), nargs=-1, required=T
 
 @click.group()
 def rights() -> None:
-    """Who may do what in a namespace, beside its owner.
+    """Manage who may do what in a namespace, beside its owner.
 
     edit: create, change and delete objects; request: with edit, also those that nodes place; view: read what is sealed to
     home nodes (exact resources, confidential templates, statuses, logs) through nodes that the account operates.

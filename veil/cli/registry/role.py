@@ -1,4 +1,7 @@
-"""`veil role`: who holds which role of the registry. What a timelock administers is scheduled, and executed after its delay."""
+"""Implements `veil role`: who holds which role of the registry.
+
+What a timelock administers is scheduled, and executed after its delay.
+"""
 
 import asyncio
 import json
@@ -25,7 +28,7 @@ if TYPE_CHECKING:
 
 @click.group()
 def role() -> None:
-    """Who may administer the registry. ROLE: NODE_ADMIN, POLICY_ADMIN, …, or a name of your own, such as a team's."""
+    """Manage who may administer the registry. ROLE: NODE_ADMIN, POLICY_ADMIN, …, or a name of your own, such as a team's."""
 
 
 @role.command("list")

@@ -1,4 +1,4 @@
-"""Verbs of `veil cluster` for those who govern a registry together: pausing it, and what its timelock is to do."""
+"""Implements the commands of `veil cluster` that pause a registry, and that show, execute and cancel what its timelock holds."""
 
 import asyncio
 import json

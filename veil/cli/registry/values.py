@@ -1,4 +1,4 @@
-"""Values as people write them on the command line: accounts, peers, amounts of ether, digests."""
+"""Parses values as people write them on the command line: accounts, peers, amounts of ether, digests."""
 
 from decimal import Decimal, InvalidOperation
 from pathlib import Path
@@ -13,7 +13,7 @@ WEI_PER_ETHER = 10**18
 
 
 class _Address(click.ParamType["Address"]):
-    """An Ethereum account."""
+    """Parses an Ethereum account."""
 
     name = "address"
 
@@ -28,7 +28,7 @@ class _Address(click.ParamType["Address"]):
 
 
 class _Accounts(click.ParamType["tuple[Address, ...]"]):
-    """Accounts, comma separated, each once."""
+    """Parses accounts, comma separated, each once."""
 
     name = "accounts"
 
@@ -46,7 +46,7 @@ class _Accounts(click.ParamType["tuple[Address, ...]"]):
 
 
 class _Peer(click.ParamType["PeerId"]):
-    """A peer ID as libp2p writes it."""
+    """Parses a peer ID as libp2p writes it."""
 
     name = "peer"
 
@@ -61,7 +61,7 @@ class _Peer(click.ParamType["PeerId"]):
 
 
 class _Ether(click.ParamType[int]):
-    """An amount of ether, as wei."""
+    """Parses an amount of ether, and gives it in wei."""
 
     name = "ether"
 
@@ -80,7 +80,7 @@ class _Ether(click.ParamType[int]):
 
 
 class _Digest(click.ParamType["Digest"]):
-    """32 bytes in hexadecimal digits."""
+    """Parses 32 bytes in hexadecimal digits."""
 
     name = "digest"
 
@@ -97,7 +97,7 @@ class _Digest(click.ParamType["Digest"]):
 
 
 class _Signature(click.ParamType[bytes]):
-    """In hexadecimal digits; a contract's behind its account and a colon (ERC-1271)."""
+    """Parses a signature in hexadecimal digits; a contract's stands behind its account and a colon (ERC-1271)."""
 
     name = "signature"
 
@@ -111,7 +111,7 @@ class _Signature(click.ParamType[bytes]):
 
 
 class _Content(click.ParamType[bytes]):
-    """A file, as what is in it."""
+    """Reads the file that is named, and gives its contents."""
 
     name = "file"
 
@@ -125,9 +125,9 @@ class _Content(click.ParamType[bytes]):
 ADDRESS, PEER, ETHER, DIGEST, CONTENT, SIGNATURE = _Address(), _Peer(), _Ether(), _Digest(), _Content(), _Signature()
 ACCOUNTS = _Accounts()
 ANY_ETHER = _Ether(least_wei=0)
-"""Also none."""
+"""This type also accepts zero."""
 
 
 def ether(amount_wei: int) -> str:
-    """As people write it."""
+    """Returns an amount in ether, as people write it."""
     return f"{Decimal(amount_wei) / WEI_PER_ETHER:f}"

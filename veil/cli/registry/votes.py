@@ -1,4 +1,4 @@
-"""Verbs of `veil cluster` for organisations with a vote each: proposing what the timelock is to do, and voting on it."""
+"""Implements the commands of `veil cluster` by which organisations propose what the timelock is to do, and vote on it."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""What a kustomization makes of its objects, field by field in kustomize's order."""
+"""Applies a kustomization to its objects, field by field in kustomize's order."""
 
 from typing import Any
 
@@ -15,41 +15,43 @@ from veil.gitops.build.tree import EntryKind
 from veil.manifest.parse import Located, Path
 
 SCALED = ("Workload", "Deployment", "StatefulSet")
-"""Kinds that have a number of replicas."""
+"""Holds kinds that have a number of replicas."""
 
 
-def changed(objects: list[BuiltObject], said: Kustomization, files: CommitFiles, problems: Problems) -> list[BuiltObject]:
-    """A change that has a problem is left out, and the problem kept."""
-    return _Changes(said, files, problems).made(objects)
+def changed(
+    objects: list[BuiltObject], kustomization: Kustomization, files: CommitFiles, problems: Problems
+) -> list[BuiltObject]:
+    """Returns the objects as the kustomization changes them. A change that has a problem is left out, and the problem kept."""
+    return _Changes(kustomization, files, problems).made(objects)
 
 
 class _Changes:
-    def __init__(self, said: Kustomization, files: CommitFiles, problems: Problems) -> None:
-        self._said = said
+    def __init__(self, kustomization: Kustomization, files: CommitFiles, problems: Problems) -> None:
+        self._kustomization = kustomization
         self._files = files
         self._problems = problems
 
     def made(self, objects: list[BuiltObject]) -> list[BuiltObject]:
-        said = self._said
-        for path, text in said.items("patchesStrategicMerge"):
+        kustomization = self._kustomization
+        for path, text in kustomization.items("patchesStrategicMerge"):
             entry = {"patch": text} if "\n" in text else {"path": text}
             objects = self._patched(objects, entry, path, path)
-        for path, entry in said.items("patches"):
+        for path, entry in kustomization.items("patches"):
             objects = self._patched(objects, entry, path, (*path, "patch"))
-        objects = [with_metadata(obj, said) for obj in objects]
-        for path, entry in said.items("patchesJson6902"):
+        objects = [with_metadata(obj, kustomization) for obj in objects]
+        for path, entry in kustomization.items("patchesJson6902"):
             objects = self._patched(objects, entry, path, (*path, "patch"))
-        for path, entry in said.items("replicas"):
+        for path, entry in kustomization.items("replicas"):
             objects = self._scaled(objects, entry, path)
-        for path, entry in said.items("images"):
-            results = [with_image(obj, entry, said.place(path)) for obj in objects]
+        for path, entry in kustomization.items("images"):
+            results = [with_image(obj, entry, kustomization.origin(path)) for obj in objects]
             objects = [obj for obj, _ in results]
             self._require(any(found for _, found in results), (*path, "name"), f"no container has the image {entry['name']}")
         return objects
 
     def _patched(self, objects: list[BuiltObject], entry: dict[str, Any], path: Path, inline: Path) -> list[BuiltObject]:
-        """By the patches of an entry at ``path``; ``inline`` is where they are written out, if they are."""
-        with self._problems.collected(self._said.located, path):
+        """Changes the objects by the patches of an entry at ``path``; ``inline`` is where they are written out, if they are."""
+        with self._problems.collected(self._kustomization.located, path):
             for patch in self._patches(entry, inline):
                 with self._problems.collected(patch):
                     objects = self._patched_by(objects, patch, (*path, "target") if "target" in entry else ())
@@ -59,9 +61,9 @@ class _Changes:
         if ("path" in entry) == ("patch" in entry):
             raise InvalidInput("needs either path or patch")
         if "patch" in entry:
-            found = patches.inline(entry["patch"], self._said.located, inline, self._said.source)
+            found = patches.inline(entry["patch"], self._kustomization.located, inline, self._kustomization.source)
         else:
-            path, kind = self._said.find(self._files, entry["path"])
+            path, kind = self._kustomization.find(self._files, entry["path"])
             if kind is not EntryKind.FILE:
                 raise InvalidInput(f"{entry['path']} is a folder, not a patch")
             found = self._files.documents(path)
@@ -71,7 +73,7 @@ class _Changes:
 
     def _patched_by(self, objects: list[BuiltObject], patch: Located, target: Path) -> list[BuiltObject]:
         if target:
-            meant = targeted(objects, self._said.located, target)
+            meant = targeted(objects, self._kustomization.located, target)
             self._require(bool(meant), target, "fits no object")
         else:
             meant = patches.the_named(objects, patch, all_read=not self._problems)
@@ -82,10 +84,10 @@ class _Changes:
     def _scaled(self, objects: list[BuiltObject], entry: dict[str, Any], path: Path) -> list[BuiltObject]:
         meant = {id(obj) for obj in objects if obj.kind in SCALED and entry["name"] in (obj.name, *obj.names)}
         self._require(bool(meant), (*path, "name"), f"there is no {', '.join(SCALED[:-1])} or {SCALED[-1]} {entry['name']}")
-        place = self._said.place((*path, "count"))
-        return [obj.put(("spec", "replicas"), entry["count"], place) if id(obj) in meant else obj for obj in objects]
+        origin = self._kustomization.origin((*path, "count"))
+        return [obj.put(("spec", "replicas"), entry["count"], origin) if id(obj) in meant else obj for obj in objects]
 
     def _require(self, found: bool, path: Path, message: str) -> None:
         """A change of nothing is a wrong name, unless what it means could not be read."""
         if not found and not self._problems:
-            self._problems.add(self._said.located.error(path, message))
+            self._problems.add(self._kustomization.located.error(path, message))

@@ -1,4 +1,4 @@
-"""Fields of Kubernetes' kinds by their paths, where kustomize changes them: pods, and what names other objects."""
+"""Finds the fields of Kubernetes' kinds that kustomize changes: pods, and what names other objects."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -13,19 +13,19 @@ PODS: Mapping[str, str] = {
         ("Deployment", "StatefulSet", "DaemonSet", "ReplicaSet", "ReplicationController", "Job"), "spec/template/spec"
     ),
 }
-"""Where each kind has the fields of its pods."""
+"""Holds where each kind has the fields of its pods."""
 
 VEIL_PODS: Mapping[str, str] = {"Workload": "spec/template", "CronJob": "spec/workload/spec/template"}
-"""The same for Veil's own kinds."""
+"""Holds where Veil's own kinds have the fields of their pods."""
 
 
 def pod_of(value: dict[str, Any]) -> str:
-    """Where an object has the fields of its pods; empty for one that has none."""
+    """Returns where an object has the fields of its pods; empty for one that has none."""
     return (VEIL_PODS if value.get("apiVersion") == API_VERSION else PODS).get(value["kind"], "")
 
 
 def found(value: Any, path: str) -> Iterator[Path]:
-    """Each place in ``value`` that ``path`` means, with the fields of all items where there is a list on the way."""
+    """Yields each place in ``value`` that ``path`` means, with the fields of all items where there is a list on the way."""
     steps = path.split("/", 2) if path.startswith("metadata/annotations/") else path.split("/")
     yield from _found(value, tuple(steps), ())
 
@@ -41,7 +41,7 @@ def _found(value: Any, rest: tuple[str, ...], path: Path) -> Iterator[Path]:
 
 
 def at(value: Any, path: Path) -> Any:
-    """What is at a path that :func:`found` gave."""
+    """Returns what is at a path that :func:`found` gave."""
     for step in path:
         value = value[step]
     return value

@@ -1,4 +1,4 @@
-"""What a build reads of a commit: through links, within limits, each file once."""
+"""Reads a commit for a build: through links, within limits, each file once."""
 
 from posixpath import join, normpath
 
@@ -8,13 +8,13 @@ from veil.manifest.parse import Located, documents
 from veil.manifest.validation.explain import near
 
 FILES_MAX = 20_000
-"""Files that one commit is built from; a file that several folders name counts for each of them."""
+"""How many files one commit is built from at most; a file that several folders name counts for each of them."""
 BYTES_MAX = 128 * 1024 * 1024
-"""What these files hold together."""
+"""How many bytes the files of one build hold at most."""
 
 
 class CommitFiles:
-    """The files of one commit. Paths that are given out have no link in them."""
+    """Reads the files of one commit. Paths that are given out have no link in them."""
 
     def __init__(self, tree: Tree) -> None:
         self._tree = tree
@@ -25,13 +25,13 @@ class CommitFiles:
         self._used = 0
 
     def folder(self, path: str) -> dict[str, EntryKind]:
-        """What is in a folder, by name and in its order."""
+        """Returns what is in a folder, by name and in its order."""
         if path not in self._folders:
             self._folders[path] = {entry.name: entry.kind for entry in sorted(self._tree.folder(path))}
         return self._folders[path]
 
     def find(self, path: str) -> tuple[str, EntryKind]:
-        """Where ``path`` leads through all links, and whether that is a file or a folder.
+        """Returns where ``path`` leads through all links, and whether that is a file or a folder.
 
         Raises NotFound; ManifestInvalid for what leads out of the commit or is not fetched.
         """
@@ -43,7 +43,7 @@ class CommitFiles:
         return real, self.folder(folder)[name] if real else EntryKind.FOLDER
 
     def _missing(self, path: str) -> str:
-        """Which name of ``path`` is not there, and which one is like it."""
+        """Returns which name of ``path`` is not there, and which one is like it."""
         here = ""
         for name in path.split("/"):
             known = self.folder(here)
@@ -53,7 +53,7 @@ class CommitFiles:
         return ""
 
     def text(self, path: str) -> bytes:
-        """A file. Raises ManifestInvalid for one that was not fetched, and LimitExceeded."""
+        """Returns a file's contents. Raises ManifestInvalid for one that was not fetched, and LimitExceeded."""
         self.count(path)
         if path not in self._texts:
             text = self._tree.read(path)
@@ -64,21 +64,24 @@ class CommitFiles:
         return self._texts[path]
 
     def documents(self, path: str) -> list[Located]:
-        """The documents of a file, none for an empty one. Raises ManifestInvalid besides what :meth:`text` raises."""
+        """Returns the documents of a file, none for an empty one. Raises ManifestInvalid besides what :meth:`text` raises."""
         text = self.text(path)
         if path not in self._parsed:
             self._parsed[path] = documents(text, path)
         return self._parsed[path]
 
     def count(self, path: str) -> None:
-        """Once for each use of a file or folder. Raises LimitExceeded."""
+        """Counts one use of a file or folder. Raises LimitExceeded."""
         self._used += 1
         if self._used > FILES_MAX:
             raise LimitExceeded(f"with {path} there are more than FILES_MAX={FILES_MAX} files: split the source")
 
 
 def below(folder: str, path: str) -> str:
-    """``path`` as somebody in ``folder`` means it, from the root of the commit. Raises InvalidInput when it leaves the commit."""
+    """Returns ``path``, which is relative to ``folder``, from the root of the commit.
+
+    Raises InvalidInput when it leaves the commit.
+    """
     if path.startswith("/"):
         raise InvalidInput(f"{path} is an absolute path: write it from this folder on")
     whole = normpath(join(folder, path))

@@ -1,4 +1,4 @@
-"""ConfigMaps and Secrets that a kustomization makes of files and texts, and the names that say what is in them."""
+"""Generates a kustomization's ConfigMaps and Secrets from files and texts, with names that say what is in them."""
 
 import base64
 import hashlib
@@ -26,18 +26,22 @@ HASH_CHARS = 10
 """How much of a digest a name has."""
 
 _LETTERS = str.maketrans("013ae", "ghkmt")
-"""Kubernetes' spelling of a digest, which makes no words."""
+"""This is Kubernetes' spelling of a digest, which makes no words."""
 
 _GO_ESCAPES = str.maketrans({char: f"\\u{ord(char):04x}" for char in "<>&\u2028\u2029"})
 """What Go's JSON has in another way than Python's."""
 
 
-def generated(objects: list[BuiltObject], said: Kustomization, files: CommitFiles, problems: Problems) -> list[BuiltObject]:
-    """``objects`` with what the generators of a kustomization make. One that merges changes the object of its name."""
+def generated(
+    objects: list[BuiltObject], kustomization: Kustomization, files: CommitFiles, problems: Problems
+) -> list[BuiltObject]:
+    """Returns ``objects`` with what the generators of a kustomization make. One that merges changes the object of its name."""
     for field, kind in GENERATORS.items():
-        for path, entry in said.items(field):
-            with problems.collected(said.located, path):
-                objects = _added(objects, _Generator(said, files, path, entry, kind).made(), entry.get("behavior", "create"))
+        for path, entry in kustomization.items(field):
+            with problems.collected(kustomization.located, path):
+                objects = _added(
+                    objects, _Generator(kustomization, files, path, entry, kind).made(), entry.get("behavior", "create")
+                )
     return objects
 
 
@@ -54,19 +58,19 @@ def _added(objects: list[BuiltObject], new: BuiltObject, behavior: str) -> list[
 
 
 def _is_near(obj: BuiltObject, new: BuiltObject) -> bool:
-    """Whether the object is or was in the namespace that the generator says."""
+    """True if the object is or was in the namespace that the generator says."""
     return not (said := new.value["metadata"].get("namespace")) or obj.value["metadata"].get("namespace") == said
 
 
 def _over(obj: BuiltObject, new: BuiltObject, behavior: str) -> BuiltObject:
-    """``obj`` with the contents of ``new`` alone, or with both. Its name has a digest if both should have one."""
+    """Returns ``obj`` with the contents of ``new`` alone, or with both. Its name has a digest if both should have one."""
     if behavior == "merge" and obj.value.get("stringData"):
         raise invalid(obj, ("stringData",), "is lost when a generator merges into this Secret: write data, in base64")
     kept = ("apiVersion", "kind", "metadata", *(("data", "binaryData") if behavior == "merge" else ()))
     changed = replace(obj, value={key: value for key, value in obj.value.items() if key in kept})
     for path, value in _leaves(new.value):
         if path[0] != "metadata" or path[1] in ("labels", "annotations"):
-            changed = changed.put(path, value, new.place(path))
+            changed = changed.put(path, value, new.origin(path))
     return replace(changed, has_digest=obj.has_digest and new.has_digest)
 
 
@@ -79,10 +83,10 @@ def _leaves(value: dict[str, Any], path: Path = ()) -> Iterator[tuple[Path, Any]
 
 
 class _Generator:
-    """One entry of a kustomization's generators."""
+    """Makes the object of one entry of a kustomization's generators."""
 
-    def __init__(self, said: Kustomization, files: CommitFiles, path: Path, entry: dict[str, Any], kind: str) -> None:
-        self._said = said
+    def __init__(self, kustomization: Kustomization, files: CommitFiles, path: Path, entry: dict[str, Any], kind: str) -> None:
+        self._kustomization = kustomization
         self._files = files
         self._path = path
         self._entry = entry
@@ -90,8 +94,8 @@ class _Generator:
 
     def made(self) -> BuiltObject:
         """Raises InvalidInput, ManifestInvalid and NotFound."""
-        entry, place = self._entry, self._said.place(self._path)
-        general, own = self._said.get("generatorOptions") or {}, entry.get("options") or {}
+        entry, origin = self._entry, self._kustomization.origin(self._path)
+        general, own = self._kustomization.get("generatorOptions") or {}, entry.get("options") or {}
         metadata = {key: entry[key] for key in ("name", "namespace") if entry.get(key)}
         for part in ("labels", "annotations"):
             if notes := {**(general.get(part) or {}), **(own.get(part) or {})}:
@@ -101,18 +105,18 @@ class _Generator:
         for content_path, name, content in self._contents():
             part, text = self._stored(content)
             if name in value.setdefault(part, {}) or ("data", name) in changed or ("binaryData", name) in changed:
-                raise invalid(self._said.located, content_path, f"{name} is there already")
+                raise invalid(self._kustomization.located, content_path, f"{name} is there already")
             value[part][name] = text
-            changed[part, name] = self._said.place(content_path)
+            changed[part, name] = self._kustomization.origin(content_path)
         if self._kind == "Secret":
             value["type"] = entry.get("type") or "Opaque"
         if general.get("immutable") or own.get("immutable"):
             value["immutable"] = True
         is_plain = general.get("disableNameSuffixHash") or own.get("disableNameSuffixHash")
-        return BuiltObject(value=value, file=place.file, lines={(): place.line}, changed=changed, has_digest=not is_plain)
+        return BuiltObject(value=value, file=origin.file, lines={(): origin.line}, changed=changed, has_digest=not is_plain)
 
     def _stored(self, content: bytes) -> tuple[str, str]:
-        """The field that has ``content``, and how."""
+        """Returns the field that has ``content``, and how."""
         if self._kind == "ConfigMap":
             try:
                 return "data", content.decode()
@@ -121,7 +125,7 @@ class _Generator:
         return "data", _base64(content)
 
     def _contents(self) -> Iterator[tuple[Path, str, bytes]]:
-        """Where each content is named, its own name, and what it is."""
+        """Yields where each content is named, its own name, and what it is."""
         entry = self._entry
         envs: list[tuple[Path, str]] = [(("envs", index), name) for index, name in enumerate(entry.get("envs") or ())]
         envs += [(("env",), entry["env"])] if entry.get("env") else []
@@ -133,7 +137,7 @@ class _Generator:
             path = (*self._path, "literals", index)
             key, equals, literal = text.partition("=")
             if not key or not equals:
-                raise invalid(self._said.located, path, f"{text} is no literal: write NAME=TEXT")
+                raise invalid(self._kustomization.located, path, f"{text} is no literal: write NAME=TEXT")
             if len(literal) > 1 and literal[0] == literal[-1] and literal[0] in "\"'":
                 literal = literal[1:-1]
             yield path, key, literal.encode()
@@ -141,18 +145,18 @@ class _Generator:
             path = (*self._path, "files", index)
             key, equals, name = text.rpartition("=")
             if "=" in key or (equals and not (key and name)):
-                raise invalid(self._said.located, path, f"{text} is no file: write PATH or NAME=PATH")
+                raise invalid(self._kustomization.located, path, f"{text} is no file: write PATH or NAME=PATH")
             yield path, key or basename(name), self._file(name)
 
     def _file(self, name: str) -> bytes:
-        path, kind = self._said.find(self._files, name)
+        path, kind = self._kustomization.find(self._files, name)
         if kind is not EntryKind.FILE:
             raise InvalidInput(f"{name} is a folder: name its files")
         return self._files.text(path)
 
 
 def _variables(content: bytes, name: str) -> Iterator[tuple[str, str]]:
-    """Of a file with a NAME=TEXT in each line. Raises InvalidInput."""
+    """Yields the variables of a file with a NAME=TEXT in each line. Raises InvalidInput."""
     try:
         lines = content.decode("utf-8-sig").split("\n")
     except UnicodeDecodeError as error:
@@ -175,13 +179,16 @@ def _base64(content: bytes) -> str:
 
 
 def digest_of(obj: BuiltObject) -> str:
-    """What kustomize puts behind the name of a generated object: another one for each content. The name does not count."""
+    """Returns what kustomize puts behind the name of a generated object: another one for each content.
+
+    The name does not count.
+    """
     value = obj.value
-    told = {"kind": obj.kind, "name": "", "data": value.get("data") or ""}
+    hashed = {"kind": obj.kind, "name": "", "data": value.get("data") or ""}
     if obj.kind == "Secret":
-        told["type"] = value.get("type") or ""
+        hashed["type"] = value.get("type") or ""
     other = "stringData" if obj.kind == "Secret" else "binaryData"
     if value.get(other):
-        told[other] = value[other]
-    text = json.dumps(told, sort_keys=True, separators=(",", ":"), ensure_ascii=False).translate(_GO_ESCAPES)
+        hashed[other] = value[other]
+    text = json.dumps(hashed, sort_keys=True, separators=(",", ":"), ensure_ascii=False).translate(_GO_ESCAPES)
     return hashlib.sha256(text.encode()).hexdigest()[:HASH_CHARS].translate(_LETTERS)

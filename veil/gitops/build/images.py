@@ -1,4 +1,4 @@
-"""Other images for containers."""
+"""Gives containers the images that a kustomization names."""
 
 from collections.abc import Iterator
 from typing import Any, NamedTuple
@@ -8,7 +8,7 @@ from veil.manifest.parse import Path
 
 
 class ImageName(NamedTuple):
-    """A reference taken apart; tag and digest may be empty."""
+    """Holds a reference taken apart; tag and digest may be empty."""
 
     name: str
     tag: str
@@ -24,14 +24,14 @@ class ImageName(NamedTuple):
         return self.name + (f":{self.tag}" if self.tag else "") + (f"@{self.digest}" if self.digest else "")
 
 
-def with_image(obj: BuiltObject, change: dict[str, Any], place: Origin) -> tuple[BuiltObject, bool]:
-    """The object with one entry of `images`, and whether the entry meant any of its containers."""
+def with_image(obj: BuiltObject, change: dict[str, Any], origin: Origin) -> tuple[BuiltObject, bool]:
+    """Returns the object with one entry of `images`, and whether the entry meant any of its containers."""
     found = False
     for path, text in list(_images(obj.value)):
         image = ImageName.of(text)
         if image.name == change["name"]:
             found = True
-            obj = obj.put(path, str(_changed(image, change)), place)
+            obj = obj.put(path, str(_changed(image, change)), origin)
     return obj, found
 
 
@@ -46,7 +46,7 @@ def _changed(image: ImageName, change: dict[str, Any]) -> ImageName:
 
 
 def _images(value: Any, path: Path = ()) -> Iterator[tuple[Path, str]]:
-    """Those of all containers, wherever the kind has them."""
+    """Yields the images of all containers, wherever the kind has them."""
     if isinstance(value, list):
         for index, item in enumerate(value):
             yield from _images(item, (*path, index))

@@ -1,4 +1,4 @@
-"""What a kustomization file says, checked: fields that Veil does not build are refused by name and never skipped."""
+"""Reads and checks a kustomization file: fields that Veil does not build are refused by name and never skipped."""
 
 import re
 from collections.abc import Iterator
@@ -33,46 +33,46 @@ _ELSEWHERE = {
     "buildMetadata": "leave it out",
     "sortOptions": "leave it out: the order of objects means nothing",
 }
-"""What kustomize has and Veil does not build, and what to do instead."""
+"""Holds what kustomize has and Veil does not build, and what to do instead."""
 
 _REMOTE = re.compile(r".*(:|\?|//)|(www\.)?(github|gitlab|bitbucket)\.")
-"""What kustomize would fetch."""
+"""Matches what kustomize would fetch."""
 
 
 @dataclass(frozen=True, slots=True)
 class Kustomization:
-    """One file, and the folder that it describes."""
+    """Holds one file, and the folder that it describes."""
 
     folder: str
     located: Located
     source: list[str]
-    """The file's lines."""
+    """Holds the file's lines."""
 
     @property
     def is_component(self) -> bool:
         return bool(self.located.value.get("kind") == "Component")
 
     def get(self, field: str) -> Any:
-        """A field's value, None when it is left out or empty."""
+        """Returns a field's value, None when it is left out or empty."""
         return self.located.value.get(field) or None
 
     def items(self, field: str) -> Iterator[tuple[Path, Any]]:
-        """The items of a list, with their paths."""
+        """Yields the items of a list, with their paths."""
         for index, item in enumerate(self.get(field) or ()):
             yield (field, index), item
 
-    def place(self, path: Path) -> Origin:
+    def origin(self, path: Path) -> Origin:
         return Origin(self.located.file, self.located.line_of(path))
 
     def find(self, files: CommitFiles, name: str, above: tuple[str, ...] = ()) -> tuple[str, EntryKind]:
-        """What an entry means: a file or folder of the same commit, not one of ``above``. Nothing is ever connected to.
+        """Returns what an entry means: a file or folder of the same commit, not one of ``above``. Nothing is ever connected to.
 
         Raises NotFound, InvalidInput.
         """
         try:
             path, kind = files.find(below(self.folder, name))
         except ManifestInvalid as error:
-            raise InvalidInput(error.message, hint=error.hint) from error  # to be told with the line that names it
+            raise InvalidInput(error.message, hint=error.hint) from error  # to be reported with the line that names it
         except NotFound as error:
             if _REMOTE.match(name):
                 raise InvalidInput(f"{name} is elsewhere, and one commit says everything: copy it, or follow it too") from error
@@ -83,13 +83,16 @@ class Kustomization:
 
 
 def kustomization_in(files: CommitFiles, folder: str) -> str:
-    """The path of the folder's kustomization file; empty without one."""
+    """Returns the path of the folder's kustomization file; empty without one."""
     found = [name for name in NAMES if files.folder(folder).get(name, EntryKind.FOLDER) is not EntryKind.FOLDER]
     return join(folder, found[0]) if found else ""
 
 
 def read(files: CommitFiles, folder: str, path: str, problems: Problems) -> Kustomization:
-    """The fields of the kustomization file at ``path`` that are right; the others go to ``problems``. Raises ManifestInvalid."""
+    """Returns the fields of the kustomization file at ``path`` that are right; the others go to ``problems``.
+
+    Raises ManifestInvalid.
+    """
     nowhere = Located(None, path)
     for name in NAMES:
         if name in files.folder(folder) and join(folder, name) != path:

@@ -1,4 +1,4 @@
-"""Where kustomize writes labels and annotations besides an object's own: to its pods, and to what selects pods."""
+"""Finds where kustomize writes labels and annotations besides an object's own: to its pods, and to what selects pods."""
 
 from collections.abc import Iterator, Mapping
 from typing import Any
@@ -10,7 +10,7 @@ from veil.manifest.schemas import API_VERSION
 _TEMPLATES: Mapping[str, tuple[str, ...]] = {
     kind: (pod.removesuffix("/spec"),) for kind, pod in PODS.items() if pod.endswith("/template/spec")
 } | {"CronJob": ("spec/jobTemplate", "spec/jobTemplate/spec/template")}
-"""Templates of each kind, whose metadata is made where it is missing."""
+"""Holds templates of each kind, whose metadata is made where it is missing."""
 
 _CLAIMS = "spec/volumeClaimTemplates"
 
@@ -19,7 +19,7 @@ _SELECTORS: Mapping[str, tuple[str, ...]] = {
     "ReplicationController": ("spec/selector",),
     **dict.fromkeys(("Deployment", "ReplicaSet", "DaemonSet", "StatefulSet"), ("spec/selector/matchLabels",)),
 }
-"""Selectors that are made where they are missing."""
+"""Holds selectors that are made where they are missing."""
 
 _TERMS = tuple(
     f"spec/template/spec/affinity/{kind}/{term}/matchLabels"
@@ -45,7 +45,7 @@ _SELECTORS_IF_THERE: Mapping[str, tuple[str, ...]] = {
 
 
 def templates(value: dict[str, Any], part: str) -> Iterator[Path]:
-    """Where the pods of an object have ``part`` (labels or annotations). None for a Workload: its pods have its own."""
+    """Yields where the pods of an object have ``part`` (labels or annotations). None for a Workload: its pods have its own."""
     if value.get("apiVersion") == API_VERSION:
         return
     for template in _TEMPLATES.get(value["kind"], ()):
@@ -56,7 +56,7 @@ def templates(value: dict[str, Any], part: str) -> Iterator[Path]:
 
 
 def selectors(value: dict[str, Any]) -> Iterator[Path]:
-    """Where an object of Kubernetes says by labels which pods it means."""
+    """Yields where an object of Kubernetes says by labels which pods it means."""
     if value.get("apiVersion") == API_VERSION:
         return
     for path in _SELECTORS.get(value["kind"], ()):

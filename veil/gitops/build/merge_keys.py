@@ -1,4 +1,4 @@
-"""Lists whose items have an identity, as Kubernetes' types have them: what a merge patch finds its part of a list by."""
+"""Knows the lists of Kubernetes' types whose items have an identity, by which a merge patch finds its part."""
 
 from typing import Any
 
@@ -15,18 +15,18 @@ MERGE_KEYS = {
     "hostAliases": "ip",
     "topologySpreadConstraints": "topologyKey",
 }
-"""The field that tells an item from its neighbours, by the field that has the list. Ports are :func:`merge_key`'s own."""
+"""Holds the field that tells an item from its neighbours, by the field that has the list. Ports are :func:`merge_key`'s own."""
 
 _BESIDE = {
     "containerPort": ("protocol", "TCP"),
     "port": ("protocol", "TCP"),
     "topologyKey": ("whenUnsatisfiable", "DoNotSchedule"),
 }
-"""Keys that two items may share: the field that tells them apart then, and what it is when it is left out."""
+"""Holds keys that two items may share: the field that tells them apart then, and what it is when it is left out."""
 
 
 def merge_key(path: Path) -> str:
-    """The key of the list at ``path`` of an object; empty for one that is replaced as a whole."""
+    """Returns the key of the list at ``path`` of an object; empty for one that is replaced as a whole."""
     field = str(path[-1]) if path else ""
     if field != "ports":
         return MERGE_KEYS.get(field, "")
@@ -36,7 +36,7 @@ def merge_key(path: Path) -> str:
 
 
 def identity(path: Path, item: Any) -> tuple[str | int, ...] | None:
-    """What tells an item of the list at ``path`` from the others; None where only its place does."""
+    """Returns what tells an item of the list at ``path`` from the others; None where only its place does."""
     key = merge_key(path)
     own = item.get(key) if key and isinstance(item, dict) else None
     if not isinstance(own, (str, int)):

@@ -1,4 +1,4 @@
-"""What a kustomization gives to all of its objects: namespace, names, labels and annotations."""
+"""Applies what a kustomization gives to all of its objects: namespace, names, labels and annotations."""
 
 from collections.abc import Iterable
 
@@ -9,40 +9,45 @@ from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.manifest.parse import Path
 
 
-def with_metadata(obj: BuiltObject, said: Kustomization) -> BuiltObject:
-    """Cluster-wide kinds get no namespace. Namespaces keep their names, but Kubernetes' own is the one where the objects go."""
-    if namespace := said.get("namespace"):
+def with_metadata(obj: BuiltObject, kustomization: Kustomization) -> BuiltObject:
+    """Returns the object with the kustomization's namespace, names, labels and annotations.
+
+    Cluster-wide kinds get no namespace. Namespaces keep their names, but Kubernetes' own is the one where the objects go.
+    """
+    if namespace := kustomization.get("namespace"):
         if obj.kind not in CLUSTER_WIDE:
-            obj = obj.put(("metadata", "namespace"), namespace, said.place(("namespace",)))
+            obj = obj.put(("metadata", "namespace"), namespace, kustomization.origin(("namespace",)))
         elif obj.kind == "Namespace" and obj.value["apiVersion"] == "v1":
-            obj = obj.put(("metadata", "name"), namespace, said.place(("namespace",)))
+            obj = obj.put(("metadata", "name"), namespace, kustomization.origin(("namespace",)))
     if obj.kind != "Namespace":
-        if prefix := said.get("namePrefix"):
-            obj = obj.put(("metadata", "name"), prefix + obj.name, said.place(("namePrefix",)))
-        if suffix := said.get("nameSuffix"):
-            obj = obj.put(("metadata", "name"), obj.name + suffix, said.place(("nameSuffix",)))
-    for path, entry in said.items("labels"):
+        if prefix := kustomization.get("namePrefix"):
+            obj = obj.put(("metadata", "name"), prefix + obj.name, kustomization.origin(("namePrefix",)))
+        if suffix := kustomization.get("nameSuffix"):
+            obj = obj.put(("metadata", "name"), obj.name + suffix, kustomization.origin(("nameSuffix",)))
+    for path, entry in kustomization.items("labels"):
         selecting = entry.get("includeSelectors", False)
         places = _labelled(obj, selectors=selecting, pods=selecting or entry.get("includeTemplates", False))
-        obj = _noted(obj, places, entry["pairs"], said, (*path, "pairs"))
-    if common := said.get("commonLabels"):
-        obj = _noted(obj, _labelled(obj, selectors=True, pods=True), common, said, ("commonLabels",))
-    if common := said.get("commonAnnotations"):
+        obj = _noted(obj, places, entry["pairs"], kustomization, (*path, "pairs"))
+    if common := kustomization.get("commonLabels"):
+        obj = _noted(obj, _labelled(obj, selectors=True, pods=True), common, kustomization, ("commonLabels",))
+    if common := kustomization.get("commonAnnotations"):
         places = [("metadata", "annotations"), *templates(obj.value, "annotations")]
-        obj = _noted(obj, places, common, said, ("commonAnnotations",))
+        obj = _noted(obj, places, common, kustomization, ("commonAnnotations",))
     return obj
 
 
 def _labelled(obj: BuiltObject, *, selectors: bool, pods: bool) -> list[Path]:
-    """Where an object gets labels."""
+    """Returns where an object gets labels."""
     places: list[Path] = [("metadata", "labels")]
     places += templates(obj.value, "labels") if pods else ()
     places += labels.selectors(obj.value) if selectors else ()
     return places
 
 
-def _noted(obj: BuiltObject, places: Iterable[Path], pairs: dict[str, str], said: Kustomization, path: Path) -> BuiltObject:
+def _noted(
+    obj: BuiltObject, places: Iterable[Path], pairs: dict[str, str], kustomization: Kustomization, path: Path
+) -> BuiltObject:
     for place in places:
         for key, value in pairs.items():
-            obj = obj.put((*place, key), value, said.place((*path, key)))
+            obj = obj.put((*place, key), value, kustomization.origin((*path, key)))
     return obj

@@ -1,4 +1,4 @@
-"""What names another object follows when a kustomization gives that one another name."""
+"""Updates the references to an object when a kustomization gives it another name."""
 
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -29,7 +29,7 @@ OF_PODS: Mapping[str, tuple[str, ...]] = {
     "PersistentVolumeClaim": ("volumes/persistentVolumeClaim/claimName",),
     "ServiceAccount": ("serviceAccountName",),
 }
-"""Fields of pods that name an object, by its kind."""
+"""Holds fields of pods that name an object, by its kind."""
 
 OF_OTHERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     "Ingress": {
@@ -53,11 +53,11 @@ OF_OTHERS: Mapping[str, Mapping[str, tuple[str, ...]]] = {
     },
     "PersistentVolumeClaim": {"StorageClass": ("spec/storageClassName",)},
 }
-"""Fields of other kinds that do."""
+"""Holds the fields of other kinds that name an object."""
 
 
 def followed(objects: Sequence[BuiltObject], problems: Problems) -> list[BuiltObject]:
-    """``objects`` under their last names, and everywhere these names instead of those that they had before."""
+    """Returns ``objects`` under their last names, and everywhere these names instead of those that they had before."""
     named = [_with_digest(obj) for obj in objects]
     if not any(obj.names - {obj.name} for obj in named):
         return named
@@ -71,13 +71,13 @@ def followed(objects: Sequence[BuiltObject], problems: Problems) -> list[BuiltOb
             with problems.collected(obj):
                 others = known.get((kind, _namespace(kind, obj), str(at(obj.value, path))), [])
                 if others and (name := _meant(others, obj, path).name) != at(obj.value, path):
-                    obj = obj.put(path, name, obj.place(path))
+                    obj = obj.put(path, name, obj.origin(path))
         results.append(obj)
     return results
 
 
 def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
-    """The kind of each object that ``obj`` names, and where it does."""
+    """Yields the kind of each object that ``obj`` names, and where it does."""
     fields = dict(OF_OTHERS.get(obj.kind, {}))
     if pod := pod_of(obj.value):
         for kind, paths in OF_PODS.items():
@@ -89,7 +89,7 @@ def _references(obj: BuiltObject) -> Iterator[tuple[str, Path]]:
 
 
 def _meant(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> BuiltObject:
-    """Which of the objects that have or had the name ``obj`` means: one of the nearest folder. Raises ManifestInvalid."""
+    """Returns which of the objects that have or had the name ``obj`` means: one of the nearest folder. Raises ManifestInvalid."""
     nearest = max(_nearness(other, obj) for other in others)
     near = [other for other in others if _nearness(other, obj) == nearest]
     near = [other for other in near if other.name == at(obj.value, path)] or near
@@ -99,7 +99,7 @@ def _meant(others: Sequence[BuiltObject], obj: BuiltObject, path: Path) -> Built
 
 
 def _nearness(other: BuiltObject, obj: BuiltObject) -> tuple[int, int]:
-    """How many kustomizations both are made by, and how many more the other one is."""
+    """Returns how many kustomizations both are made by, and how many more the other one is."""
     common = 0
     for one, two in zip(other.within, obj.within, strict=False):
         if one != two:
@@ -109,7 +109,7 @@ def _nearness(other: BuiltObject, obj: BuiltObject) -> tuple[int, int]:
 
 
 def _namespace(kind: str, obj: BuiltObject) -> str:
-    """Where ``obj`` looks for an object of a kind."""
+    """Returns where ``obj`` looks for an object of a kind."""
     return "" if kind in CLUSTER_WIDE else str(obj.value["metadata"].get("namespace") or DEFAULT_NAMESPACE)
 
 

@@ -1,4 +1,4 @@
-"""From a commit to the objects that it describes: plain manifests, or what a kustomization file makes of them.
+"""Builds the objects that a commit describes: plain manifests, or what a kustomization file makes of them.
 
 Everything that is wrong is found in one go, and nothing of a commit with a problem is given out. The rules are kustomize's, with
 what is Veil's own in docs/reference/kustomization.md.
@@ -26,16 +26,16 @@ from veil.manifest.validation.validate import NEEDLESS, identity_of, validate
 from veil.types import Obj
 
 OBJECTS_MAX = 10_000
-"""Objects of one commit."""
+"""How many objects one commit has at most."""
 BASES_DEPTH_MAX = 16
-"""Kustomizations that name each other, one below the other."""
+"""How deep kustomizations may name each other."""
 
 LOCAL_CONFIG = "config.kubernetes.io/local-config"
-"""The annotation of objects that are there for kustomize alone."""
+"""This annotation marks objects that are there for kustomize alone."""
 
 
 class Built(NamedTuple):
-    """One valid object, without defaults, and where it begins."""
+    """Holds one valid object, without defaults, and where it begins."""
 
     obj: dict[str, Any]
     file: str
@@ -50,7 +50,7 @@ def build(
     namespace: str = "",
     needless: Callable[[FieldError], None] | None = None,
 ) -> list[Built]:
-    """The objects that the folder ``path`` of a commit describes, namespaces first; none for a folder without any.
+    """Returns the objects that the folder ``path`` of a commit describes, namespaces first; none for a folder without any.
 
     ``ignore``: files and folders below ``path`` that are no manifests, as .gitignore names them.
     ``namespace``: where objects go that name none; they are left without when it is empty.
@@ -72,7 +72,7 @@ def build(
 
 
 def left_out(tree: Tree, path: str, *, ignore: Sequence[str] = ()) -> list[str]:
-    """Below a folder without a kustomization file: what :func:`build` does not read, as it is ignored, hidden or a submodule."""
+    """Returns what :func:`build` does not read below a folder without a kustomization file: ignored, hidden or a submodule."""
     files = CommitFiles(tree)
     folder, kind = files.find(below("", path.strip("/")))
     if kind is not EntryKind.FOLDER or kustomization_in(files, folder):
@@ -83,7 +83,7 @@ def left_out(tree: Tree, path: str, *, ignore: Sequence[str] = ()) -> list[str]:
 
 
 class _Building:
-    """One build. A problem does not end it: what has one is left out of what follows."""
+    """Runs one build. A problem does not end it: what has one is left out of what follows."""
 
     def __init__(self, files: CommitFiles, ignore: Sequence[str]) -> None:
         self.files = files
@@ -96,24 +96,24 @@ class _Building:
     # where objects come from
 
     def resource(self, path: str, kind: EntryKind, above: tuple[str, ...]) -> list[BuiltObject]:
-        """The objects of a file or folder. ``above``: the folders of the kustomizations that lead there."""
+        """Returns the objects of a file or folder. ``above``: the folders of the kustomizations that lead there."""
         if kind is EntryKind.FILE:
             return self._manifest(path, "take it out of resources")
         self.files.count(path)
         if file := kustomization_in(self.files, path):
-            said = read(self.files, path, file, self.problems)
-            if said.is_component:
-                raise invalid(said.located, ("kind",), "a Component is named under components, not as a resource")
+            kustomization = read(self.files, path, file, self.problems)
+            if kustomization.is_component:
+                raise invalid(kustomization.located, ("kind",), "a Component is named under components, not as a resource")
             self._kustomizations += 1
             number = self._kustomizations
-            return [replace(obj, within=(number, *obj.within)) for obj in self._kustomized(said, [], above)]
+            return [replace(obj, within=(number, *obj.within)) for obj in self._kustomized(kustomization, [], above)]
         found = []
         for manifest in self.manifests_below(path):
             found += self._manifest(manifest, "name it under `ignore` in the GitSource if it is something else")
         return found
 
     def manifests_below(self, folder: str) -> list[str]:
-        """Files of a folder without a kustomization; each once, whichever links lead there."""
+        """Returns the files of a folder without a kustomization; each once, whichever links lead there."""
         found: dict[str, None] = {}
         seen = {folder}
         waiting = [(folder, "")]
@@ -161,19 +161,19 @@ class _Building:
 
     # what a kustomization makes of them
 
-    def _kustomized(self, said: Kustomization, given: list[BuiltObject], above: tuple[str, ...]) -> list[BuiltObject]:
-        """``given``: the objects of whoever names a component."""
-        objects, above = list(given), (*above, said.folder)
+    def _kustomized(self, kustomization: Kustomization, given: list[BuiltObject], above: tuple[str, ...]) -> list[BuiltObject]:
+        """Returns a kustomization's objects. ``given``: those of the kustomization that names a component."""
+        objects, above = list(given), (*above, kustomization.folder)
         if len(above) > BASES_DEPTH_MAX:
-            raise LimitExceeded(f"{said.folder} is more than BASES_DEPTH_MAX={BASES_DEPTH_MAX} kustomizations deep")
-        for path, name in (*said.items("resources"), *said.items("bases")):
-            with self.problems.collected(said.located, path):
-                found = self.resource(*said.find(self.files, name, above), above)
-                objects += [replace(obj, via=(*obj.via, said.place(path))) for obj in found]
-        objects = generated(objects, said, self.files, self.problems)
-        for path, name in said.items("components"):
-            with self.problems.collected(said.located, path):
-                folder, kind = said.find(self.files, name, above)
+            raise LimitExceeded(f"{kustomization.folder} is more than BASES_DEPTH_MAX={BASES_DEPTH_MAX} kustomizations deep")
+        for path, name in (*kustomization.items("resources"), *kustomization.items("bases")):
+            with self.problems.collected(kustomization.located, path):
+                found = self.resource(*kustomization.find(self.files, name, above), above)
+                objects += [replace(obj, via=(*obj.via, kustomization.origin(path))) for obj in found]
+        objects = generated(objects, kustomization, self.files, self.problems)
+        for path, name in kustomization.items("components"):
+            with self.problems.collected(kustomization.located, path):
+                folder, kind = kustomization.find(self.files, name, above)
                 file = kustomization_in(self.files, folder) if kind is EntryKind.FOLDER else ""
                 if not file:
                     raise InvalidInput(f"{name} is no folder with a kustomization file")
@@ -182,14 +182,14 @@ class _Building:
                 if not component.is_component:
                     raise InvalidInput(f"{name} has no `kind: Component`: name it under resources")
                 objects = self._kustomized(component, objects, above)
-        return changed(objects, said, self.files, self.problems)
+        return changed(objects, kustomization, self.files, self.problems)
 
     # the whole
 
     def finished(
         self, objects: list[BuiltObject], namespace: str, needless: Callable[[FieldError], None] | None = None
     ) -> list[Built]:
-        """Each object checked, and no two the same."""
+        """Checks each object, and that no two are the same."""
         built = []
         first: dict[tuple[str, str, str], BuiltObject] = {}
         for obj in followed(objects, self.problems):
@@ -216,7 +216,7 @@ def _in_namespace(obj: Obj, namespace: str) -> Obj:
 
 
 def _where(other: BuiltObject, obj: BuiltObject) -> str:
-    """Where the same object is besides: in another place, or in the same one that two entries name."""
+    """Returns where the same object is besides: in another place, or in the same one that two entries name."""
     if other.begins != obj.begins:
         return f"in {other.begins}"
     ways = next(((one, two) for one, two in zip(other.via, obj.via, strict=False) if one != two), (*obj.via[:1], *obj.via[:1]))

@@ -1,4 +1,4 @@
-"""An object on its way through kustomizations: its value, and the file and line that each part of it comes from."""
+"""Tracks an object through kustomizations: its value, and the file and line that each part of it comes from."""
 
 from collections.abc import Hashable, Iterator
 from dataclasses import dataclass, field, replace
@@ -12,10 +12,10 @@ from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validation.validate import REFUSED_KINDS
 
 KINDS = {*ANCHORED_KINDS, *(form.kind for form in FORMS if form.stored in ANCHORED_KINDS), *REFUSED_KINDS}
-"""Kinds that a kustomization can change. Those that are not taken have to be deleted by a patch."""
+"""Holds kinds that a kustomization can change. Those that Veil does not accept have to be deleted by a patch."""
 
 CLUSTER_WIDE = {"Namespace", "PersistentVolume", "StorageClass", "ClusterRole", "ClusterRoleBinding"}
-"""Those of them that live in no namespace."""
+"""These kinds live in no namespace."""
 
 
 class Origin(NamedTuple):
@@ -28,17 +28,20 @@ class Origin(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class BuiltObject(Located):
-    """``lines`` are those of the object's own file; ``changed`` has what kustomizations set, and wins."""
+    """Holds an object while it is built.
+
+    ``lines`` are those of the object's own file; ``changed`` has what kustomizations set, and wins.
+    """
 
     changed: dict[Path, Origin] = field(default_factory=dict)
     names: frozenset[str] = frozenset()
-    """Every name that it had before."""
+    """Holds every name that it had before."""
     via: tuple[Origin, ...] = ()
-    """Who named it as a resource, the nearest first."""
+    """Holds the entries that named the object as a resource, the nearest first."""
     within: tuple[int, ...] = ()
-    """The kustomizations that it went through, by their numbers in this build, the last one first."""
+    """Holds the kustomizations that it went through, by their numbers in this build, the last one first."""
     has_digest: bool = False
-    """Whether its name will say what is in it."""
+    """True if its name will say what is in it."""
 
     @classmethod
     def of(cls, located: Located) -> Self:
@@ -56,25 +59,25 @@ class BuiltObject(Located):
     def begins(self) -> Origin:
         return Origin(self.file, self.line_of(()))
 
-    def place(self, path: Path) -> Origin:
-        """Where the part at ``path`` is written, or the nearest thing around it."""
+    def origin(self, path: Path) -> Origin:
+        """Returns where the part at ``path`` is written, or the nearest thing around it."""
         while path and path not in self.changed and path not in self.lines:
             path = path[:-1]
         return self.changed.get(path) or Origin(self.file, self.lines.get(path, 0))
 
     def error(self, path: Path, message: str) -> FieldError:
         path = self.written_at(path)
-        file, line = self.place(path)
+        file, line = self.origin(path)
         return FieldError(path=path_text(path), message=message, file=file, line=line)
 
-    def put(self, path: Path, value: Any, place: Origin) -> "BuiltObject":
-        """The object with ``value`` at ``path``, which ``place`` wants there. Mappings on the way are made."""
+    def put(self, path: Path, value: Any, origin: Origin) -> "BuiltObject":
+        """Returns the object with ``value`` at ``path``, which ``origin`` wants there. Mappings on the way are made."""
         names = self.names | {self.name} if path == ("metadata", "name") else self.names
-        return replace(self, value=_put(self.value, path, value), changed={**self.changed, path: place}, names=names)
+        return replace(self, value=_put(self.value, path, value), changed={**self.changed, path: origin}, names=names)
 
-    def become(self, value: dict[str, Any], place: Origin, patch: Located | None = None) -> "BuiltObject":
-        """The object as a patch has made it. What is new in it stands in ``patch``, or at ``place``."""
-        changed = dict(_traced(value, _Part(self.value, ()), _Part(patch.value, ()) if patch else None, self, patch, place))
+    def become(self, value: dict[str, Any], origin: Origin, patch: Located | None = None) -> "BuiltObject":
+        """Returns the object as a patch has made it. What is new in it stands in ``patch``, or at ``origin``."""
+        changed = dict(_traced(value, _Part(self.value, ()), _Part(patch.value, ()) if patch else None, self, patch, origin))
         names = self.names | {self.name}
         return replace(self, value=value, lines={(): self.begins.line}, typed={}, changed=changed, names=names)
 
@@ -93,30 +96,30 @@ def _put(value: Any, path: Path, new: Any) -> Any:
 
 
 class _Part(NamedTuple):
-    """A part of another version of the object, and its path there."""
+    """Holds a part of another version of the object, and its path there."""
 
     value: Any
     path: Path
 
 
 def _traced(
-    value: Any, old: _Part | None, new: _Part | None, before: BuiltObject, patch: Located | None, place: Origin, path: Path = ()
+    value: Any, old: _Part | None, new: _Part | None, before: BuiltObject, patch: Located | None, origin: Origin, path: Path = ()
 ) -> Iterator[tuple[Path, Origin]]:
-    """The place of ``value`` at ``path`` and of all in it. ``old`` and ``new``: the same part before, and in the patch."""
+    """Yields the place of ``value`` at ``path`` and of all in it. ``old`` and ``new``: the same part before, and in the patch."""
     if old is not None and (isinstance(value, (dict, list)) or old.value == value):
-        yield path, before.place(old.path)
+        yield path, before.origin(old.path)
     elif new is not None and patch is not None:
         yield path, Origin(patch.file, patch.line_of(new.path))
     else:
-        yield path, place
+        yield path, origin
     if isinstance(value, (dict, list)):
         olds, news = _parts(old, path), _parts(new, path)
         for name, part in _parts(_Part(value, path), path).items():
-            yield from _traced(part.value, olds.get(name), news.get(name), before, patch, place, part.path)
+            yield from _traced(part.value, olds.get(name), news.get(name), before, patch, origin, part.path)
 
 
 def _parts(whole: _Part | None, path: Path) -> dict[Hashable, _Part]:
-    """What is in ``whole``, by what tells it from its neighbours. ``path`` is where that is in the object."""
+    """Returns what is in ``whole``, by what tells it from its neighbours. ``path`` is where that is in the object."""
     if whole is not None and isinstance(whole.value, dict):
         return {key: _Part(item, (*whole.path, key)) for key, item in whole.value.items()}
     if whole is not None and isinstance(whole.value, list):
@@ -125,14 +128,14 @@ def _parts(whole: _Part | None, path: Path) -> dict[Hashable, _Part]:
 
 
 def copied(value: Any) -> Any:
-    """A copy of JSON that shares nothing, not even within itself as YAML's aliases do."""
+    """Returns a copy of JSON that shares nothing, not even within itself as YAML's aliases do."""
     if isinstance(value, dict):
         return {key: copied(item) for key, item in value.items()}
     return [copied(item) for item in value] if isinstance(value, list) else value
 
 
 def has_metadata(value: dict[str, Any]) -> bool:
-    """Whether an object has what a kustomization goes by. The rest may come from patches."""
+    """True if an object has what a kustomization goes by. The rest may come from patches."""
     metadata, texts = value.get("metadata"), ("apiVersion", "kind")
     return (
         all(isinstance(value.get(key), str) for key in texts)

@@ -1,4 +1,4 @@
-"""The patches of kustomizations: merge patches, which find containers by name, and JSON patches (RFC 6902)."""
+"""Applies the patches of kustomizations: merge patches, which find containers by name, and JSON patches (RFC 6902)."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -14,11 +14,11 @@ from veil.manifest.validation.explain import near
 from veil.manifest.values.patches import JSON_PATCH_MAX_OPERATIONS, json_patch
 
 _DELETED = object()
-"""What a merge patch makes of something that it deletes."""
+"""A merge patch makes this of something that it deletes."""
 
 
 def inline(text: str, around: Located, path: Path, source: Sequence[str]) -> list[Located]:
-    """The patches that stand in a kustomization itself, at ``path``, with the lines of that file (``source``)."""
+    """Returns the patches that stand in a kustomization itself, at ``path``, with the lines of that file (``source``)."""
     key = around.line_of(path)
     is_block = source[key - 1].partition(" #")[0].rstrip().rstrip("+-0123456789").endswith(("|", ">")) if key else False
     found = documents("\n" * (key if is_block else key - 1) + text, around.file)
@@ -26,7 +26,10 @@ def inline(text: str, around: Located, path: Path, source: Sequence[str]) -> lis
 
 
 def the_named(objects: Sequence[BuiltObject], patch: Located, *, all_read: bool) -> list[BuiltObject]:
-    """The one object that a merge patch names; none when it may be among those that could not be read. Raises ManifestInvalid."""
+    """Returns the one object that a merge patch names; none when it may be among those that could not be read.
+
+    Raises ManifestInvalid.
+    """
     value = patch.value
     if isinstance(value, list):
         raise invalid(patch, (), "a JSON patch needs a target that says what it changes")
@@ -54,7 +57,7 @@ def _ambiguous(found: Sequence[BuiltObject], name: str) -> str:
 
 
 def patched(obj: BuiltObject, patch: Located) -> BuiltObject | None:
-    """The object with the patch; None when the patch deletes it. Raises ManifestInvalid."""
+    """Returns the object with the patch; None when the patch deletes it. Raises ManifestInvalid."""
     if isinstance(patch.value, list):
         value: Any = _by_operations(obj, patch)
     elif isinstance(patch.value, dict):
@@ -77,7 +80,7 @@ def _without_identity(patch: dict[str, Any]) -> dict[str, Any]:
 
 
 def _by_operations(obj: BuiltObject, patch: Located) -> dict[str, Any]:
-    """One after the other, so that a wrong one is told by its line."""
+    """Applies the operations one after the other, so that a wrong one is reported with its line."""
     if len(patch.value) > JSON_PATCH_MAX_OPERATIONS:
         raise invalid(patch, (), f"{len(patch.value)} operations, JSON_PATCH_MAX_OPERATIONS is {JSON_PATCH_MAX_OPERATIONS}")
     value: dict[str, Any] = copied(obj.value)
@@ -102,7 +105,7 @@ def _operated(value: dict[str, Any], operation: Any) -> dict[str, Any]:
 
 
 def _merged(old: Any, new: Any, patch: Located, path: Path) -> Any:
-    """``old`` as the merge patch ``new``, at ``path`` of ``patch``, makes it. Nothing given is changed."""
+    """Returns ``old`` as the merge patch ``new``, at ``path`` of ``patch``, makes it. Nothing given is changed."""
     if isinstance(new, list):
         if merge_key(path):
             return _merged_items(old if isinstance(old, list) else [], new, patch, path)

@@ -1,4 +1,4 @@
-"""All that is wrong in a commit, told at once."""
+"""Collects all that is wrong in a commit, to report it at once."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -8,7 +8,7 @@ from veil.manifest.parse import Located, Path
 
 
 class Problems:
-    """Goes on after each problem; a passed limit ends the build."""
+    """Collects the problems of a build, which goes on after each; only a passed limit ends it."""
 
     def __init__(self) -> None:
         self._errors: list[FieldError] = []
@@ -42,5 +42,5 @@ class Problems:
 
 
 def invalid(located: Located, path: Path, message: str) -> ManifestInvalid:
-    """One problem with its place."""
+    """Returns one problem with its place."""
     return ManifestInvalid([located.error(path, message)])

@@ -1,4 +1,4 @@
-"""Which objects a kustomization means: by the name in a merge patch, or by the patterns of a target."""
+"""Finds which objects a kustomization means: by the name in a merge patch, or by the patterns of a target."""
 
 import re
 from collections.abc import Callable, Sequence
@@ -13,7 +13,7 @@ from veil.manifest.values.selectors import by_labels
 from veil.wire.names import LONG_NAME_MAX_CHARS
 
 REPEATS_MAX = 3
-"""Groups and signs of repetition in one pattern: what bounds how long a match takes."""
+"""How many groups and signs of repetition one pattern has at most: that bounds how long a match takes."""
 
 NAME_MAX_CHARS = LONG_NAME_MAX_CHARS
 """Longer names are no valid ones, and fit no pattern."""
@@ -23,7 +23,7 @@ _REPEATS = re.compile(r"(?<!\\)[(*+?]")
 
 
 def targeted(objects: Sequence[BuiltObject], located: Located, path: Path) -> list[BuiltObject]:
-    """The objects that the target at ``path`` of a kustomization means. Raises ManifestInvalid."""
+    """Returns the objects that the target at ``path`` of a kustomization means. Raises ManifestInvalid."""
     target: dict[str, Any] = located.value
     for step in path:
         target = target[step]  # type: ignore[index]
@@ -37,7 +37,7 @@ def targeted(objects: Sequence[BuiltObject], located: Located, path: Path) -> li
 
 
 def named(objects: Sequence[BuiltObject], patch: dict[str, Any]) -> list[BuiltObject]:
-    """The objects that a merge patch names by kind and name, and by namespace if it has one.
+    """Returns the objects that a merge patch names by kind and name, and by namespace if it has one.
 
     A name that an object has now means that one, and no other that had it before.
     """
@@ -60,7 +60,7 @@ Test = Callable[[BuiltObject], bool]
 
 
 def _matcher(text: str) -> Callable[[str], bool]:
-    """Whether a whole name fits a pattern. Empty fits all. Raises InvalidInput."""
+    """Returns a test of whether a whole name fits a pattern. Empty fits all. Raises InvalidInput."""
     if not text:
         return lambda name: True
     repeats = len(_REPEATS.findall(text))

@@ -1,4 +1,4 @@
-"""Files of this machine, built as the commit would be that has them."""
+"""Builds files of this machine as a commit with these files would be built."""
 
 import os
 from collections.abc import Callable
@@ -12,7 +12,7 @@ from veil.types import Obj
 
 
 def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None) -> list[Obj]:
-    """The objects that ``folder`` describes, as a GitSource that follows it would find them.
+    """Returns the objects that ``folder`` describes, as a GitSource that follows it would find them.
 
     ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
 
@@ -31,19 +31,19 @@ def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None)
 
 
 def _repository_of(folder: Path) -> Path:
-    """Where its commits begin. A folder that is in no repository may name any other."""
+    """Returns where its commits begin. A folder that is in no repository may name any other."""
     whole = folder.resolve()
     return next((one for one in (whole, *whole.parents) if (one / ".git").exists()), Path(whole.anchor))
 
 
 class WorkingTree:
-    """A :class:`veil.gitops.build.tree.Tree`. Files that Git ignores are there, too."""
+    """Implements :class:`veil.gitops.build.tree.Tree` over a folder of this machine. Files that Git ignores are there, too."""
 
     def __init__(self, root: Path) -> None:
         self.root = root.resolve()
 
     def path_of(self, path: Path) -> str:
-        """As the other methods take it."""
+        """Returns ``path`` in the form that the other methods take."""
         found = path.resolve().relative_to(self.root).as_posix()
         return "" if found == "." else found
 

@@ -1,4 +1,4 @@
-"""Where a repository is and what opens it."""
+"""Says where a repository is and which credentials open it."""
 
 from typing import Any
 from urllib.parse import SplitResult, unquote, urlsplit
@@ -11,29 +11,32 @@ from veil.outbound.hosts import ANYWHERE, Hosts
 from veil.types import Secret
 
 ANY_USERNAME = "git"
-"""Sent with a token, where the servers want some name and look at none."""
+"""This name is sent with a token, since servers want some name and look at none."""
 
 
 class Credentials(msgspec.Struct, frozen=True, kw_only=True):
-    """A user name and a password, a token (as the password alone), or the private key for ssh. Nothing of it can be printed."""
+    """Holds a user name and a password, a token (as the password alone), or the private key for ssh.
+
+    Nothing of it can be printed.
+    """
 
     username: str = ""
     password: Secret | None = None
     private_key: Secret | None = None
 
     def login(self) -> tuple[str, bytes] | None:
-        """User name and password for https."""
+        """Returns user name and password for https."""
         return None if self.password is None else (self.username or ANY_USERNAME, self.password.reveal())
 
     def key_file(self) -> bytes | None:
-        """The private key as OpenSSH takes it: it refuses CRLF, and a file without its last newline."""
+        """Returns the private key as OpenSSH takes it: it refuses CRLF, and a file without its last newline."""
         if self.private_key is None:
             return None
         return self.private_key.reveal().replace(b"\r\n", b"\n").strip() + b"\n"
 
 
 def addresses_of(hosts: Hosts, name: str, port: int) -> list[str]:
-    """Where to connect to, the best first; blocks. Raises Forbidden, GitUnavailable."""
+    """Returns where to connect to, the best first; blocks. Raises Forbidden, GitUnavailable."""
     try:
         return hosts.addresses_of(name, port)
     except OSError as error:
@@ -41,23 +44,23 @@ def addresses_of(hosts: Hosts, name: str, port: int) -> list[str]:
 
 
 class Remote(msgspec.Struct, frozen=True, kw_only=True):
-    """A repository. Raises InvalidInput for an address that is not https, ssh or file, or that holds a password."""
+    """Names a repository. Raises InvalidInput for an address that is not https, ssh or file, or that holds a password."""
 
     url: str
     credentials: Credentials = Credentials()
     known_hosts: str = ""
-    """The server's ssh keys, as in a file of that name; a host may have several."""
+    """Holds the server's ssh keys, as in a file of that name; a host may have several."""
     ca: str = ""
-    """Certificates (PEM) of the only authorities to trust; without them, those of the system."""
+    """Holds certificates (PEM) of the only authorities to trust; without them, those of the system."""
     hosts: Hosts = ANYWHERE
-    """Which servers this node lets sources read from."""
+    """Says which servers this node lets sources read from."""
 
     def __post_init__(self) -> None:
         check_url(self.url)
 
     @classmethod
     def of(cls, spec: dict[str, Any], hosts: Hosts = ANYWHERE) -> "Remote":
-        """What the spec of a GitSource says."""
+        """Returns the repository that the spec of a GitSource names."""
         given = spec.get("credentials") or {}
         secrets = {name: Secret(given[name].encode()) for name in ("password", "token", "privateKey") if name in given}
         credentials = Credentials(
@@ -74,10 +77,10 @@ class Remote(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def host(self) -> str:
-        """The server as messages name it."""
+        """Returns the server as messages name it."""
         return self.parts.hostname or "this machine"
 
     @property
     def path(self) -> str:
-        """The repository on its server, or on this machine."""
+        """Returns the repository on its server, or on this machine."""
         return unquote(self.parts.path)

@@ -1,4 +1,4 @@
-"""The objects of one commit, fetched and built by a child process that lives for this commit only."""
+"""Fetches and builds the objects of one commit in a child process that lives for this commit only."""
 
 import asyncio
 import contextlib

@@ -1,4 +1,4 @@
-"""The files of one commit, read from Git's own objects: nothing is written anywhere under a name that the commit chose."""
+"""Reads the files of one commit from Git's own objects: nothing is written under a name that the commit chose."""
 
 import stat
 from collections import deque
@@ -14,14 +14,14 @@ from veil.gitops.build.tree import EntryKind, TreeEntry
 from veil.manifest.parse import MANIFEST_MAX_BYTES
 
 LINKS_MAX = 40
-"""On the way to one file, as Linux has it."""
+"""How many links may lie on the way to one file, as in Linux."""
 
 _SUBMODULE_MODE = 0o160000
 _LFS_POINTER = b"version https://git-lfs.github.com/spec/"
 
 
 class Found(NamedTuple):
-    """Where a path leads, without links in it."""
+    """Says where a path leads, without links in it."""
 
     path: str
     kind: EntryKind
@@ -29,7 +29,9 @@ class Found(NamedTuple):
 
 
 class CommitTree:
-    """A :class:`veil.gitops.build.tree.Tree`. Links are followed anywhere in a path, inside the commit.
+    """Implements :class:`veil.gitops.build.tree.Tree` over Git's objects.
+
+    Links are followed anywhere in a path, inside the commit.
 
     ``bring`` is called for a file that ``store`` lacks, with the folders that lead to it, and may put it there.
     """
@@ -66,7 +68,10 @@ class CommitTree:
         return self._way(path)[-1]
 
     def _way(self, path: str) -> list[Found]:
-        """From the root to where a path ends. Each name is looked up in the folder before it; a link's names take its place."""
+        """Returns the way from the root to where a path ends.
+
+        Each name is looked up in the folder before it; a link's names take its place.
+        """
         way, todo, links = [self._root], deque(path.split("/")), 0
         while todo:
             name = todo.popleft()
@@ -105,7 +110,7 @@ class CommitTree:
         return self._folders[folder]
 
     def _blob(self, id_: ObjectID, way: Sequence[Found]) -> bytes | None:
-        """None for one that was too large to be fetched."""
+        """Returns a file's contents, or None if it was too large to be fetched."""
         if self._bring is not None and id_ not in self._store:
             self._bring(way, id_)
         try:

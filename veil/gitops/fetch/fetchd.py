@@ -1,4 +1,4 @@
-"""The child process that fetches and builds one commit (``python -m veil.gitops.fetch.fetchd``).
+"""Fetches and builds one commit, as a child process (``python -m veil.gitops.fetch.fetchd``).
 
 Reads one request from standard input up to its end, writes one answer to standard output, and ends. A hostile server or hostile
 YAML can hurt this process only. Its parent ends it at the deadline.
@@ -39,7 +39,7 @@ from veil.types import Secret
 ANSWER_MAX_BYTES = 64 << 20
 ONLY_COMMITS = "tree:0"
 HISTORY_SHARE = 1 / 16
-"""Of the disk, for what is new since the commit that runs."""
+"""What share of the disk limit the history since the commit that runs may take."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class AppliedCommit:
     commit: str = ""
     """It is empty if none runs."""
     ref: str = ""
-    """The ref that led to the commit, or empty if that is not known."""
+    """This ref led to the commit; it is empty if that is not known."""
     confirmed: bool = False
     """True if a person has let a signed branch be rewritten to the new commit."""
 
@@ -73,12 +73,12 @@ class FetchLimits:
 
 
 class FetchRequest(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
-    """What the parent wants."""
+    """Holds what the parent wants."""
 
     remote: Remote
     resolved: ResolvedRef
     folder: str
-    """For the repository, empty. The parent deletes it."""
+    """The child puts the repository into this empty folder. The parent deletes it."""
     scope: BuildScope
     verify: signatures.Policy | None
     applied: AppliedCommit
@@ -86,7 +86,7 @@ class FetchRequest(msgspec.Struct, kw_only=True, forbid_unknown_fields=True):
 
 
 class FetchFailure(msgspec.Struct, frozen=True):
-    """An error of :mod:`veil.errors`."""
+    """Carries an error of :mod:`veil.errors`."""
 
     reason: str
     message: str
@@ -99,7 +99,7 @@ class FetchFailure(msgspec.Struct, frozen=True):
         return cls(error.reason, redacted(error.message, remote.credentials), redacted(error.hint, remote.credentials), fields)
 
     def error(self) -> VeilError:
-        """As it was raised in the child."""
+        """Returns the error as it was raised in the child."""
         if self.fields:
             return ManifestInvalid(self.fields, hint=self.hint)
         kind: type[VeilError] = getattr(errors, self.reason)
@@ -107,13 +107,14 @@ class FetchFailure(msgspec.Struct, frozen=True):
 
 
 class FetchAnswer(msgspec.Struct, kw_only=True):
-    """What the parent gets."""
+    """Holds what the parent gets."""
 
     objects: list[Built] = []
     left_out: list[str] = []
-    """Files and folders that were not read (ignored, hidden or submodules), and objects of kinds that are not needed here."""
+    """Holds files and folders that were not read (ignored, hidden or submodules), and objects of kinds that are not needed here.
+    """
     signers: list[str] = []
-    """Who signed what had to be signed."""
+    """Names the signers of what had to be signed."""
     history_rewritten: bool = False
     """The branch no longer continues the commit that runs."""
     failure: FetchFailure | None = None
@@ -145,12 +146,12 @@ def main() -> int:
 
 
 def encode(request: FetchRequest) -> bytes:
-    """For the child's standard input, the one place where credentials are written out."""
+    """Returns the request for the child's standard input, the one place where credentials are written out."""
     return msgspec.json.encode(request, enc_hook=_reveal)
 
 
 def decode(data: bytes) -> FetchRequest:
-    """What :func:`encode` wrote."""
+    """Returns what :func:`encode` wrote."""
     return msgspec.json.decode(data, type=FetchRequest, dec_hook=_conceal)
 
 
@@ -196,7 +197,7 @@ def _answer(request: FetchRequest) -> FetchAnswer:
 
 
 def _repository(request: FetchRequest) -> tuple[Repo, partial_clone.FileFetcher | None]:
-    """One that has the commit, and what brings its files unless they are there."""
+    """Returns one that has the commit, and what brings its files unless they are there."""
     remote, resolved = request.remote, request.resolved
     if remote.parts.scheme == "file":
         return Repo(remote.path), None
@@ -215,7 +216,7 @@ def _commit(repository: Repo, resolved: ResolvedRef) -> Commit:
 
 
 def _continues(request: FetchRequest) -> bool:
-    """Whether the commit that runs is an ancestor of the new one.
+    """True if the commit that runs is an ancestor of the new one.
 
     The server is told that the old one is here, and sends what the new one has more. Where the old one is an ancestor, a way
     through the new commits ends at it. A server that does not know the old one any more sends everything: that is not waited for.
@@ -258,7 +259,7 @@ def _disk(request: FetchRequest, error: OSError) -> VeilError:
 
 
 def out_of_memory(request: FetchRequest) -> LimitExceeded:
-    """The child says it, or its parent where a library did not survive it."""
+    """Returns the error for a lack of memory, which the child reports, or its parent if a library did not survive it."""
     return _too_large(f"{request.limits.memory_bytes >> 20} MB of memory")
 
 

@@ -1,4 +1,4 @@
-"""https as Git's carrier: what each answer means."""
+"""Says what each answer of a Git server over https means."""
 
 import base64
 import ssl
@@ -24,7 +24,7 @@ _NONE_GIVEN = "check the URL; a private repository needs spec.credentials with a
 
 @lru_cache(maxsize=64)
 def trust(ca: str) -> ssl.SSLContext:
-    """One context for each authority: connections are kept by it, and reading the system's certificates takes 20 ms."""
+    """Returns one context for each authority: connections are kept by it, and reading the system's certificates takes 20 ms."""
     try:
         return ssl.create_default_context(cadata=ca or None)
     except (ssl.SSLError, ValueError) as error:
@@ -32,17 +32,17 @@ def trust(ca: str) -> ssl.SSLContext:
 
 
 def address(remote: Remote) -> str:
-    """The repository's URL as it goes over the line: what is not ASCII is quoted."""
+    """Returns the repository's URL as it goes over the line: what is not ASCII is quoted."""
     return str(URL(remote.url)).rstrip("/")
 
 
 def authorization(username: str, password: bytes) -> str:
-    """The header of that name."""
+    """Returns the value of the Authorization header."""
     return "Basic " + base64.b64encode(f"{username}:".encode() + password).decode()
 
 
 def untrusted(remote: Remote, why: Exception) -> CertificateUntrusted:
-    """The server's certificate did not pass."""
+    """Returns the error for a server whose certificate did not pass."""
     reason = getattr(why, "verify_message", "") or str(why)
     return CertificateUntrusted(
         f"the certificate of {remote.host} is not trusted: {reason}", hint="give the certificate of its authority as ca"
@@ -50,13 +50,13 @@ def untrusted(remote: Remote, why: Exception) -> CertificateUntrusted:
 
 
 def unreachable(remote: Remote, why: Exception) -> GitUnavailable:
-    """No connection, or one that broke."""
+    """Returns the error for a connection that failed or broke."""
     reason = redacted(str(why) or type(why).__name__, remote.credentials)
     return GitUnavailable(f"{remote.host} cannot be reached, or broke off: {reason}", hint="it is tried again")
 
 
 def followed(remote: Remote, url: str, status: int, location: str | None) -> str | None:
-    """Where a redirect leads, if it is to the refs of a repository on the same server (one that was renamed)."""
+    """Returns where a redirect leads, if it is to the refs of a repository on the same server (one that was renamed)."""
     if status not in (301, 302, 303, 307, 308) or not location:
         return None
     target = urljoin(url, location)
@@ -65,7 +65,7 @@ def followed(remote: Remote, url: str, status: int, location: str | None) -> str
 
 
 def refusal(remote: Remote, status: int, location: str | None, content_type: str) -> VeilError | None:
-    """Why an answer is not one of Git's; None if it is."""
+    """Returns why an answer is not one of Git's; None if it is."""
     host, login = remote.host, remote.credentials.login()
     credentials = _RENEW if login else _NONE_GIVEN
     if status in (401, 403, 407):

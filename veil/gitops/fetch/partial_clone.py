@@ -1,4 +1,4 @@
-"""Large repositories: their folders come first, and of their files only those that somebody reads.
+"""Fetches large repositories in parts: their folders first, and of their files only those that the build reads.
 
 One whose files below 1 MB are few comes whole, since every further question costs time.
 """
@@ -20,7 +20,7 @@ WHOLE_MAX_BYTES = 8 << 20
 SMALL_FILES = f"blob:limit={MANIFEST_MAX_BYTES + 1}"
 NO_FILES = "blob:none"
 ONE_FILE_MAX_BYTES = MANIFEST_MAX_BYTES + (64 << 10)
-"""As it is sent, with what is said about it."""
+"""How many bytes a server may send for one file, with what it says about it."""
 
 
 class FileFetcher:
@@ -36,7 +36,7 @@ class FileFetcher:
         self._is_whole = False
 
     def bring(self, way: Sequence[Found], file: ObjectID) -> None:
-        """A file that is read, and with it what is likely to be read next. ``way``: the folders that lead there."""
+        """Fetches a file that is read, and with it what is likely to be read next. ``way``: the folders that lead there."""
         followed, around = next((one for one in way if one.path == self._path), None), way[-1]
         alone = followed is None and f"{self._path}/".startswith(f"{around.path}/".lstrip("/"))
         wanted = file if alone else (followed or around).id
@@ -47,14 +47,14 @@ class FileFetcher:
         try:
             transport.fetch(self._remote, self._repository, wanted.decode(), leave=SMALL_FILES, at_most_bytes=limit)
         except LimitExceeded:
-            return  # whoever reads the file finds that it is not there
+            return  # the reader of the file finds that it is not there
         except CommitGone:  # a server that gives whole commits only
             self._is_whole = True
             transport.fetch(self._remote, self._repository, self._want, depth=1, leave=SMALL_FILES)
 
 
 def fetch(remote: Remote, repository: Repo, want: str, path: str) -> FileFetcher | None:
-    """The commit ``want`` without its large files; what brings the others, too, unless they are there."""
+    """Fetches the commit ``want`` without its large files. Returns a fetcher for the other files, unless they are there."""
     try:
         transport.fetch(remote, repository, want, depth=1, leave=SMALL_FILES, at_most_bytes=WHOLE_MAX_BYTES)
     except LimitExceeded:

@@ -11,7 +11,7 @@ MASK = "***"
 
 
 def redacted(text: str, credentials: Credentials) -> str:
-    """``text`` without the password and the private key, however they are written: raw, quoted or in base64."""
+    """Returns ``text`` without the password and the private key, however they are written: raw, quoted or in base64."""
     forms = sorted(set(_forms(credentials)), key=len, reverse=True)  # a short form may be a part of a longer one
     return re.sub("|".join(map(re.escape, forms)), MASK, text, flags=re.IGNORECASE) if forms else text
 

@@ -1,4 +1,4 @@
-"""Which commit a source follows: one branch, tag, range of versions or commit, found among the refs of a repository."""
+"""Finds which commit a source follows: one branch, tag, range of versions or commit, found among the refs of a repository."""
 
 import difflib
 import re
@@ -11,32 +11,35 @@ from veil.manifest.values.versions import VersionRange, version_of
 
 BRANCHES, TAGS = "refs/heads/", "refs/tags/"
 PEELED = "^{}"
-"""After the name of a tag that is an object of its own: what it points to."""
+"""After the name of an annotated tag, this suffix stands for what the tag points to."""
 
 NAMED_MAX = 8
-"""So many refs are named where the right one is missing."""
+"""How many refs a message names if the right one is missing."""
 
 COMPARED_MAX = 2000
-"""So many are looked at for one that was meant: each takes 50 µs, in which no other source goes on."""
+"""How many refs are searched for the one that was meant: each takes 50 µs, in which no other source goes on."""
 
 _COMMIT = re.compile(r"[0-9a-f]{40}|[0-9a-f]{64}")
 
 Refs = Mapping[str, str]
-"""Object ids by full name. Each signed or annotated tag is there twice, see PEELED."""
+"""Holds object ids by full name. Each signed or annotated tag is there twice, see PEELED."""
 
 
 class ResolvedRef(msgspec.Struct, frozen=True):
-    """What a ref was at one moment. Everything after goes by ``commit``, whatever becomes of the ref."""
+    """Holds what a ref was at one moment. Everything after goes by ``commit``, whatever becomes of the ref."""
 
     commit: str
     ref: str = ""
-    """The full name; empty where the source names a commit."""
+    """This is the ref's full name, or empty if the source names a commit."""
     tag: str = ""
-    """The object of an annotated tag, which holds its signature."""
+    """This is the object of an annotated tag, which holds its signature."""
 
 
 class Ref(msgspec.Struct, frozen=True, kw_only=True):
-    """Exactly one of the four. Raises InvalidInput for none, several, a range that is none and a shortened commit."""
+    """Names exactly one of a branch, a tag, a range of versions and a commit.
+
+    Raises InvalidInput for none, several, a range that is none and a shortened commit.
+    """
 
     branch: str = ""
     tag: str = ""
@@ -57,16 +60,16 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def prefix(self) -> str:
-        """What the names of all refs begin with that can be meant."""
+        """Returns what the names of all refs begin with that can be meant."""
         return BRANCHES + self.branch if self.branch else TAGS + self.tag
 
     @property
     def near(self) -> tuple[str, ...]:
-        """What the names of the refs begin with that :meth:`missing` looks at."""
+        """Returns what the names of the refs begin with that :meth:`missing` looks at."""
         return (BRANCHES, TAGS + self.branch) if self.branch else (TAGS, *([BRANCHES + self.tag] if self.tag else []))
 
     def among(self, refs: Refs) -> ResolvedRef | None:
-        """The commit, or None where no ref fits. A branch and a tag of one name are never taken for each other."""
+        """Returns the commit, or None where no ref fits. A branch and a tag of one name are never taken for each other."""
         if self.commit:
             return ResolvedRef(self.commit)
         name = self._newest(refs) if self.semver else self.prefix
@@ -76,14 +79,14 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         return ResolvedRef(peeled or refs[name], name, refs[name] if peeled else "")
 
     def goes_back(self, resolved: ResolvedRef, applied: str) -> bool:
-        """Whether a range has an older version now than the ref ``applied``, which is still in it."""
+        """True if a range has an older version now than the ref ``applied``, which is still in it."""
         if not self.semver:
             return False
         before, now = version_of(applied.removeprefix(TAGS)), version_of(resolved.ref.removeprefix(TAGS))
         return before is not None and now is not None and now < before and before in VersionRange(self.semver)
 
     def missing(self, refs: Refs) -> RefNotFound:
-        """``refs``: those of :attr:`near`, and perhaps others."""
+        """Returns the error for a ref that is not there. ``refs``: those of :attr:`near`, and perhaps others."""
         kind, other, own, others = ("branch", "tag", BRANCHES, TAGS) if self.branch else ("tag", "branch", TAGS, BRANCHES)
         names = [name.removeprefix(own) for name in refs if name.startswith(own) and not name.endswith(PEELED)]
         hint = "correct ref, or push what it names"
@@ -107,7 +110,7 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
 
 
 def _nearest(wanted: str, names: Iterable[str]) -> list[str]:
-    """The names that were probably meant first, then the others by alphabet."""
+    """Returns the names that were probably meant first, then the others by alphabet."""
     rest = sorted(names)
     close = difflib.get_close_matches(wanted, rest[:COMPARED_MAX], n=3)
     return close + [name for name in rest if name not in close]

@@ -38,7 +38,7 @@ READ_AT_ONCE_BYTES = 64 << 10
 """A list of refs up to this size is read on the event loop: some milliseconds."""
 
 SAID_MAX_BYTES = 64 << 10
-"""Kept of what ssh writes to standard error."""
+"""How much is kept of what ssh writes to standard error."""
 
 _FLUSH = b"0000"
 _READERS = ThreadPoolExecutor(2, thread_name_prefix="git-refs")
@@ -47,7 +47,7 @@ T = TypeVar("T")
 
 
 def reached(remote: Remote) -> Hosts:
-    """What connections for ``remote`` may lead to. A proxy is the operator's choice, and looks names up itself."""
+    """Returns what connections for ``remote`` may lead to. A proxy is the operator's choice, and looks names up itself."""
     return ANYWHERE if proxy_for(https.address(remote)) else remote.hosts
 
 
@@ -59,7 +59,7 @@ def connections(hosts: Hosts = ANYWHERE) -> aiohttp.ClientSession:
 async def resolve(
     remote: Remote, ref: Ref, *, session: aiohttp.ClientSession | None = None, deadline_s: float = DEADLINE_S
 ) -> ResolvedRef:
-    """The commit that ``ref`` is now. ``session``: see :func:`connections`.
+    """Returns the commit that ``ref`` is now. ``session``: see :func:`connections`.
 
     Raises Forbidden, RefNotFound, RepositoryNotFound, AuthenticationFailed, GitUnavailable, FetchTimeout, CertificateUntrusted,
     HostKeyUnknown, HostKeyChanged.
@@ -87,7 +87,7 @@ async def resolve(
 async def _asked(
     remote: Remote, prefixes: Sequence[str], session: aiohttp.ClientSession | None, choose: Callable[[Refs], T]
 ) -> T:
-    """What ``choose`` makes of all refs with these prefixes, and perhaps others."""
+    """Returns what ``choose`` makes of all refs with these prefixes, and perhaps others."""
     match remote.parts.scheme:
         case "https":
             assert session is not None
@@ -99,7 +99,7 @@ async def _asked(
 
 
 async def _greeted(data: bytes, prefixes: Sequence[str], choose: Callable[[Refs], T]) -> tuple[bytes, T | None]:
-    """The question for the wanted refs, or what ``choose`` makes of them where the server has listed them already."""
+    """Returns the question for the wanted refs, or what ``choose`` makes of them where the server has listed them already."""
 
     def read() -> tuple[bytes, T | None]:
         hello = advertisement.greeting(data, prefixes)
@@ -129,7 +129,7 @@ async def _over_https(remote: Remote, prefixes: Sequence[str], session: aiohttp.
 async def _exchange(
     remote: Remote, session: aiohttp.ClientSession, method: str, url: str, body: bytes | None = None
 ) -> tuple[str, bytes]:
-    """The answer, and the address that gave it: a renamed repository has another one."""
+    """Returns the answer, and the address that gave it: a renamed repository has another one."""
     remote.hosts.check_address(remote.host)
     headers = {"User-Agent": https.USER_AGENT, "Git-Protocol": "version=2"}
     if body is not None:
@@ -196,7 +196,7 @@ async def _over_ssh(remote: Remote, prefixes: Sequence[str], choose: Callable[[R
 
 
 async def _section(remote: Remote, stream: asyncio.StreamReader) -> bytes:
-    """Up to the next flush, and with it."""
+    """Reads up to the next flush, and with it."""
     pieces = [b""]
     size = 0
     while pieces[-1] != _FLUSH:
@@ -220,7 +220,7 @@ async def _limited(remote: Remote, stream: aiohttp.StreamReader) -> bytes:
 
 
 async def _beginning(stream: asyncio.StreamReader) -> bytes:
-    """The first SAID_MAX_BYTES. The rest is read too, so that nobody waits for it to be."""
+    """Returns the first SAID_MAX_BYTES. The rest is read too, so that the writer does not block."""
     kept = b""
     while piece := await stream.read(SAID_MAX_BYTES):
         kept += piece[: SAID_MAX_BYTES - len(kept)]

@@ -1,5 +1,4 @@
-"""The repositories of GitSources: from a spec to what :mod:`veil.gitops.fetch.remote` and :mod:`veil.gitops.fetch.checkout` ask
-for.
+"""Reads the repositories of GitSources, through :mod:`veil.gitops.fetch.remote` and :mod:`veil.gitops.fetch.checkout`.
 
 Credentials are taken from the source for every question, so that a new token counts at once.
 """
@@ -25,10 +24,10 @@ from veil.types import Obj
 TIMEOUT_DEFAULT = "1m"
 
 AT_ONCE = 8
-"""Commits that are read at a time, each in a process that may take much memory. A node that takes over begins with all."""
+"""How many commits are read at a time, each in a process that may take much memory. A node that takes over begins with all."""
 
 PATIENCE_S = 20.0
-"""Who has waited so long reads all the same: the servers of the others may hang."""
+"""After this wait a source reads all the same: the servers of the others may hang."""
 
 
 async def _owns_all(_: str) -> bool:
@@ -38,10 +37,9 @@ async def _owns_all(_: str) -> bool:
 class Repositories:
     """Implements :class:`veil.gitops.commit_reader.Git`. ``folder`` is this process' own, for what is fetched.
 
-    Whoever writes a GitSource need not run the node that reads it. So ``local`` are the folders of this machine whose
-    repositories may be read, and ``hosts`` the servers that may be asked besides public ones
-    (:class:`veil.outbound.hosts.Hosts`). ``owns`` says whether a namespace is the operator's own: its sources are read from the
-    operator's private networks, too.
+    The author of a GitSource need not run the node that reads it. So ``local`` are the folders of this machine whose repositories
+    may be read, and ``hosts`` the servers that may be asked besides public ones (:class:`veil.outbound.hosts.Hosts`). ``owns``
+    says whether a namespace is the operator's own: its sources are read from the operator's private networks, too.
     """
 
     def __init__(
@@ -60,7 +58,7 @@ class Repositories:
         self._places = asyncio.Semaphore(AT_ONCE)
 
     async def resolve(self, source: Obj) -> ResolvedRef:
-        """See :func:`veil.gitops.fetch.remote.resolve`."""
+        """Returns the commit that the source's ref names now: see :func:`veil.gitops.fetch.remote.resolve`."""
         spec = source["spec"]
         remote = self._remote(spec, await self._hosts(source))
         hosts = reached(remote)
@@ -69,7 +67,7 @@ class Repositories:
         return await resolve(remote, Ref(**spec["ref"]), session=self._sessions[hosts], deadline_s=_timeout_s(spec))
 
     async def read(self, source: Obj, resolved: ResolvedRef, *, applied: str = "") -> FetchAnswer:
-        """See :func:`veil.gitops.fetch.checkout.checkout`."""
+        """Returns the objects of the source's commit: see :func:`veil.gitops.fetch.checkout.checkout`."""
         spec = source["spec"]
         remote = self._remote(spec, await self._hosts(source))
         applied_ref = (source.get("status") or {}).get("lastAppliedRef", "") if applied else ""

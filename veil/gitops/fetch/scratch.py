@@ -1,4 +1,4 @@
-"""A folder for one fetch. It goes when the fetch ends, and what a killed process left goes with the next fetch."""
+"""Provides a folder for one fetch. It goes when the fetch ends, and what a killed process left goes with the next fetch."""
 
 import contextlib
 import fcntl
@@ -13,7 +13,10 @@ PREFIX = "fetch-"
 
 @contextlib.contextmanager
 def scratch(base: Path) -> Iterator[Path]:
-    """An empty folder in ``base``, which is made if it is missing. A lock that ends with its process says that it is in use."""
+    """Provides an empty folder in ``base``, which is made if it is missing.
+
+    A lock that ends with its process says that it is in use.
+    """
     base.mkdir(mode=0o700, parents=True, exist_ok=True)
     for left in base.glob(f"{PREFIX}*"):
         with contextlib.suppress(OSError), _locked(left):
@@ -32,7 +35,7 @@ def scratch(base: Path) -> Iterator[Path]:
 
 @contextlib.contextmanager
 def _locked(folder: Path) -> Iterator[None]:
-    """Raises OSError if somebody has the lock, or the folder is gone."""
+    """Locks the folder. Raises OSError if another fetch has the lock, or the folder is gone."""
     lock = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

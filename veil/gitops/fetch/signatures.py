@@ -1,4 +1,4 @@
-"""Whether a commit or a tag is signed by a key of its source. Whatever is unclear is a refusal.
+"""Checks that a commit or a tag is signed by a key of its source. Whatever is unclear is a refusal.
 
 The bytes are Git's own objects; ``ssh-keygen`` and ``gpgv`` judge them. Both know only the keys that are given to them here, and
 use today's date, not the one that the signer wrote.
@@ -26,11 +26,11 @@ _GPG_BAD = {"BADSIG", "ERRSIG", "EXPSIG", "EXPKEYSIG", "REVKEYSIG", "KEYREVOKED"
 
 
 class Policy(msgspec.Struct, frozen=True, kw_only=True):
-    """What has to be signed, and by whom. Raises ConfigInvalid without a key, since nobody could sign."""
+    """Says what has to be signed, and with which keys. Raises ConfigInvalid without a key, since no signature could pass."""
 
     mode: Literal["Commit", "Tag", "Both"] = "Commit"
     keys: tuple[str, ...]
-    """Public keys for ssh or lines of an ``allowed_signers`` file, and keys as ``gpg --armor --export`` writes them."""
+    """Holds public keys for ssh or lines of an ``allowed_signers`` file, and keys as ``gpg --armor --export`` writes them."""
 
     def __post_init__(self) -> None:
         if not any(_signers(self.ssh)) and not _ARMOR.search(self.gpg):
@@ -38,7 +38,7 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
 
     @classmethod
     def of(cls, verify: dict[str, Any]) -> "Policy":
-        """What the spec of a GitSource says."""
+        """Returns the policy that the spec of a GitSource states."""
         return cls(mode=verify.get("mode", "Commit"), keys=tuple(verify["keys"]))
 
     @property
@@ -47,12 +47,15 @@ class Policy(msgspec.Struct, frozen=True, kw_only=True):
 
     @property
     def gpg(self) -> str:
-        """With the line ends that the armour is read by here."""
+        """Returns the gpg keys, with the line ends that the armour is read by here."""
         return "".join(f"{line.rstrip()}\n" for key in self.keys if _ARMORED in key for line in key.splitlines())
 
 
 def verify(policy: Policy, repository: Repo, resolved: ResolvedRef, folder: Path) -> list[str]:
-    """Who signed. Raises SignatureRefused. ``folder``: for public keys and signatures, while the programs read them."""
+    """Checks the signatures, and returns the signers.
+
+    Raises SignatureRefused. ``folder``: for public keys and signatures, while the programs read them.
+    """
     signers = []
     if policy.mode in ("Tag", "Both"):
         signers.append(_signer(policy, _tag(repository, resolved), f"the tag {resolved.ref.removeprefix(TAGS)}", folder))
@@ -64,7 +67,7 @@ def verify(policy: Policy, repository: Repo, resolved: ResolvedRef, folder: Path
 
 
 def _tag(repository: Repo, resolved: ResolvedRef) -> Tag:
-    """The tag's object, if it says of itself what the ref says of it: a signed tag can be put under any name."""
+    """Returns the tag's object, if it says of itself what the ref says of it: a signed tag can be put under any name."""
     name = resolved.ref.removeprefix(TAGS)
     if not resolved.tag:
         what = f"{name} is a tag without an object of its own" if resolved.ref.startswith(TAGS) else "the source follows no tag"
@@ -98,7 +101,7 @@ def _signer(policy: Policy, signed: Commit | Tag, what: str, folder: Path) -> st
 
 
 def _by_ssh(keys: str, payload: bytes, folder: Path) -> str | None:
-    """Exit status 0 of both questions, or nobody: "Good signature" is also said of unknown keys."""
+    """Returns the signer only if both commands end with status 0: "Good signature" is also said of unknown keys."""
     (folder / "signers").write_text("".join(f"{line}\n" for line in _signers(keys)))
     about = ["-f", str(folder / "signers"), "-s", str(folder / "signature")]
     found = _run(["ssh-keygen", "-Y", "find-principals", *about], b"", folder)
@@ -110,7 +113,10 @@ def _by_ssh(keys: str, payload: bytes, folder: Path) -> str | None:
 
 
 def _by_gpg(keys: str, payload: bytes, folder: Path) -> str | None:
-    """One good signature, nothing said against it, and the whole fingerprint. An expired key alone still ends with status 0."""
+    """Returns the whole fingerprint if there is one good signature and nothing against it.
+
+    An expired key alone still ends with status 0.
+    """
     (folder / "keyring").write_bytes(b"".join(base64.b64decode(block) for block in _ARMOR.findall(keys)))
     (folder / "payload").write_bytes(payload)
     names = [str(folder / name) for name in ("keyring", "signature", "payload")]
@@ -128,7 +134,7 @@ def _run(command: list[str], data: bytes, folder: Path) -> subprocess.CompletedP
 
 
 def _signers(keys: str) -> Iterator[str]:
-    """Lines for ``allowed_signers``. A bare public key is named by its comment, and signs for Git only."""
+    """Returns lines for ``allowed_signers``. A bare public key is named by its comment, and signs for Git only."""
     for number, line in enumerate(keys.splitlines(), 1):
         words = line.split()
         if not words or words[0].startswith("#"):

@@ -1,4 +1,4 @@
-"""ssh as Git's carrier: how it is called, and what its words mean.
+"""Calls ssh as Git's carrier, and says what its messages mean.
 
 Its files are in memory only. ssh opens them by /proc, so that no private key reaches a disk; for that, the process that calls
 it must be one whose open files its own user may see (``PR_SET_DUMPABLE``).
@@ -32,7 +32,7 @@ _OWN_WORDS = re.compile(r"debug\d: |OpenSSH_|Authenticated to|Transferred: |Byte
 
 
 class Ssh:
-    """A command line for one server, good inside ``with``."""
+    """Builds a command line for one server, which is good inside ``with``."""
 
     def __init__(self, remote: Remote, address: str) -> None:
         """``address``: see :func:`address`."""
@@ -48,7 +48,7 @@ class Ssh:
             os.close(self._files.pop())
 
     def command(self, command: str, *, version: int) -> list[str]:
-        """``command`` runs at the server. ``version`` is the protocol that is asked for."""
+        """Returns the arguments that run ``command`` at the server. ``version`` is the protocol that is asked for."""
         parts, key = self._remote.parts, self._remote.credentials.key_file()
         options = {
             "BatchMode": "yes",
@@ -80,23 +80,23 @@ class Ssh:
 
 
 def address(remote: Remote) -> str:
-    """Where ssh connects to: resolved here, since it would take any address. Blocks. Raises Forbidden, GitUnavailable."""
+    """Returns where ssh connects to: resolved here, since it would take any address. Blocks. Raises Forbidden, GitUnavailable."""
     return addresses_of(remote.hosts, remote.host, remote.parts.port or PORT)[0]
 
 
 def upload_pack(remote: Remote) -> str:
-    """What the server is to run. A path after ``/~`` starts at the user's home."""
+    """Returns what the server is to run. A path after ``/~`` starts at the user's home."""
     path = remote.path
     return "git-upload-pack '{}'".format((path[1:] if path.startswith("/~") else path).replace("'", "'\\''"))
 
 
 def missing() -> GitUnavailable:
-    """Where the command line cannot be run."""
+    """Returns the error for a node that has no ssh."""
     return GitUnavailable("this node has no ssh", hint="its operator installs openssh-client")
 
 
 def explained(remote: Remote, said: str) -> VeilError:
-    """Why ssh gave no answer, by what it wrote to standard error."""
+    """Returns why ssh gave no answer, by what it wrote to standard error."""
     host, offered = remote.host, _OFFERED_KEY.search(said)
     new = f"{offered[2]} ({offered[1]})" if offered else "unknown"
     if "IDENTIFICATION HAS CHANGED" in said:
@@ -133,13 +133,13 @@ def explained(remote: Remote, said: str) -> VeilError:
 
 
 def _into_known_hosts(remote: Remote) -> str:
-    """Where a key goes, and the command that prints it as it has to be written there."""
+    """Returns where a key goes, and the command that prints it as it has to be written there."""
     port = f"-p {remote.parts.port} " if remote.parts.port not in (None, PORT) else ""
     return f"into spec.credentials.knownHosts: ssh-keyscan {port}{remote.host}"
 
 
 def _fingerprint(known_hosts: str, line: int) -> str:
-    """Of the key in a line, which is counted from 1."""
+    """Returns the fingerprint of the key in a line, which is counted from 1."""
     try:
         *_, kind, key = re.sub(r"^(@\S+\s+)?\S+\s+", "", known_hosts.splitlines()[line - 1]).split()[:2]
         return f"SHA256:{base64.b64encode(hashlib.sha256(base64.b64decode(key)).digest()).decode().rstrip('=')} ({kind})"

@@ -1,6 +1,6 @@
 """Fetches objects with dulwich, over https or ssh, and only from the server that the source names.
 
-Blocks, and has no deadline over the whole: that is the business of whoever can end the process.
+Blocks, and has no deadline over the whole: the parent process keeps that.
 """
 
 import contextlib
@@ -117,7 +117,7 @@ def _explained(remote: Remote, want: str, error: Exception, said: str, heard: by
 
 
 def _room_bytes(repository: Repo) -> int:
-    """What may still be fetched into it: all packs together may take what this process may write to one file."""
+    """Returns what may still be fetched into it: all packs together may take what this process may write to one file."""
     limit, _ = resource.getrlimit(resource.RLIMIT_FSIZE)
     if limit == resource.RLIM_INFINITY:
         return sys.maxsize
@@ -125,7 +125,7 @@ def _room_bytes(repository: Repo) -> int:
 
 
 class _Limited:
-    """A file that takes only so much: ``at_most_bytes`` of what the server sends, and ``room_bytes`` of the disk."""
+    """Writes to a file only so much: ``at_most_bytes`` of what the server sends, and ``room_bytes`` of the disk."""
 
     def __init__(self, file: IO[bytes], at_most_bytes: int | None, room_bytes: int) -> None:
         self._file = file
@@ -143,7 +143,7 @@ class _Limited:
 
 
 class _Heard:
-    """The last bytes from the server. dulwich drops the reason that protocol 2 gives for refusing a commit."""
+    """Keeps the last bytes from the server. dulwich drops the reason that protocol 2 gives for refusing a commit."""
 
     def __init__(self) -> None:
         self.last = b""
@@ -158,7 +158,7 @@ class _Heard:
 
 
 class _Haves:
-    """What this side has already, for a server that asks."""
+    """Holds what this side has already, for a server that asks."""
 
     def __init__(self, commits: list[ObjectID]) -> None:
         self._commits = iter(commits)
@@ -189,7 +189,7 @@ def _over_ssh(files: ssh.Ssh, said: IO[bytes], heard: _Heard) -> GitClient:
 
 
 def _connecting_to(hosts: Hosts) -> type[urllib3.HTTPSConnectionPool]:
-    """Connections to the addresses that may be asked, and to no others."""
+    """Returns a pool that connects to the addresses that may be asked, and to no others."""
 
     class Connection(urllib3.connection.HTTPSConnection):
         def _new_conn(self) -> socket.socket:

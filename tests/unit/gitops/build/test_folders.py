@@ -6,8 +6,6 @@ import pytest
 
 from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, workload
 from veil.errors import ManifestInvalid
-from veil.gitops.build import files as reading
-from veil.gitops.build import objects as building
 from veil.gitops.build.objects import build, left_out
 from veil.manifest.schemas import ANCHORED_KINDS
 
@@ -164,6 +162,6 @@ def test_wrong_fields_are_told_for_all_files() -> None:
 @pytest.mark.parametrize("limit", ["FILES_MAX", "BYTES_MAX", "OBJECTS_MAX"])
 def test_limits_are_named(limit: str, monkeypatch: pytest.MonkeyPatch) -> None:
     files = {f"{number}.yaml": workload(f"w{number}") for number in range(4)}
-    monkeypatch.setattr(building if limit == "OBJECTS_MAX" else reading, limit, 3)
+    monkeypatch.setattr(f"veil.gitops.build.{'objects' if limit == 'OBJECTS_MAX' else 'files'}.{limit}", 3)
     [said] = problems(files, "")
     assert f"{limit}=3" in said

@@ -12,7 +12,6 @@ import yaml
 
 from tests.unit.gitops.memory_commit import SUBMODULE, Content, Link, MemoryCommit, workload
 from veil.errors import ManifestInvalid
-from veil.gitops.build import objects as building
 from veil.gitops.build.objects import build
 
 SHOP = """\
@@ -320,7 +319,7 @@ def test_bases_have_a_limit(monkeypatch: pytest.MonkeyPatch) -> None:
     files = {f"{number}/kustomization.yaml": f"resources: [../{number + 1}]\n" for number in range(5)}
     files["5/w.yaml"] = workload("w")
     assert list(built(files, "0")) == ["w"]
-    monkeypatch.setattr(building, "BASES_DEPTH_MAX", 4)
+    monkeypatch.setattr("veil.gitops.build.objects.BASES_DEPTH_MAX", 4)
     assert "BASES_DEPTH_MAX=4" in problems(files, "0")[0]
 
 

@@ -1,4 +1,4 @@
-"""Every reason in plain words: which class of reason it is, what it means, what to do. No text here has a figure in it.
+"""Puts every reason into plain words: which class of reason it is, what it means, what to do. No text here has a figure in it.
 
 One table for `veil why`. The reasons themselves are given by placement, by the agent and by the rollout; a test compares this
 table with them and with docs/reference/conditions.md, so that no reason is left without words.
@@ -17,7 +17,7 @@ SILENT = Explanation(
     "Nobody has said anything about it to this node yet.",
     "Wait. If it stays so, ask a home node of the namespace, and see `veil doctor`.",
 )
-"""For what has no reason yet."""
+"""This explains what has no reason yet."""
 
 _PHASES: dict[str, Explanation] = {
     "Pending": SILENT,
@@ -27,7 +27,7 @@ _PHASES: dict[str, Explanation] = {
     "Running": Explanation(Cause.WELL, "It runs.", "Nothing."),
     "Succeeded": Explanation(Cause.WELL, "It ended well.", "Nothing."),
 }
-"""What a condition has in place of a reason while there is none to give."""
+"""Holds what a condition has in place of a reason while there is none to give."""
 
 EXPLANATIONS: dict[str, Explanation] = (
     {reason: Explanation(*words) for reason, words in (PLACING | DECLINED | RUNNING | SERVICES | SOURCES | HELD).items()}
@@ -47,5 +47,5 @@ UNKNOWN = Explanation(
 
 
 def explanation(reason: str) -> Explanation:
-    """The words for ``reason``; those of :data:`SILENT` for an empty one, of :data:`UNKNOWN` for one that is not known."""
+    """Returns the words for ``reason``; those of :data:`SILENT` for an empty one, of :data:`UNKNOWN` for an unknown one."""
     return EXPLANATIONS.get(reason, UNKNOWN) if reason else SILENT

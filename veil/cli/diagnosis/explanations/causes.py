@@ -5,7 +5,7 @@ from typing import NamedTuple
 
 
 class Cause(StrEnum):
-    """The class of a reason: what kind of thing has to change."""
+    """Classifies a reason by the kind of thing that has to change."""
 
     NO_CANDIDATE = "no-candidate"
     LEAVE_NEEDED = "leave-needed"
@@ -36,7 +36,7 @@ class Cause(StrEnum):
 
 
 class Explanation(NamedTuple):
-    """What a reason says: ``meaning`` is a fact, ``todo`` what the reader can do next."""
+    """Explains a reason: ``meaning`` is a fact, ``todo`` what the reader can do next."""
 
     cause: Cause
     meaning: str
