@@ -119,8 +119,7 @@ def is_running(container: Container | None) -> bool:
 def next_containers(
     plan: InstancePlan, there: Mapping[str, Container], histories: Mapping[str, History], healths: Mapping[str, ContainerHealth]
 ) -> tuple[Planned, ...]:
-    """Returns the containers whose turn it is: the first init container that has not succeeded, or, after the last, all that
-    stay.
+    """Returns the containers whose turn it is: the first init container that has not succeeded, else all that stay.
 
     The sidecars before it run beside it, and each has started before the next is made.
 

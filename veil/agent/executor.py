@@ -272,8 +272,7 @@ class Executor:
             self._logs.put_aside(key.text, action.container)
 
     def began_s(self, key: ReplicaKey) -> float:
-        """Returns since when the time of an Instance with a deadline counts: from the first call on, over restarts of the
-        node."""
+        """Returns since when an Instance's deadline counts: from the first call on, over restarts of the node."""
         row = self._restarts.get(key.text, WHOLE)
         if not row.last_s:
             row = RestartRow(last_s=self._clock.now_s())

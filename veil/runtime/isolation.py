@@ -51,8 +51,6 @@ def cpu_shares(cpu_milli: int) -> int:
 
 
 def oom_score(memory_bytes: int) -> int:
-    """Returns a score that is lower by the container's memory: one that stays within it is ended after those that were given
-    none.
-    """
+    """Returns a score lowered by the container's memory: one that stays within it is ended after those without any."""
     machine_bytes = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES")
     return max(OOM_SCORE_LEAST, OOM_SCORE - -(-OOM_SCORE * memory_bytes // machine_bytes))

@@ -235,8 +235,7 @@ class Runtime(Protocol):
         ...
 
     async def image_bytes(self, name: str) -> int:
-        """Returns what an image takes of the disk, unpacked, with the layers that it shares with others; 0 when it is not
-        here."""
+        """Returns an image's unpacked size on disk, with the layers that it shares; 0 when it is not here."""
         ...
 
     async def remove_image(self, name: str) -> None:

@@ -7,9 +7,7 @@ _NAME = re.compile(r"(?:SIG)?(RTMIN|RTMAX|[A-Z0-9]+?)([+-]\d+)?")
 
 
 def stop_signal(text: str) -> int:
-    """Returns the number of ``SIGINT``, ``int``, ``2`` or ``SIGRTMIN+3``; SIGTERM for none, and for what this machine does not
-    know.
-    """
+    """Returns the number of ``SIGINT``, ``int``, ``2`` or ``SIGRTMIN+3``; SIGTERM for none, and for an unknown one."""
     if text.isascii() and text.isdecimal():
         number = int(text)
     else:

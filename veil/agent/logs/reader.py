@@ -55,9 +55,7 @@ class LogReader:
         self._parts[0].offset = max(offset, self._parts[0].start)
 
     def take(self, *, whole_lines: bool, now_s: float) -> bytes:
-        """Returns the next bytes, empty when there are none (``whole_lines``: up to the last newline, so that streams do not
-        mix).
-        """
+        """Returns the next bytes, if any (``whole_lines``: up to the last newline, so that streams do not mix)."""
         self._keep_up()
         while self._parts:
             part, growing = self._parts[0], len(self._parts) == 1

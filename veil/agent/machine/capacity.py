@@ -109,9 +109,7 @@ class MeasuredCapacity:
         return part_of(self._measure(self._path), self._share, self._most)
 
     def free(self) -> Figures:
-        """Returns what one more Instance may have: total − reserve − promised − what else is in use, never below 0; nothing while
-        closed.
-        """
+        """Returns what one more may have: total − reserve − promised − other use, at least 0; nothing while closed."""
         self._expire()
         if self.closed:
             return NOTHING

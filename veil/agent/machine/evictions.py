@@ -140,9 +140,7 @@ class Evictions:
         return self._pending.get(key)
 
     def done(self, key: ReplicaKey, eviction: Eviction) -> Trouble:
-        """Notes that an Instance was evicted, and returns when it may restart: later each time, unless it went well for long in
-        between.
-        """
+        """Notes an eviction, and returns when to restart: later each time, unless it went well for long in between."""
         self._pending.pop(key, None)
         now_s, before = self._clock.now_s(), self._pauses.get(key)
         if before is not None and now_s - before.until_s > BACKOFF_RESET_S:

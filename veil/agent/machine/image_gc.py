@@ -79,8 +79,5 @@ def percent(disk: DiskSpace) -> float:
 
 
 def _full(names: Iterable[str]) -> set[str]:
-    """Returns the names as the runtime writes them, without what is no image's name.
-
-    What is no image's name is nobody's image.
-    """
+    """Returns the names as the runtime writes them, without what is no image's name."""
     return set(map(full_name, names)) - {""}

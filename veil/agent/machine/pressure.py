@@ -93,8 +93,7 @@ class Pressures:
 
 
 def read_machine(disk: DiskSpace) -> Headroom:
-    """Returns what the kernel says now (proc(5): the fourth figure of loadavg counts threads, which is what the limits are
-    of)."""
+    """Returns what the kernel says now (proc(5): the fourth figure of loadavg counts threads, as the limits do)."""
     threads = int(Path("/proc/loadavg").read_text().split()[3].partition("/")[2])
     limits = [int(Path("/proc/sys/kernel", name).read_text()) for name in ("pid_max", "threads-max")]
     return Headroom(disk=disk, memory_free_bytes=psutil.virtual_memory().available, pids=threads, pids_max=min(limits))

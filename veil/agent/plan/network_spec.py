@@ -64,8 +64,7 @@ def network_of(
     own: bool = False,
     by_runtime: bool = False,
 ) -> Network | None:
-    """Returns what a template asks for; None for the machine's network or loopback alone, or where there are none (``home``
-    None).
+    """Returns what a template asks for; None for the machine's network, for loopback alone, or if ``home`` is None.
 
     Raises KeyError, TypeError, ValueError.
     """

@@ -1,7 +1,7 @@
-"""Writes the resolv.conf of containers with a network of their own: they ask their node, or on a shared bridge the machine's
-servers.
+"""Writes the resolv.conf of containers that have a network of their own.
 
-The latter as far as they are reached from there. Source: Docker does the same for its default bridge.
+They ask their node or, on a shared bridge, the machine's own servers as far as these are reached from there.
+Source: Docker does the same for its default bridge.
 """
 
 import logging

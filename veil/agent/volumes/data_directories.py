@@ -30,8 +30,7 @@ class DataDirectories:
         self._clock = clock
 
     def sync(self, present: Collection[str]) -> None:
-        """Marks, and later removes, all directories but the ``present`` ones: those of the workloads that this node has read on
-        the chain.
+        """Marks, and later removes, all directories but the ``present`` ones: those of workloads on the chain.
 
         Raises OSError.
         """

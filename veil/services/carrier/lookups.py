@@ -122,9 +122,7 @@ class Lookups:
         return None if goal.is_barred(host_port.port) else goal
 
     def visited(self, host_port: HostPort) -> Goal | None:
-        """Returns where a site leads; None if that is gone, or is not open to all: the addresses of a site's clients are unknown
-        here.
-        """
+        """Returns where a site leads; None if that is gone, or not open to all: clients' addresses are unknown here."""
         service = next((one for one in self.state.services if _called(one) == host_port.service), None)
         if service is None or not service.hears("TCP", host_port.port):
             return None

@@ -150,9 +150,7 @@ def in_order(
     now_s: float,
     is_away: Callable[[PeerId], bool] = lambda peer: False,
 ) -> list[ReplicaPort]:
-    """Returns the targets in random order, but those last that have just failed, and after them those whose machine does not
-    answer.
-    """
+    """Returns the targets shuffled, but those last that have just failed, and after them those on a silent machine."""
     listed = list(targets)
     random.shuffle(listed)
     return sorted(listed, key=lambda one: (is_away(one.peer), avoided.get(one, 0.0) > now_s))

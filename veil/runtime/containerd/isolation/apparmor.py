@@ -23,8 +23,7 @@ def apparmor_profile(loaded: Path = LOADED) -> str:
 
 
 def with_todays_profile(spec: Mapping[str, Any], loaded: Path = LOADED) -> dict[str, Any] | None:
-    """Returns a container's specification, if another profile is due now than when it was made: after a restart of the machine,
-    say.
+    """Returns a container's specification anew if another profile is due by now: after a restart of the machine, say.
 
     None when nothing has changed.
     """

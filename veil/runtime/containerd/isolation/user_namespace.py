@@ -1,5 +1,4 @@
-"""Puts containers into a user namespace, whose root has no rights outside: changes their specification, and mounts what they
-need.
+"""Puts containers into a user namespace, whose root has no rights outside: changes their specification and mounts.
 
 Such a container is in a user namespace, and its ids stand for others outside. For all containers these are the same: that keeps
 them from the machine, not from one another. Containers that share a network are in the user namespace that it belongs to: nobody
