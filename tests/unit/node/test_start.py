@@ -2,6 +2,8 @@
 
 import asyncio
 import logging
+import subprocess
+import sys
 from collections.abc import Iterator
 from pathlib import Path
 from unittest.mock import AsyncMock, Mock
@@ -62,3 +64,10 @@ async def test_a_mesh_that_does_not_start_ends_all_parts_once(base: Mock, monkey
 async def test_every_duty_that_can_be_woken_has_its_loop(tmp_path: Path) -> None:
     async with whole_node(tmp_path) as whole:
         assert set(Duty) <= Duties(whole.node).loops().keys()
+
+
+def test_a_node_imports_the_chain_first_and_so_keeps_its_recursion_limit() -> None:
+    """With the limit that eth_account sets, a deeply nested request would end the process (:mod:`veil.chain`)."""
+    code = "import sys; before = sys.getrecursionlimit(); import veil.node.node; print(sys.getrecursionlimit() == before)"
+    done = subprocess.run([sys.executable, "-W", "ignore", "-c", code], capture_output=True, text=True, timeout=60)
+    assert done.stdout == "True\n", done.stderr
