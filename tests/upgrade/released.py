@@ -20,6 +20,7 @@ from tests.e2e.cluster.dev_cluster import ROOT, Cluster
 RELEASES = {
     "0.1.0": "c9d81ba6c030556bd9fb2028119d0a26a6ed3f0e",
     "0.2.0": "a84bab29fee94171c90546e4ac58fb25906239c2",
+    "0.3.0": "75cc57b7b487fbcc14750fac026bf47d350a0608",
 }
 """The commit of each: later versions open its clusters. What the first one can start a node with is below."""
 
