@@ -10,7 +10,7 @@ import asyncio
 import logging
 import uuid
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 
 from msgspec import structs
 
@@ -41,7 +41,7 @@ from veil.objects.sealing import EpochKeys, ForHomes, Sealed, seal_for_homes, se
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
-from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, Random, SystemRandom
+from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, object_id
 
@@ -55,12 +55,20 @@ async def _not_known(namespace: str, template: Obj, contents: Contents, confiden
     return {}
 
 
-class ChainWriter:
-    """Implements :class:`veil.api.ports.ObjectWriter`. ``keys`` gives the active epoch's, None while there are none.
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WriterLookups:
+    """Holds what the writer asks other parts of the node."""
 
-    ``objects``: where they are written; left out, ``chain``. ``concerned``: see :class:`veil.objects.announcing.Announcing`.
-    ``builds``: see :mod:`veil.agent.plan.builds`.
-    """
+    keys: Callable[[], EpochKeys | None]
+    """Returns the active epoch's keys; None while there are none."""
+    concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda where: ()
+    """Returns the nodes that hear of a write ahead of its block (:mod:`veil.objects.announcing`)."""
+    builds: BuildsOf = _not_known
+    """Returns what a template's tags stand for (:mod:`veil.agent.plan.builds`)."""
+
+
+class ChainWriter:
+    """Implements :class:`veil.api.ports.ObjectWriter`. It writes to ``objects``; left out, to ``chain``."""
 
     def __init__(
         self,
@@ -70,12 +78,9 @@ class ChainWriter:
         mesh: Mesh,
         projection: Projection,
         store: ObjectStore,
-        keys: Callable[[], EpochKeys | None],
+        lookups: WriterLookups,
         objects: Objects | None = None,
-        random: Random | None = None,
         silence_max_s: float = SILENCE_MAX_S,
-        concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda where: (),
-        builds: BuildsOf = _not_known,
     ) -> None:
         self._identity = identity
         self._chain = chain
@@ -83,10 +88,10 @@ class ChainWriter:
         self._mesh = mesh
         self._projection = projection
         self._store = store
-        self._keys = keys
-        self._builds = builds
-        self._random = random or SystemRandom()
-        self._announcing = Announcing(mesh, chain, concerned=concerned)
+        self._keys = lookups.keys
+        self._builds = lookups.builds
+        self._random = SystemRandom()
+        self._announcing = Announcing(mesh, chain, concerned=lookups.concerned)
         self._namespaces = Namespaces(chain, projection)
         self._enveloping = Enveloping(projection, mesh, self._random)
         self.copies = Copies(mesh, self._random)

@@ -7,6 +7,7 @@ view and the results of what it asked for, one at a time, and begins what it ask
 import asyncio
 import logging
 from collections.abc import Callable, Collection, Coroutine, Iterable
+from dataclasses import dataclass
 from typing import Any
 
 from veil.chain.ports import Chain
@@ -81,53 +82,67 @@ FETCH_DEADLINE_S = 3.0
 PUSH_DEADLINE_S = 2.0
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class Participant:
+    """Says who this node is in rounds, and what it goes by. The fields are those of :class:`veil.placement.local.Local`."""
+
+    identity: Identity
+    cluster: ClusterId
+    view: ClusterView
+    clock: Clock
+    random: Random
+    settings: PlacementSettings
+    traits: Traits
+    next_epoch: Callable[[], EpochParts | None] = lambda: None
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PlacementStorage:
+    """Holds what placement keeps on this node's disk."""
+
+    journal: PlacementJournal
+    transcripts: Transcripts
+    pads: PadStore
+
+
 class PlacementService:
     """One node's part in all rounds. Everything is called from the event loop's thread."""
 
     def __init__(
         self,
         *,
-        identity: Identity,
-        cluster: ClusterId,
+        node: Participant,
         mesh: Mesh,
         chain: Chain,
-        view: ClusterView,
-        journal: PlacementJournal,
+        storage: PlacementStorage,
         capacity: CapacityPort,
         reports: ReportPort,
-        clock: Clock,
-        random: Random,
-        settings: PlacementSettings,
-        transcripts: Transcripts,
-        pads: PadStore,
-        traits: Traits,
-        next_epoch: Callable[[], EpochParts | None] = lambda: None,
     ) -> None:
         self._mesh = mesh
-        self._transcripts = transcripts
+        self._transcripts = storage.transcripts
         self._chain = chain
         self._binding_callbacks: list[Callable[[], None]] = []
         self._coordination_callbacks: list[Callable[[], None]] = []
         self._local = Local(
-            identity=identity,
-            cluster=cluster,
-            view=view,
-            clock=clock,
-            random=random,
-            liveness=MeshLiveness(mesh, clock),
-            settings=settings,
-            traits=traits,
-            next_epoch=next_epoch,
-            cut_off=CutOff(mesh, view, clock, patience_s=settings.lease_s / 4),
+            identity=node.identity,
+            cluster=node.cluster,
+            view=node.view,
+            clock=node.clock,
+            random=node.random,
+            liveness=MeshLiveness(mesh, node.clock),
+            settings=node.settings,
+            traits=node.traits,
+            next_epoch=node.next_epoch,
+            cut_off=CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4),
         )
         self._stirred_s = self._local.now()
         self._wanted: list[WantedReplica] = []
-        self._core = Core(self._local, journal, capacity, reports, pads, self._bindings_changed)
+        self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
         self._letters = Letters(
             mesh,
-            clock,
-            identity.peer_id,
+            node.clock,
+            node.identity.peer_id,
             one_by_one=self._renew,
             answered=self._core.on_renew_reply,
             receive=self._core.receive_renewals,

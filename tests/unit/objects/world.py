@@ -16,7 +16,7 @@ from veil.manifest.references import Objects
 from veil.manifest.validation.validate import validate_object
 from veil.objects.canonical import Admitted
 from veil.objects.sealing import EpochKeys
-from veil.objects.writer import BuildsOf, ChainWriter
+from veil.objects.writer import BuildsOf, ChainWriter, WriterLookups
 from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.store.projection import Projection
 from veil.types import Address, Digest, Epoch, Obj
@@ -87,9 +87,8 @@ class World:
             mesh=mesh,
             projection=projection,
             store=store,
-            keys=lambda: self.keys,
             silence_max_s=2.0,
-            builds=self._builds,
+            lookups=WriterLookups(keys=lambda: self.keys, builds=self._builds),
         )
         return Node(identity, mesh, chain, projection, store, writer)
 

@@ -18,7 +18,7 @@ from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.supply import Supply
 from veil.node.runtimes import make_networks, make_services
 from veil.placement.rules.policies import Traits
-from veil.placement.service import PlacementService
+from veil.placement.service import Participant, PlacementService, PlacementStorage
 from veil.placement.settings import PRESETS
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.pads import PadFiles
@@ -90,29 +90,29 @@ def _placement(
 ) -> PlacementService:
     settings = base.settings
     return PlacementService(
-        identity=base.identity,
-        cluster=base.chain.cluster,
+        node=Participant(
+            identity=base.identity,
+            cluster=base.chain.cluster,
+            view=state.view,
+            clock=base.clock,
+            random=base.random,
+            settings=replace(PRESETS[settings.preset], finality=settings.finality),
+            next_epoch=lambda: keys.epochs.next_parts,
+            traits=Traits(
+                priority=settings.priority,
+                cost=settings.cost,
+                latencies_ms=dict(settings.latencies_ms),
+                quota=settings.quota,
+                owners=_allowed_owners(base),
+                gives=supply.grants.has,
+                overhead_bytes=base.classes.overhead_bytes,
+            ),
+        ),
+        storage=PlacementStorage(journal=base.journal, transcripts=transcripts, pads=PadFiles(settings.directory / "pads")),
         mesh=state.mesh,
         chain=base.chain,
-        view=state.view,
-        journal=base.journal,
         capacity=supply.capacity,
         reports=state.reports,
-        clock=base.clock,
-        random=base.random,
-        settings=replace(PRESETS[settings.preset], finality=settings.finality),
-        transcripts=transcripts,
-        pads=PadFiles(settings.directory / "pads"),
-        next_epoch=lambda: keys.epochs.next_parts,
-        traits=Traits(
-            priority=settings.priority,
-            cost=settings.cost,
-            latencies_ms=dict(settings.latencies_ms),
-            quota=settings.quota,
-            owners=_allowed_owners(base),
-            gives=supply.grants.has,
-            overhead_bytes=base.classes.overhead_bytes,
-        ),
     )
 
 

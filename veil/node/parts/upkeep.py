@@ -27,7 +27,7 @@ from veil.node.records.replica_counts import ReplicaCounts
 from veil.node.runtimes import registries_of
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
-from veil.objects.writer import ChainWriter
+from veil.objects.writer import ChainWriter, WriterLookups
 from veil.types import Address, Obj
 from veil.wire.objects import object_id
 from veil.wire.presence import agreed_digest
@@ -117,10 +117,10 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
         mesh=state.mesh,
         projection=state.projection,
         store=state.store,
-        keys=lambda: sealing_keys(keys.epochs.parts),
         objects=channel,
-        concerned=work.placement.coordinators_of,
-        builds=builds_of,
+        lookups=WriterLookups(
+            keys=lambda: sealing_keys(keys.epochs.parts), concerned=work.placement.coordinators_of, builds=builds_of
+        ),
     )
 
 

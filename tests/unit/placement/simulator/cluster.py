@@ -19,7 +19,7 @@ from veil.node.epochs.facts import sealing_keys
 from veil.objects.sealing import encrypt_demand
 from veil.placement.ports import Asker, WantedReplica
 from veil.placement.rules.policies import Traits
-from veil.placement.service import PlacementService
+from veil.placement.service import Participant, PlacementService, PlacementStorage
 from veil.placement.settings import DEV
 from veil.store.journal import Journal
 from veil.store.pads import PadFiles
@@ -107,20 +107,22 @@ class Member:
         self.transcripts = Transcripts(self.journal_path.with_suffix(".transcripts"), clock)
         self.capacity = SimpleCapacity(clock, cluster.capacity)
         self.service = PlacementService(
-            identity=self.identity,
-            cluster=self.chain.cluster,
+            node=Participant(
+                identity=self.identity,
+                cluster=self.chain.cluster,
+                view=View(self.projection, cluster.key_epoch),
+                clock=clock,
+                random=SeededRandom(self.number),
+                settings=cluster.settings,
+                traits=Traits(),
+            ),
+            storage=PlacementStorage(
+                journal=self.journal, transcripts=self.transcripts, pads=PadFiles(self.journal_path.with_suffix(".pads"))
+            ),
             mesh=self.mesh,
             chain=self.chain,
-            view=View(self.projection, cluster.key_epoch),
-            journal=self.journal,
             capacity=self.capacity,
             reports=self.reports,
-            clock=clock,
-            random=SeededRandom(self.number),
-            settings=cluster.settings,
-            transcripts=self.transcripts,
-            pads=PadFiles(self.journal_path.with_suffix(".pads")),
-            traits=Traits(),
         )
         self.service.set_epoch(parts_of(cluster.key_epoch, self.peer, cluster.encoding))
         await self.service.start()
