@@ -22,6 +22,7 @@ TRIES = 2
 """How often each of several objects is applied while other members, or the chain, are slow or away."""
 
 
+# Many arguments: click passes one for each option.
 @click.command()
 @described_options
 @click.option("--force-conflicts", is_flag=True, help="take over fields that others applied")
@@ -73,9 +74,11 @@ def apply(
     found: dict[int, Obj | None] = {}
 
     def apply_one(client: "BlockingClient", obj: "Obj") -> "tuple[Obj | None, Obj]":
-        """As it was before this command, and as it is."""
+        """Returns the object as it was before this command, and as it is now."""
         resource, metadata = of_object(obj), obj["metadata"]
-        before = found.setdefault(id(obj), client.find(resource, metadata["name"], metadata.get("namespace", "")))
+        if id(obj) not in found and not output:  # only the words "created" and "unchanged" need it
+            found[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
+        before = found.get(id(obj))
         try:
             return before, client.apply(resource, obj, manager=MANAGER, force=force_conflicts, dry_run=dry_run == "server")
         except Conflict as error:
@@ -106,7 +109,7 @@ def apply(
 
 
 def _namer(objects: "Sequence[Obj]") -> "Callable[[Obj], str]":
-    """Kind and name, with the namespace where they are of several."""
+    """Returns what names an object by kind and name, and by namespace if ``objects`` are in several."""
     places = {obj["metadata"].get("namespace") for obj in objects} - {None}
 
     def name(obj: "Obj") -> str:
