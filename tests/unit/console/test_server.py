@@ -155,8 +155,8 @@ def test_the_command_prints_an_address_and_ends_with_ctrl_c(tmp_path: Path) -> N
     config = tmp_path / "config"
     write(config, {"test": unix_config(tmp_path / "nobody.sock")}, "test")
     code = (
-        "import sys; from pathlib import Path; from veil.cli.connection import Connection; from veil.cli.ui import ui\n"
-        "ui.main(['--no-browser'], obj=Connection(Path(sys.argv[1]), ''), standalone_mode=False)"
+        "import sys; from pathlib import Path; from veil.cli.connection import NodeConnection; from veil.cli.ui import ui\n"
+        "ui.main(['--no-browser'], obj=NodeConnection(Path(sys.argv[1]), ''), standalone_mode=False)"
     )
     process = subprocess.Popen([sys.executable, "-u", "-c", code, str(config)], stdout=subprocess.PIPE, text=True)
     assert process.stdout is not None
