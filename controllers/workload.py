@@ -1,6 +1,6 @@
 """The Workload controller makes and removes Instances until they are what their Workload asks for.
 
-What is to be done is decided by :func:`veil.rollout.ordered.next_step`; here are only the reasons to look again: an event of a
+What is to be done is decided by :func:`veil.rollout.plan.next_step`; here are only the reasons to look again: an event of a
 Workload, an event of one of its Instances that can change the plan, the moment in which one has been ready for long enough, and
 a sweep over everything now and then, which also finds what no event told (a watch that was cut) and Instances whose
 Workload is gone.
@@ -20,7 +20,7 @@ from veil.client.kinds import GROUP, INSTANCES, VERSION, WORKLOADS, Obj, Resourc
 from veil.errors import AlreadyExists, Conflict, NotFound
 from veil.rollout.instance import desired_of, new_instance, observed_of, seen, settles_s
 from veil.rollout.names import LABEL_WORKLOAD
-from veil.rollout.ordered import next_step
+from veil.rollout.plan import next_step
 from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)

@@ -13,7 +13,7 @@ from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Protocol
 
-from veil.agent.assignments import Assignments
+from veil.agent.assignments import Assignments, Plans
 from veil.agent.containers import Containers
 from veil.agent.executor import AgentParts, Executor, RestartTable
 from veil.agent.grace import Grace
@@ -28,7 +28,6 @@ from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.addresses import LOOPBACK
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
-from veil.agent.plans import Plans
 from veil.agent.probing.after_start import AfterStart
 from veil.agent.probing.probe_calls import ProbeCalls
 from veil.agent.probing.prober import ContainerProber

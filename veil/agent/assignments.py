@@ -1,9 +1,13 @@
-"""Keeps which Instances are to run on this node, and the last status of each."""
+"""Keeps which Instances are to run on this node, with the plan and the last status of each."""
 
 from collections.abc import Callable, Iterable, Mapping
 
+from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
+from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
 from veil.agent.status import in_full, same, without_names
+from veil.agent.volumes.directories import Volumes
 from veil.errors import NotFound
 from veil.rollout.names import instance_name
 from veil.types import ReplicaKey
@@ -74,3 +78,50 @@ class Assignments:
         self.statuses[key] = status
         if not same(before, status):
             self._on_status(key, status)
+
+
+class Plans:
+    """Makes the plan of each Instance once, so that a look at everything does not read every template again."""
+
+    def __init__(
+        self,
+        node: str,
+        log_paths: LogPaths,
+        volumes: Volumes,
+        networks: Networks | RuntimeNetworks | None,
+        classes: RuntimeClasses = RUNC_ALONE,
+    ) -> None:
+        self._node = node
+        self._log_paths = log_paths
+        self._volumes = volumes
+        self._networks = networks
+        self._classes = classes
+        self._made: dict[ReplicaKey, tuple[DesiredInstance, InstancePlan]] = {}
+
+    def of(self, desired: DesiredInstance) -> InstancePlan:
+        """Returns the Instance's plan. Raises InvalidInput for a template that cannot be run."""
+        made = self._made.get(desired.key)
+        if made is None or made[0] != desired:
+            made = self._made[desired.key] = (desired, self._make(desired))
+        return made[1]
+
+    def made(self) -> dict[ReplicaKey, InstancePlan]:
+        """Returns the present plans, by Instance."""
+        return {key: plan for key, (_, plan) in self._made.items()}
+
+    def forget(self, key: ReplicaKey) -> None:
+        self._made.pop(key, None)
+
+    def _make(self, desired: DesiredInstance) -> InstancePlan:
+        instance = desired.key.text
+        surroundings = Surroundings(
+            node=self._node,
+            log_paths=self._log_paths,
+            volumes_home=self._volumes.home(instance),
+            claims_home=self._volumes.claims(desired.key.object_id, desired.uid),
+            network_home=self._networks.home(instance) if self._networks is not None else None,
+            network_by_runtime=self._networks is not None and self._networks.by_runtime,
+            classes=self._classes,
+            nfs=self._volumes.nfs.find,
+        )
+        return plan_instance(desired, surroundings)

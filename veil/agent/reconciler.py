@@ -7,14 +7,13 @@ import asyncio
 import logging
 from collections.abc import Callable
 
-from veil.agent.assignments import Assignments
+from veil.agent.assignments import Assignments, Plans
 from veil.agent.decisions import Decision, Observation, decide, has_ended, may_try_again
 from veil.agent.executor import AgentParts, Executor
 from veil.agent.machine.evictions import GRACE_S, Eviction, Evictions
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import MISSING
 from veil.agent.plan.spec import InstancePlan
-from veil.agent.plans import Plans
 from veil.agent.probing.prober import ContainerProber
 from veil.agent.restarts import RestartRequests
 from veil.agent.status import (

@@ -2,11 +2,10 @@
 
 from collections.abc import Callable
 
-from veil.agent.assignments import Assignments
+from veil.agent.assignments import Assignments, Plans
 from veil.agent.machine.consent import Consent
 from veil.agent.network.networks import Networks, RuntimeNetworks
 from veil.agent.plan.spec import InstancePlan
-from veil.agent.plans import Plans
 from veil.agent.volumes.directories import VolumeKind, Volumes
 from veil.runtime.images.credentials import usable
 from veil.runtime.images.reference import ImageReference, has_registry, parse_reference

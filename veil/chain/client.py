@@ -11,11 +11,11 @@ from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import RpcAnswer, RpcRefused
 from veil.chain.events.informer import Informer
-from veil.chain.events.logs import STATUSES
 from veil.chain.events.pace import PollIntervals, PollPace
 from veil.chain.ports import (
     ENVELOPE_MAX_BYTES,
     INFO_MAX_BYTES,
+    NODE_STATUSES,
     POLICY_MAX_BYTES,
     Block,
     BlockEvents,
@@ -214,7 +214,7 @@ class RegistryChain(AdministrationClient):
         await self._send("publishNodeInfo", peer, info)
 
     async def set_node_status(self, peer: PeerId, status: NodeStatus) -> None:
-        await self._send("setNodeStatus", peer, STATUSES.index(status))
+        await self._send("setNodeStatus", peer, NODE_STATUSES.index(status))
 
     async def sign_mark_down(self, peer: PeerId, incarnation: int) -> bytes:
         return await self._signer.sign_typed(self._accusation(peer, incarnation))

@@ -78,6 +78,10 @@ class NodeStatus(StrEnum):
     GONE = "Gone"
 
 
+NODE_STATUSES = (None, *NodeStatus)
+"""The contract numbers the statuses in this order; 0 stands for a node that was never registered."""
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NodeRegistered:
     """A node was registered. ``proof`` is the peer key's Ed25519 signature over its PossessionProof; empty until proven."""

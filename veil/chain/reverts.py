@@ -12,7 +12,7 @@ from eth_hash.auto import keccak
 from veil.chain import artifacts
 from veil.chain.arguments import wrong_argument
 from veil.chain.endpoints.rpc import RpcRefused
-from veil.chain.events.logs import STATUSES
+from veil.chain.ports import NODE_STATUSES
 from veil.chain.records import DisputeStatus, EpochStatus, role_id
 from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound, NotYet, Refused, VeilError
 from veil.identity import peer_id_text
@@ -159,7 +159,7 @@ def from_refusal(error: RpcRefused, call: bytes = b"") -> VeilError | None:
     return None
 
 
-_ENUMS = {"enum NodeStatus": STATUSES, "enum EpochStatus": tuple(EpochStatus), "enum DisputeStatus": tuple(DisputeStatus)}
+_ENUMS = {"enum NodeStatus": NODE_STATUSES, "enum EpochStatus": tuple(EpochStatus), "enum DisputeStatus": tuple(DisputeStatus)}
 
 
 def _text(value: Any, part: dict[str, str]) -> str:

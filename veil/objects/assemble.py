@@ -10,10 +10,10 @@ from collections.abc import Sequence
 
 from veil.manifest.records import RECORDED
 from veil.manifest.schemas import HOMES_KINDS
-from veil.manifest.split import join
 from veil.manifest.steering import steered_status
 from veil.manifest.withheld import WITHHELD
 from veil.objects.canonical import plain_lists
+from veil.objects.split import join
 from veil.rollout.names import TEMPLATE_GENERATION
 from veil.store.rows import ObjectRow
 from veil.types import Obj

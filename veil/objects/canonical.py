@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from veil.manifest.schemas import Schema, schema
-from veil.manifest.split import ObjectParts, join, split
+from veil.objects.split import ObjectParts, join, split
 from veil.types import Obj
 from veil.wire.objects import Envelope
 

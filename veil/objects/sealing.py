@@ -16,8 +16,8 @@ from veil.fhe.ports import Encryptor
 from veil.fhe.sharing import split_secret
 from veil.identity import seal
 from veil.manifest.references import Objects
-from veil.manifest.split import ObjectParts
 from veil.objects.padded import DemandPads, make_padded
+from veil.objects.split import ObjectParts
 from veil.types import Digest, Epoch, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.forms import write_resources

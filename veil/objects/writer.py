@@ -24,7 +24,6 @@ from veil.manifest.references import Objects as Contents
 from veil.manifest.references import gathered
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.sidecars import lasting
-from veil.manifest.split import ObjectParts
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects import volume_claims
@@ -38,6 +37,7 @@ from veil.objects.namespaces import Namespaces
 from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
 from veil.objects.sealing import EpochKeys, ForHomes, Sealed, seal_for_homes, seal_parts
+from veil.objects.split import ObjectParts
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow

@@ -6,7 +6,7 @@ from datetime import datetime
 
 from veil.manifest.ending import ended, is_to_end
 from veil.rollout.names import TEMPLATE_GENERATION, instance_labels, instance_name
-from veil.rollout.plan import TERMINATING, Desired, Observed
+from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import StrategyType, strategy_of
 from veil.types import Obj
 

@@ -7,12 +7,7 @@ https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/
 
 from collections.abc import Collection
 
-from veil.rollout.plan import TERMINATING, Desired, Observed, RolloutStep, plan
-
-
-def next_step(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
-    """Returns the next step for any Workload, ordered or not."""
-    return ordered_plan(desired, observed) if desired.ordered and not desired.ends else plan(desired, observed)
+from veil.rollout.state import TERMINATING, Desired, Observed, RolloutStep
 
 
 def ordered_plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
@@ -36,10 +31,8 @@ def ordered_plan(desired: Desired, observed: Collection[Observed]) -> RolloutSte
         if one.phase == TERMINATING:
             return RolloutStep()
         if not one.available:
-            may_go = is_outdated(desired, one) and not desired.paused
-            return (
-                RolloutStep(remove=(one.name,)) if may_go else RolloutStep()
-            )  # an old one that does not serve would hold its successor up
+            may_go = is_outdated(desired, one) and not desired.paused  # otherwise it would hold its successor up
+            return RolloutStep(remove=(one.name,)) if may_go else RolloutStep()
     return RolloutStep() if desired.paused else _end_highest([one for one in observed if is_outdated(desired, one)])
 
 

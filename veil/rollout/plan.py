@@ -12,77 +12,15 @@ replicas that the present template lacks while nothing else runs.
 """
 
 from collections.abc import Collection
-from dataclasses import dataclass, field
 
-from veil.rollout.strategy import Strategy, StrategyType
-
-TERMINATING = "Terminating"
-SUCCEEDED, FAILED = "Succeeded", "Failed"
+from veil.rollout.ordered import ordered_plan
+from veil.rollout.state import TERMINATING, Desired, Observed, RolloutStep
+from veil.rollout.strategy import StrategyType
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Desired:
-    """Says what the Workload asks for now. ``generation`` is that of its template."""
-
-    generation: int
-    replicas: int
-    strategy: Strategy = field(default_factory=Strategy)
-    ends: bool = False
-    """True if its instances are to end by themselves."""
-    paused: bool = False
-    parallelism: int | None = None
-    """How many replicas of work that is to end run at a time; None for all."""
-    ordered: bool = False
-    """True if its Instances are known by their number (:mod:`veil.rollout.ordered`)."""
-    parallel: bool = False
-    """True if ordered Instances begin and end at once. A new template still replaces one after the other."""
-    partition: int = 0
-    """Replicas with a lower number keep the template that they run."""
-    is_over: bool = False
-    """True if the chain says that this work has ended."""
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class Observed:
-    """Describes one Instance that is there. ``phase`` is the status' phase, empty before the first report."""
-
-    name: str
-    generation: int
-    replica: int
-    phase: str = ""
-    ready: bool = False
-    node: str = ""
-    waits_for_port: bool = False
-    """True if another Instance on its node has a port that it publishes."""
-
-    @property
-    def succeeded(self) -> bool:
-        return self.phase == SUCCEEDED
-
-    @property
-    def failed(self) -> bool:
-        return self.phase == FAILED
-
-    @property
-    def has_ended(self) -> bool:
-        """True if the Instance has ended for good."""
-        return self.succeeded or self.failed
-
-    @property
-    def available(self) -> bool:
-        """True if the Instance does its work, or has done it (a finished run of a Workload that does not restart)."""
-        return self.phase != TERMINATING and (self.ready or self.succeeded)
-
-
-@dataclass(frozen=True, slots=True, kw_only=True)
-class RolloutStep:
-    """A step does ``remove`` first, then ``create`` (pairs of generation and replica)."""
-
-    create: tuple[tuple[int, int], ...] = ()
-    remove: tuple[str, ...] = ()
-
-    def __bool__(self) -> bool:
-        return bool(self.create or self.remove)
+def next_step(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
+    """Returns the next step for any Workload, ordered or not."""
+    return ordered_plan(desired, observed) if desired.ordered and not desired.ends else plan(desired, observed)
 
 
 def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:

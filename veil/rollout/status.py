@@ -12,7 +12,7 @@ from typing import Any
 
 from veil.rollout.instance import desired_of, observed_of, settled
 from veil.rollout.ordered import is_outdated
-from veil.rollout.plan import TERMINATING
+from veil.rollout.state import TERMINATING
 from veil.rollout.work import ALL_SUCCEEDED, REPLICA_FAILED, SUCCESS_POLICY, WorkTally, tally
 from veil.types import Obj
 

@@ -9,7 +9,7 @@ from typing import NamedTuple
 from veil.manifest.ending import ended
 from veil.manifest.job_policies import is_met
 from veil.rollout.instance import desired_of, observed_of
-from veil.rollout.plan import TERMINATING
+from veil.rollout.state import TERMINATING
 from veil.types import Obj
 
 ALL_SUCCEEDED = "AllSucceeded"

@@ -30,13 +30,13 @@ from veil.errors import (
 )
 from veil.manifest.schemas import KINDS as SCHEMA_KINDS
 from veil.manifest.schemas import schema
-from veil.manifest.split import split
 from veil.manifest.validation.validate import default
 from veil.manifest.values import patches
 from veil.manifest.values.selectors import SELECTOR_MAX_CHARS, by_fields, by_labels
 from veil.objects.assemble import assemble
 from veil.objects.canonical import make_envelope
 from veil.objects.placements import placements
+from veil.objects.split import split
 from veil.store.objects import Gone
 from veil.store.rows import LogRow, ObjectRow
 from veil.types import Address, Digest, Generation, Obj, Shard, Term

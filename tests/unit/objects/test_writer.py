@@ -36,9 +36,9 @@ from veil.errors import (
 from veil.fhe.sharing import join_secret
 from veil.identity import Identity, peer_id_text
 from veil.manifest.network.services import UNLISTED
-from veil.manifest.split import join, split
 from veil.mesh.ports import PeerState
 from veil.objects import copies, pushes, sealing
+from veil.objects.split import join, split
 from veil.types import Address, Digest, Generation, Obj, Secret
 from veil.wire.codec import Message, decode, encode, sha256
 from veil.wire.objects import (

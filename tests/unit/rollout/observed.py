@@ -2,7 +2,7 @@
 
 from hypothesis import strategies as st
 
-from veil.rollout.plan import Observed
+from veil.rollout.state import Observed
 
 
 def seen(generation: int, replica: int, *, ready: bool = True, phase: str = "Running") -> Observed:

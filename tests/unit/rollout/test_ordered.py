@@ -9,8 +9,8 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from tests.unit.rollout.observed import OBSERVED, seen
-from veil.rollout.ordered import next_step
-from veil.rollout.plan import Desired, Observed, RolloutStep
+from veil.rollout.plan import next_step
+from veil.rollout.state import Desired, Observed, RolloutStep
 
 
 def db(replicas: int = 3, generation: int = 1, **facts: Any) -> Desired:

@@ -12,7 +12,8 @@ from tests.doubles.api import an_instance
 from tests.unit.rollout.observed import OBSERVED, seen
 from veil.agent.status import PORT_TAKEN
 from veil.rollout.instance import observed_of
-from veil.rollout.plan import Desired, Observed, RolloutStep, plan
+from veil.rollout.plan import plan
+from veil.rollout.state import Desired, Observed, RolloutStep
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
 
 Planner = Callable[[Desired, list[Observed]], RolloutStep]

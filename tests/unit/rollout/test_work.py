@@ -8,7 +8,8 @@ from tests.unit.rollout.objects import NOW, condition, instance, running, worklo
 from tests.unit.rollout.observed import seen
 from veil.manifest.ending import WorkOutcome
 from veil.rollout.instance import desired_of, observed_of
-from veil.rollout.plan import Desired, Observed, plan
+from veil.rollout.plan import plan
+from veil.rollout.state import Desired, Observed
 from veil.rollout.status import withheld_status, workload_status
 from veil.rollout.strategy import Strategy, StrategyType
 from veil.rollout.work import result, tally

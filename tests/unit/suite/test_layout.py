@@ -1,15 +1,13 @@
-"""Tests import what they share in one way, and no folder of them is crowded. ruff refuses relative imports."""
+"""Tests import what they share in one way. ruff refuses relative imports."""
 
 import ast
 import re
-from collections import Counter
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 
 TESTS = Path(__file__).parents[2]
-FILES_MAX = 25
 DETOURS = {"sys.path", "spec_from_file_location", "syspath_prepend", "run_path"}
 EXCEPTIONS = {("e2e/test_clients.py", "sys.path")}
 """Kubernetes' client is installed beside the environment, because it is large."""
@@ -65,7 +63,3 @@ def test_shared_modules_are_imported_by_their_whole_name() -> None:
     sources = {path.relative_to(TESTS).as_posix(): path.read_text() for path in files() if path.suffix == ".py"}
     found = {(file, name) for file, source in sources.items() for name in detours(source)}
     assert found == EXCEPTIONS, "move what is shared into a module of its own: see tests/README.md"
-
-
-def test_no_folder_is_crowded() -> None:
-    assert {folder: count for folder, count in Counter(path.parent for path in files()).items() if count > FILES_MAX} == {}

@@ -18,11 +18,11 @@ from tests.unit.surface.entries import Entries
 from tests.unit.surface.outputs import fields, merged, printed
 from tests.unit.wire.examples import example
 from veil.ceremony.dealing import Dealt
-from veil.chain.events.logs import STATUSES
 from veil.chain.governance.deploy import Deployment
 from veil.chain.governance.governor import Proposal
 from veil.chain.governance.timelock import ContractCall, Operation
 from veil.chain.governance.upgrades import Status
+from veil.chain.ports import NODE_STATUSES
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import write_settings
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
@@ -94,7 +94,7 @@ class _Registry(FakeChain):
             return self.ledger.read().image_root
         assert function == "getNode", function
         node = self.ledger.read().nodes[arguments[0]]
-        return node.operator, STATUSES.index(node.status)
+        return node.operator, NODE_STATUSES.index(node.status)
 
 
 class _Place:

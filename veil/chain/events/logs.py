@@ -17,12 +17,11 @@ from eth_utils.address import to_checksum_address
 
 from veil.chain import artifacts, ports
 from veil.chain.endpoints.rpc import LogEntry
-from veil.chain.ports import ChainEvent, NodeStatus, RegistryHead
+from veil.chain.ports import NODE_STATUSES, ChainEvent, RegistryHead
 from veil.chain.records import DisputeStatus
 from veil.errors import HeadMismatch
 from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
 
-STATUSES = (None, NodeStatus.PENDING, NodeStatus.ACTIVE, NodeStatus.CORDONED, NodeStatus.LEAVING, NodeStatus.GONE)
 DISPUTE_STATUSES = tuple(DisputeStatus)
 """Both tuples have the order of the contract's enums."""
 
@@ -163,7 +162,7 @@ def _object_deleted(log: RawLog) -> ChainEvent:
 
 
 def _node_status(log: RawLog) -> ChainEvent:
-    status = STATUSES[_number(log, 0)]
+    status = NODE_STATUSES[_number(log, 0)]
     if status is None:
         raise ValueError("status None in an event")
     return ports.NodeStatusChanged(rv=log.rv, peer=PeerId(log.topics[2]), status=status)

@@ -12,8 +12,8 @@ from eth_utils.abi import collapse_if_tuple
 from eth_utils.address import is_address, to_checksum_address
 
 from veil.chain import artifacts
-from veil.chain.events.logs import STATUSES
 from veil.chain.governance import timelock
+from veil.chain.ports import NODE_STATUSES
 from veil.chain.records import role_id
 from veil.chain.reverts import ROLES
 from veil.identity import peer_id_text
@@ -107,7 +107,7 @@ def _said(value: Any, part: dict[str, Any]) -> str:
         named = zip(value, part["components"], strict=True)
         return "(" + ", ".join(f"{one['name']}: {_said(inner, one)}" for inner, one in named) + ")"
     if part.get("internalType") == "enum NodeStatus":
-        return str(STATUSES[value])
+        return str(NODE_STATUSES[value])
     if part["type"] == "address":
         return to_checksum_address(value)
     if isinstance(value, bytes):

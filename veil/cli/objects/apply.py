@@ -7,8 +7,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
 from veil.cli.objects.batches import Deed, independent, several
-from veil.cli.objects.manifest_options import described, described_options
-from veil.cli.objects.manifests import in_namespace
+from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
 from veil.cli.output import dump, print_warning, without_notes
 
 if TYPE_CHECKING:
@@ -24,7 +23,7 @@ TRIES = 2
 
 # Many arguments: click passes one for each option.
 @click.command()
-@described_options
+@manifest_options
 @click.option("--force-conflicts", is_flag=True, help="take over fields that others applied")
 @click.option(
     "--dry-run",
@@ -61,7 +60,7 @@ def apply(
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, which say what may be deleted, and a node to ask.")
-    objects = list(filter(matching(labels=selector), described(files, kustomize, recursive=recursive)))
+    objects = list(filter(matching(labels=selector), given_objects(files, kustomize, recursive=recursive)))
     if dry_run == "client":
         for obj in objects:
             name = f"{of_object(obj).singular}/{obj['metadata']['name']}"

@@ -8,8 +8,7 @@ import click
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, selector_option
 from veil.cli.objects.batches import Deed, independent, several
-from veil.cli.objects.manifest_options import described, described_options
-from veil.cli.objects.manifests import in_namespace
+from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
 from veil.cli.output import print_warning, progress
 
 if TYPE_CHECKING:
@@ -25,7 +24,7 @@ POLL_S = 0.5
 # Many arguments: click passes one for each option.
 @click.command()
 @click.argument("words", nargs=-1, metavar="[KIND NAME]...", shell_complete=objects)
-@described_options
+@manifest_options
 @click.option("--all", "everything", is_flag=True, help="all objects of the kind in the namespace")
 @click.option("--wait/--no-wait", default=True, show_default=True, help="wait until they are gone")
 @click.option("--timeout", default="2m", show_default=True, help="how long to wait, e.g. 30s, 5m")
@@ -77,7 +76,7 @@ def delete(
     where = connection.namespace(namespace)
     with connection.client() as client:
         if files or kustomize:
-            objects = [in_namespace(obj, connection, namespace) for obj in described(files, kustomize, recursive=recursive)]
+            objects = [in_namespace(obj, connection, namespace) for obj in given_objects(files, kustomize, recursive=recursive)]
             doomed = [(of_object(obj), obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) for obj in objects[::-1]]
         else:
             doomed = _named(client, words, where, selector, everything)

@@ -8,8 +8,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.objects.batches import Deed, several
-from veil.cli.objects.manifest_options import described, described_options
-from veil.cli.objects.manifests import in_namespace
+from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
 from veil.cli.output import dump, print_error
 from veil.errors import ConfigInvalid, VeilError
 
@@ -56,7 +55,7 @@ def _failing() -> Iterator[None]:
 
 
 @click.command(cls=Comparing)
-@described_options
+@manifest_options
 @click.option("--force-conflicts", is_flag=True, help="as if fields that others applied were taken over")
 @click.option("-o", "--output", type=click.Choice(["json"]), help="one entry for each object instead, also of unchanged ones")
 @namespace_option
@@ -82,7 +81,7 @@ def diff(
     from veil.manifest.git_sources import masked
     from veil.manifest.validation.validate import default
 
-    objects = [in_namespace(obj, connection, namespace) for obj in described(files, kustomize, recursive=recursive)]
+    objects = [in_namespace(obj, connection, namespace) for obj in given_objects(files, kustomize, recursive=recursive)]
     made = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "Namespace"}
     changes: list[_Change] = []
 

@@ -1,9 +1,11 @@
-"""Loads the manifests that a command is given (files, directories, standard input), and checks all before anything is sent."""
+"""Loads the objects that a command is given, by -f (files, directories, standard input) or -k, and checks all of them first."""
 
 import sys
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from pathlib import Path
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
+
+import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.output import print_warning
@@ -96,3 +98,38 @@ def _read(path: Path) -> bytes:
         raise ConfigInvalid(
             f"{path}: cannot be read: {error.strerror}", hint="name a manifest, a directory, an address, or -"
         ) from error
+
+
+def manifest_options(command: Callable[..., Any]) -> Callable[..., Any]:
+    """Adds the options ``files``, ``recursive`` and ``kustomize``, for :func:`given_objects`."""
+    options = (
+        click.option("-f", "--filename", "files", multiple=True, help="a manifest, a directory, an address, or - (repeatable)"),
+        click.option("-R", "--recursive", is_flag=True, help="look into directories below directories"),
+        click.option("-k", "--kustomize", metavar="DIR", help="in place of -f: a directory, built as a GitSource builds it"),
+    )
+    for option in reversed(options):
+        command = option(command)
+    return command
+
+
+def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: bool) -> "list[Obj]":
+    """Returns the valid objects, namespaces first. Raises what :func:`load_manifests` raises."""
+    if kustomize is None:
+        if not files:
+            raise click.UsageError("Missing option '-f' / '--filename', or '-k' / '--kustomize'.")
+        return load_manifests(files, recursive=recursive)
+    if files or recursive:
+        raise click.UsageError("-k builds one directory: it takes neither -f nor -R.")
+    from veil.errors import ConfigInvalid, NotFound
+    from veil.gitops.build.working_tree import build_folder
+
+    folder = Path(kustomize)
+    if not folder.is_dir():
+        raise ConfigInvalid(f"{kustomize}: is no directory", hint="name the one with the kustomization.yaml")
+    try:
+        objects = build_folder(folder, left_out=print_warning)
+    except NotFound as error:
+        raise ConfigInvalid(error.message) from None
+    if not objects:
+        raise ConfigInvalid(f"{kustomize}: no object in it")
+    return objects

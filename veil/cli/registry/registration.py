@@ -19,11 +19,11 @@ if TYPE_CHECKING:
 
 async def registered(chain: "RegistryChain", peer: "PeerId") -> dict[str, Any]:
     """Returns what the registry has of the node now."""
-    from veil.chain.events.logs import STATUSES
+    from veil.chain.ports import NODE_STATUSES
     from veil.identity import peer_id_text
 
     found = await chain.read("getNode", peer)
-    operator, status = found[0], STATUSES[found[1]]
+    operator, status = found[0], NODE_STATUSES[found[1]]
     bond = await chain.stake_of(peer)
     fields = {
         "peer": peer_id_text(peer),

@@ -1,15 +1,23 @@
-"""Who is offered which replicas of a round, down the order of nodes that it decided.
+"""A coordinator offers the replicas of a round down the order of nodes that the round decided.
 
 Pure: told what was accepted and refused, it says what to offer next. Filling gives everything that is left to one node until
 it refuses some; spreading gives one to each node, and begins again at the first when there are more replicas than nodes. A
 node that refused any of them is full and is not asked again in this round.
+
+:class:`Decided` holds the decision behind the offers, and makes its proofs and leaves.
 """
 
 from collections.abc import Sequence
+from dataclasses import dataclass, field
 
+from veil.placement.coordinator.outcome import DecisionProof
+from veil.placement.coordinator.quorum import MemberAnswer
 from veil.placement.rules.decision import shown_max
 from veil.placement.rules.policies import Manner
-from veil.types import PeerId
+from veil.types import Digest, PeerId
+from veil.wire.codec import sha256
+from veil.wire.placement.rounds import Leaf, Open, transcript_root
+from veil.wire.signed import Signed
 
 
 class Offers:
@@ -79,3 +87,48 @@ class Offers:
         for turn, replica in enumerate(now):
             dealt.setdefault(free[turn % len(free)], []).append(replica)
         return dealt
+
+
+@dataclass(slots=True, kw_only=True)
+class Decided:
+    """One decision, as its coordinator holds it while it makes offers."""
+
+    open: Open
+    signed_open: Signed
+    signed_inputs: Signed
+    given: dict[int, MemberAnswer]
+    """The answers that agree, by member."""
+    checked: bool
+    offers: Offers
+    deadlines_s: dict[PeerId, float] = field(default_factory=dict)
+    """Of the offers that are out."""
+    refusals: dict[PeerId, Signed] = field(default_factory=dict)
+    """What nodes said that did not take all that they were offered."""
+    keys_asked_s: float = 0.0
+    """When members were last asked for the keys of offers."""
+
+    @property
+    def result(self) -> bytes:
+        return next(iter(self.given.values())).result
+
+    @property
+    def transcript(self) -> Digest:
+        return transcript_root(self.signed_open, self.signed_inputs, sha256(self.result))
+
+    def proof(self, peer: PeerId) -> DecisionProof:
+        """That the round chose ``peer``, at its place in the order."""
+        members, signed = tuple(self.given), tuple(one.signed for one in self.given.values())
+        return DecisionProof(self.signed_open, self.signed_inputs, members, signed, self.result, self.offers.place(peer))
+
+    def leaf(self, peer: PeerId, replica: int, salt: bytes) -> Leaf:
+        return Leaf(
+            salt=salt,
+            object_id=self.open.object_id,
+            generation=self.open.generation,
+            replica=replica,
+            round=self.open.round,
+            epoch=self.open.epoch,
+            transcript=self.transcript,
+            peer=peer,
+            checked=self.checked,
+        )

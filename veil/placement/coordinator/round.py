@@ -12,9 +12,8 @@ from enum import Enum, auto
 from veil import metrics, traces
 from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid
 from veil.placement import reasons
-from veil.placement.coordinator.decided import Decided
 from veil.placement.coordinator.notes import Noted
-from veil.placement.coordinator.offers import Offers
+from veil.placement.coordinator.offers import Decided, Offers
 from veil.placement.coordinator.outcome import Accepted, RoundFailure, key_request
 from veil.placement.coordinator.quorum import MemberAnswer, Quorum
 from veil.placement.effects import Effects, Keep, Send

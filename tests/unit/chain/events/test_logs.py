@@ -15,8 +15,8 @@ from veil.chain.contract import by_signer, mark_down_message
 from veil.chain.endpoints import failover
 from veil.chain.endpoints.rpc import LogEntry
 from veil.chain.events import logs
-from veil.chain.events.logs import STATUSES, RawLog
-from veil.chain.ports import EMPTY_HEAD, RegistryHead
+from veil.chain.events.logs import RawLog
+from veil.chain.ports import EMPTY_HEAD, NODE_STATUSES, RegistryHead
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict, Forbidden, HeadMismatch, Refused
 from veil.types import Address, PeerId, Secret
@@ -74,7 +74,7 @@ def test_the_layouts_are_those_of_the_abi() -> None:
     assert found.deleting
     found = logs.decode(event("NodeRegistered", b"\2" * 32, word(OWNER), ["bytes"], [b"p" * 64]))
     assert found == ports.NodeRegistered(rv=1, peer=PeerId(b"\2" * 32), operator=OWNER, proof=b"p" * 64)
-    for number, status in list(enumerate(STATUSES))[1:]:
+    for number, status in list(enumerate(NODE_STATUSES))[1:]:
         found = logs.decode(event("NodeStatusChanged", b"\2" * 32, word(OWNER), ["uint8"], [number]))
         assert found == ports.NodeStatusChanged(rv=1, peer=PeerId(b"\2" * 32), status=status)
     values = [5, b"\3" * 32, 7, b"\4" * 32]

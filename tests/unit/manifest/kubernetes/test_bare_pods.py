@@ -8,8 +8,8 @@ import yaml
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes import deployments, jobs
 from veil.manifest.kubernetes.bare_pods import holds, ignored, pod_of, workload_of
-from veil.manifest.split import split
 from veil.manifest.validation.validate import read, validate_object
+from veil.objects.split import split
 from veil.wire.steering import Steering
 
 RUN = """

@@ -8,9 +8,9 @@ import yaml
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes import deployments
 from veil.manifest.kubernetes.daemonsets import daemonset_of, holds, ignored, schema, workload_of
-from veil.manifest.split import split
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
+from veil.objects.split import split
 from veil.wire.steering import Steering
 
 AGENT = """

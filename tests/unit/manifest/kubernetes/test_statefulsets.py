@@ -9,10 +9,10 @@ from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes import deployments
 from veil.manifest.kubernetes.statefulsets import IGNORED, holds, ignored, schema, statefulset_of, workload_of
-from veil.manifest.split import split
 from veil.manifest.steering import places_of
 from veil.manifest.validation.validate import read, validate_object
 from veil.objects.canonical import Admitted, make_envelope
+from veil.objects.split import split
 from veil.wire.codec import encode
 from veil.wire.objects import same_template
 from veil.wire.steering import Steering, place_of

@@ -7,8 +7,8 @@ from veil.agent.plan.references import in_place
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of, unheard
 from veil.manifest.references import gathered, missing
-from veil.manifest.split import split
 from veil.manifest.validation.validate import read
+from veil.objects.split import split
 from veil.types import Obj
 
 CLAIM = """

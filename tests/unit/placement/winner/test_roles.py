@@ -13,8 +13,8 @@ from tests.unit.placement.simulator.table import NODE, SMALL, Asked, body_of
 from tests.unit.placement.winner.winning_node import KEEP, Winner, bound_winner
 from veil.errors import StorageUnavailable
 from veil.fhe.encoding import default_encoding
-from veil.manifest.split import ObjectParts
 from veil.objects.sealing import EpochKeys, seal_parts
+from veil.objects.split import ObjectParts
 from veil.placement import reasons
 from veil.placement.effects import AskRenewal, Send
 from veil.placement.log.leaves import make_bound

@@ -10,9 +10,9 @@ from hypothesis import given, settings
 from hypothesis import strategies as st
 
 from veil.errors import ManifestInvalid
-from veil.manifest.split import ObjectParts, join, split
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.manifest.values.quantity import format_bytes, format_cpu
+from veil.objects.split import ObjectParts, join, split
 from veil.types import Figures
 from veil.wire.codec import encode
 from veil.wire.needs import ContainerResources
