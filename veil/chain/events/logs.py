@@ -23,7 +23,7 @@ from veil.errors import HeadMismatch
 from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
 
 DISPUTE_STATUSES = tuple(DisputeStatus)
-"""Both tuples have the order of the contract's enums."""
+"""The contract numbers the statuses in this order."""
 
 
 class RawLog(msgspec.Struct, frozen=True, gc=False):
