@@ -21,14 +21,14 @@ import hashlib, sys
 from veil.fhe import frames
 from veil.fhe.evaluation import fourier_plan
 fourier_plan.FAST_MEASUREMENTS = frozenset(map(int, sys.argv[1].split(",")))
-from veil.fhe.evaluation.epoch_circuits import Evaluations
+from veil.fhe.evaluation.epoch_circuits import EpochCircuits
 from veil.fhe.material import EpochMaterial
 from veil.fhe.evaluation.probe_child import probe
 found = probe("plain")
 assert found.pinned
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
 demand, *telemetry = frames.unpack(material.known_input)
-result, _ = Evaluations(material).evaluate(material.circuits[0].name, demand, telemetry)
+result, _ = EpochCircuits(material).evaluate(material.circuits[0].name, demand, telemetry)
 print(found.inputs, found.known, hashlib.sha256(result).hexdigest())
 """
 
