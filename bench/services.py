@@ -118,7 +118,7 @@ def connect(nodes: Sequence[Node]) -> str:
             members=[one.identity.peer_id for one in nodes],
             spaces=[Space(name=NAMESPACE, id=space, homes=(server.identity.peer_id,), ticket=ticket)],
             services=[Service(namespace=NAMESPACE, name="it", ports=(PORT,), udp_ports=(PORT,), workloads=(behind,))],
-            doors=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in nodes],
+            peer_addresses=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in nodes],
         )
     return nodes[0].supervisor.addresses[f"{NAMESPACE}/it"]
 

@@ -152,7 +152,9 @@ class Lab:
                 members=[one.identity.peer_id for one in self.nodes],
                 spaces=[Space(name=NAMESPACE, id=space, homes=(home.peer_id,), ticket=ticket)],
                 services=[Service(namespace=NAMESPACE, name="it", ports=(PORT,), workloads=(behind,))],
-                doors=[ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in self.servers],
+                peer_addresses=[
+                    ServiceAddress(peer=one.identity.peer_id, hosts=(one.wire.address,), port=DOOR) for one in self.servers
+                ],
             )
             node.start()
         self.address = self.client.supervisor.addresses[f"{NAMESPACE}/it"]

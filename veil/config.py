@@ -146,7 +146,7 @@ class NodeSettings:
     console_listen: tuple[str, int] | None = _setting(
         "VEIL_CONSOLE_LISTEN",
         "host:port of the console, for browsers of people without the command line (TLS); empty for none",
-        value.door,
+        value.listen_address,
         None,
     )
     console_certificate: Path | None = _setting(

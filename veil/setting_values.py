@@ -143,8 +143,8 @@ def place(text: str) -> str:
     return f"{IPv4Address(host)}:{int(port)}"
 
 
-def door(text: str) -> tuple[str, int]:
-    """An address of this machine, IPv6 in brackets, and a port."""
+def listen_address(text: str) -> tuple[str, int]:
+    """Returns the host and the port at which to listen. An IPv6 address stands in brackets."""
     host, _, port = text.rpartition(":")
     if not port.isdecimal() or int(port) > PORT_MAX:
         raise ValueError("must be host:port, for example 0.0.0.0:8443")

@@ -290,5 +290,5 @@ def unix_config(path: Path, namespace: str = "default") -> KubeConfig:
 
 
 def token_config(server: str, ca_pem: str, token: str) -> KubeConfig:
-    """The configuration of a TLS door."""
+    """Returns the configuration for a node's TLS listener."""
     return KubeConfig(server=server, ca_pem=ca_pem, token=Secret(token.encode()))

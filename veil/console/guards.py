@@ -86,10 +86,10 @@ def guard(
     found: web.RequestKey[G],
     *,
     pages: Collection[str],
-    door: str,
+    login: str,
     over: str,
 ) -> Middleware:
-    """``pages`` are paths that anybody may read; ``door`` is where a session begins. ``found`` is what the session is for.
+    """``pages`` are paths that anybody may read; ``login`` is where a session begins. ``found`` is what the session is for.
 
     ``over``: what to do once a session is over.
     """
@@ -109,7 +109,7 @@ def guard(
         is_socket = request.headers.get("Upgrade", "").lower() == "websocket"
         if site != "same-origin" or ((origin or is_socket) and origin != here.origin(request.host)):  # also another port's page
             return refusal(403, "only the console's own pages may ask this")
-        if request.path == door:
+        if request.path == login:
             return await handler(request)
         halves = halves_of(request, cookie())
         visitor = sessions.find(halves)

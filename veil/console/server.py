@@ -1,4 +1,4 @@
-"""The console: its pages, the door to a session, and the node's API for whoever has one.
+"""The console: its pages, the login, and the node's API for whoever has one.
 
 `veil ui` serves it on the loopback of somebody's machine, and a node to all who reach it (:mod:`veil.node.access.console`). What
 differs is how people come in.
@@ -24,7 +24,7 @@ from veil.inbound.web_port import KEPT_S, WebPort
 from veil.types import Clock, Obj, Random, SystemClock, SystemRandom
 
 HOST = "127.0.0.1"
-DOOR = "/session"
+LOGIN_PATH = "/session"
 SIGN_IN = "sign-in"
 """The verb of the access log."""
 
@@ -107,7 +107,7 @@ class Console:
     def _application(self) -> web.Application:
         over = "sign in again" if self._entrance is not None else "run `veil ui` again"
         names = pages.pages()
-        allowed = guard(lambda: self._place, self._sessions, self._cookie, _VISITOR, pages=names, door=DOOR, over=over)
+        allowed = guard(lambda: self._place, self._sessions, self._cookie, _VISITOR, pages=names, login=LOGIN_PATH, over=over)
         app = web.Application(client_max_size=BODY_MAX_BYTES, middlewares=[allowed])
         app.on_response_prepare.append(give_headers)
 
@@ -125,9 +125,9 @@ class Console:
 
         for path in names:
             app.router.add_get(path, pages.respond)
-        app.router.add_get(DOOR, self._offer)
-        app.router.add_post(DOOR, self._begin)
-        app.router.add_delete(DOOR, self._end)
+        app.router.add_get(LOGIN_PATH, self._offer)
+        app.router.add_post(LOGIN_PATH, self._begin)
+        app.router.add_delete(LOGIN_PATH, self._end)
         app.router.add_get("/about", self._about)
         app.router.add_get("/live", follow)
         app.router.add_post("/apply", apply)
@@ -181,9 +181,9 @@ class Console:
             return
         source, agent = request.remote or "", request.headers.get("User-Agent", "")
         if visitor is None:
-            self._access_log.refused(SIGN_IN, path=DOOR, source=source, agent=agent)
+            self._access_log.refused(SIGN_IN, path=LOGIN_PATH, source=source, agent=agent)
         else:
-            self._access_log.note(SIGN_IN, user=visitor.account or "local", code=200, path=DOOR, source=source, agent=agent)
+            self._access_log.note(SIGN_IN, user=visitor.account or "local", code=200, path=LOGIN_PATH, source=source, agent=agent)
 
     def _opened(self, halves: Halves) -> web.Response:
         response = web.json_response({"key": halves.key})

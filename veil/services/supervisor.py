@@ -161,7 +161,7 @@ class CarrierSupervisor:
         members: Iterable[PeerId],
         spaces: Iterable[Space],
         services: Iterable[Service],
-        doors: Iterable[ServiceAddress],
+        peer_addresses: Iterable[ServiceAddress],
     ) -> None:
         """Tells the process how other nodes and services are reached from now on. Blocks. Raises OSError."""
         self._write(
@@ -169,7 +169,7 @@ class CarrierSupervisor:
             members=tuple(sorted(members)),
             spaces=tuple(spaces),
             services=tuple(services),
-            doors=tuple(doors),
+            doors=tuple(peer_addresses),
         )
 
     def meet(self, meetings: Iterable[Meeting]) -> None:

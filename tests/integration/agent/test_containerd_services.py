@@ -92,7 +92,7 @@ async def test_a_container_finds_a_workload_by_its_name(machine: Machine, servic
                 ),
             )
         ],
-        doors=[],
+        peer_addresses=[],
     )
 
     async def said(command: str) -> str:

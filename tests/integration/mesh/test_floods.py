@@ -82,7 +82,7 @@ def test_raw_connects_are_refused_before_any_handshake_and_peers_are_served_mean
             assert answer.sealed == b"still there?"
             if defended:
                 assert let_in <= allowed
-                assert server.host.door.refused >= count - allowed
+                assert server.host.handshakes.refused >= count - allowed
                 # A newcomer behind the attacker's address is not let in, and is dialled.
                 late.register(server)
                 server.register(peer, late)

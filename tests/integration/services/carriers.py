@@ -108,7 +108,7 @@ class Node:
             members=[node.identity.peer_id for node in members or nodes],
             spaces=[Space(name="team-a", id=DB[:16], homes=(HOME.peer_id,), ticket=ticket, policies=read)],
             services=[db],
-            doors=[node.door() for node in nodes] if doors is None else doors,
+            peer_addresses=[node.door() for node in nodes] if doors is None else doors,
         )
 
     async def close(self) -> None:

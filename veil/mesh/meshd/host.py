@@ -76,7 +76,7 @@ class GatedNoise(NoiseTransport):
     """Noise that lets only registered peers through."""
 
     allowed: Allowed
-    door: HandshakeLimit
+    handshakes: HandshakeLimit
     refused = 0
 
     async def secure_inbound(self, conn: Any) -> Any:
@@ -86,7 +86,7 @@ class GatedNoise(NoiseTransport):
         secured = await self._gate(await super().secure_inbound(reading))
         remote, peer = conn.get_remote_address(), _peer_of(secured.get_remote_peer())
         if remote is not None and peer is not None:
-            self.door.passed(remote[0], peer)
+            self.handshakes.passed(remote[0], peer)
         return secured
 
     async def secure_outbound(self, conn: Any, peer_id: ID) -> Any:
@@ -102,16 +102,16 @@ class GatedNoise(NoiseTransport):
         raise _NotRegistered(f"{secured.get_remote_peer()} is not registered")
 
 
-class _DoorGate(ConnectionGate):
+class _HandshakeGate(ConnectionGate):
     """libp2p asks it about every connection that it accepts, before the first byte, and about nothing else that Veil does."""
 
-    def __init__(self, door: HandshakeLimit) -> None:
+    def __init__(self, handshakes: HandshakeLimit) -> None:
         super().__init__()
-        self._door = door
+        self._handshakes = handshakes
 
     async def is_allowed(self, remote_addr: Multiaddr) -> bool:
         text = str(remote_addr)
-        return self._door.admit(text.split("/")[2]) if text.startswith(("/ip4/", "/ip6/")) else False
+        return self._handshakes.admit(text.split("/")[2]) if text.startswith(("/ip4/", "/ip6/")) else False
 
 
 class _ConnectionEvents(INotifee):
@@ -150,7 +150,7 @@ class Host:
         keys = ed25519_key_pair(seed.reveal())
         self.noise = GatedNoise(keys, noise_privkey=x25519_key_pair().private_key)
         self.noise.allowed = allowed
-        self.door = self.noise.door = HandshakeLimit(time.monotonic, limits or MeshLimits())
+        self.handshakes = self.noise.handshakes = HandshakeLimit(time.monotonic, limits or MeshLimits())
         if limits is not None:
             BoundedYamux.limits = limits
         self.local = True
@@ -198,7 +198,7 @@ class Host:
         setattr(self._host, "_should_identify_peer", lambda peer_id: False)  # noqa: B010 (it is private)
         network: Any = self._host.get_network()
         self._network = network
-        self._network.connection_gate = _DoorGate(self.door)
+        self._network.connection_gate = _HandshakeGate(self.handshakes)
         # It would dial whomever it has an address of, up to the middle between the watermarks, the revoked as well.
         setattr(self._network.auto_connector, "maybe_connect", _nobody)  # noqa: B010 (it is a method)
         setattr(self._network, "_select_connection", _newest)  # noqa: B010 (it is a method)

@@ -31,16 +31,16 @@ class Traffic:
 
 def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep: Upkeep) -> Traffic:
     """Makes the parts. A node serves sites only for namespaces that its operator owns."""
-    settings, peer, clock, running = base.settings, base.identity.peer_id, base.clock, work.services
+    settings, peer, clock, carrier = base.settings, base.identity.peer_id, base.clock, work.services
     member = LocalMember(base.identity, base.chain.cluster, state.mesh, state.projection, clock)
     reachability = Reachability(
-        state.mesh, state.projection, clock, port=lambda: running.port if running is not None else 0, local=state.is_local
+        state.mesh, state.projection, clock, port=lambda: carrier.port if carrier is not None else 0, local=state.is_local
     )
     certificates = SiteCertificates(
         store=state.store,
         apply=upkeep.writer.apply,
         acts=partial(_certifies, state),
-        sites=lambda: running.sites if running is not None else (),
+        sites=lambda: carrier.sites if carrier is not None else (),
         clock=clock,
         directory=settings.acme_directory,
         authorities=str(settings.acme_authorities or ""),
@@ -54,15 +54,15 @@ def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep:
     )
     return Traffic(
         reachability=reachability,
-        calling=Calling(member, reachability=reachability, running=running),
+        calling=Calling(member, reachability=reachability, carrier=carrier),
         service_directory=ServiceDirectory(
-            member, access=state.view.access, store=state.store, reports=state.reports, running=running, reachability=reachability
+            member, access=state.view.access, store=state.store, reports=state.reports, carrier=carrier, reachability=reachability
         ),
         certificates=certificates,
         site_directory=SiteDirectory(
             host,
             store=state.store,
-            running=running,
+            carrier=carrier,
             entrances=state.viewpoint.entrances_of,
             certificates=certificates,
             clock=clock,

@@ -36,7 +36,7 @@ WANTED_S = 300.0
 class Calling:
     """Arranges meetings, as the node that seeks, as the one that waits, and as the third.
 
-    ``running`` is None where nothing serves Instances.
+    ``carrier`` is None where nothing serves Instances.
     """
 
     def __init__(
@@ -44,7 +44,7 @@ class Calling:
         member: LocalMember,
         *,
         reachability: Reachability,
-        running: CarrierSupervisor | None,
+        carrier: CarrierSupervisor | None,
     ) -> None:
         self._identity = member.identity
         self._cluster = member.cluster
@@ -52,12 +52,12 @@ class Calling:
         self._projection = member.projection
         self._clock = member.clock
         self._reachability = reachability
-        self._running = running
+        self._carrier = carrier
         self._tokens: dict[PeerId, dict[PeerId, tuple[bytes, float]]] = {}
         """By who seeks and who waits, the oldest first."""
         self._taken: dict[PeerId, tuple[MeetingPlace, float]] = {}
         self._wanted = {
-            PeerId(one.peer): (one, self._clock.monotonic_s()) for one in (running.meetings if running is not None else ())
+            PeerId(one.peer): (one, self._clock.monotonic_s()) for one in (carrier.meetings if carrier is not None else ())
         }
         reachability.call = self.call
         member.mesh.serve(WANTED, self._on_wanted)
@@ -114,7 +114,7 @@ class Calling:
 
     async def _on_wanted(self, sender: PeerId, payload: bytes) -> bytes:
         """At the first place that this node reaches."""
-        places = decode(payload, ServiceWanted).places if self._running is not None else ()
+        places = decode(payload, ServiceWanted).places if self._carrier is not None else ()
         reached = await asyncio.gather(*(self._reachability.reaches(PeerId(place.at), place.port) for place in places))
         taken = [place for place, is_reached in zip(places, reached, strict=True) if is_reached][:1]
         for place in taken:
@@ -128,8 +128,8 @@ class Calling:
         """Waits for the nodes that have asked lately, and for no others. Level-triggered."""
         now_s = self._clock.monotonic_s()
         self._wanted = {peer: (one, at_s) for peer, (one, at_s) in self._wanted.items() if now_s - at_s < WANTED_S}
-        if self._running is not None:
-            await asyncio.to_thread(self._running.meet, [one for one, _ in self._wanted.values()])
+        if self._carrier is not None:
+            await asyncio.to_thread(self._carrier.meet, [one for one, _ in self._wanted.values()])
 
     # the third
 
@@ -143,7 +143,7 @@ class Calling:
 
     def _place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
         """Makes a place at this node's own address. The token stays for a while, so that a waiting node need not begin again."""
-        port, now_s = self._running.port if self._running is not None else 0, self._clock.now_s()
+        port, now_s = self._carrier.port if self._carrier is not None else 0, self._clock.now_s()
         if not port:
             return ()
         tokens = self._tokens.setdefault(seeker, {})

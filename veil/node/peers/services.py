@@ -98,7 +98,7 @@ class _Written:
 class ServiceDirectory:
     """Answers as a home node, and asks for the namespaces that have Instances here. :meth:`sync` is level-triggered.
 
-    ``running`` is None where Instances have no network of this node's.
+    ``carrier`` is None where Instances have no network of this node's.
     """
 
     def __init__(
@@ -108,7 +108,7 @@ class ServiceDirectory:
         access: Access,
         store: ObjectStore,
         reports: InstanceReports,
-        running: CarrierSupervisor | None,
+        carrier: CarrierSupervisor | None,
         reachability: Reachability,
     ) -> None:
         self._identity = member.identity
@@ -118,7 +118,7 @@ class ServiceDirectory:
         self._store = store
         self._reports = reports
         self._clock = member.clock
-        self._running = running
+        self._carrier = carrier
         self._reachability = reachability
         self._access = access
         self._heard: dict[str, _Heard] = {}
@@ -130,8 +130,8 @@ class ServiceDirectory:
         """Namespaces of which no home node answers."""
         self._entered_s: dict[tuple[str, str], float] = {}
         """Since when clients from outside are to reach a Service here."""
-        if running is not None:
-            running.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
+        if carrier is not None:
+            carrier.is_narrowed = lambda name: self._has_policies(object_id(name, "")[:16])
         member.mesh.serve(SERVICES, self._serve)
 
     @property
@@ -142,12 +142,12 @@ class ServiceDirectory:
     async def sync(self) -> None:
         """Asks for every namespace that has an Instance here, and tells the services' process what is known by then."""
         entered = self._entered()
-        if self._running is None:
+        if self._carrier is None:
             self._show(entered, set())
             return
         names = sorted(
-            {one.namespace for one in self._running.served}
-            | {site.namespace for site in self._running.sites}
+            {one.namespace for one in self._carrier.served}
+            | {site.namespace for site in self._carrier.sites}
             | {namespace for namespace, _ in entered}
         )
         self._heard = {name: heard for name, heard in self._heard.items() if name in names}
@@ -159,16 +159,16 @@ class ServiceDirectory:
         )
         addresses = await self._reachability.find(peers)
         await asyncio.to_thread(
-            self._running.learn,
+            self._carrier.learn,
             cluster=self._cluster,
             members=[*members_of(self._projection)],
             spaces=[self._space(name) for name in names],
             services=services,
-            doors=addresses,
+            peer_addresses=addresses,
         )
-        self._show(entered, self._running.host_ports)
-        if (policies := {one.name: one.policies for one in self._running.spaces if one.policies}) != self._narrowed:
-            self._running.narrow()
+        self._show(entered, self._carrier.host_ports)
+        if (policies := {one.name: one.policies for one in self._carrier.spaces if one.policies}) != self._narrowed:
+            self._carrier.narrow()
             self._narrowed = policies
 
     def _has_policies(self, namespace: bytes) -> bool:
@@ -272,9 +272,9 @@ class ServiceDirectory:
 
     def _services(self, name: str) -> list[Service]:
         """What was heard; before that, what was known when the node ended."""
-        assert self._running is not None
+        assert self._carrier is not None
         if (heard := self._heard.get(name)) is None:
-            return [service for service in self._running.services if service.namespace == name]
+            return [service for service in self._carrier.services if service.namespace == name]
         return [
             Service(
                 namespace=name,
@@ -297,19 +297,19 @@ class ServiceDirectory:
         ]
 
     def _space(self, name: str) -> Space:
-        assert self._running is not None
+        assert self._carrier is not None
         namespace, heard = object_id(name, "")[:16], self._heard.get(name)
         if heard is not None and heard.answer.ticket is not None:
             ticket = encode(heard.answer.ticket)
         else:
-            ticket = next((space.ticket for space in self._running.spaces if space.id == namespace), b"")
+            ticket = next((space.ticket for space in self._carrier.spaces if space.id == namespace), b"")
         homes = self._projection.namespace(namespace).homes
         return Space(
             name=name,
             id=namespace,
             homes=homes,
             ticket=ticket,
-            policies=heard.policies if heard is not None else self._running.said(name),
+            policies=heard.policies if heard is not None else self._carrier.said(name),
             open=self._is_open(name),
         )
 

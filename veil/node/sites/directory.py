@@ -41,7 +41,7 @@ class SiteHost:
 class SiteDirectory:
     """Serves the Ingresses that lead to this node, and writes their status. :meth:`sync` is level-triggered.
 
-    ``entrances`` returns the nodes that serve a namespace's sites. ``running`` is None where Instances have no network of this
+    ``entrances`` returns the nodes that serve a namespace's sites. ``carrier`` is None where Instances have no network of this
     node's.
     """
 
@@ -50,7 +50,7 @@ class SiteDirectory:
         host: SiteHost,
         *,
         store: ObjectStore,
-        running: CarrierSupervisor | None,
+        carrier: CarrierSupervisor | None,
         entrances: Callable[[str], Sequence[PeerId]],
         certificates: SiteCertificates,
         clock: Clock,
@@ -58,7 +58,7 @@ class SiteDirectory:
     ) -> None:
         self._host = host
         self._store = store
-        self._running = running
+        self._carrier = carrier
         self._entrances = entrances
         self._certificates = certificates
         self._clock = clock
@@ -73,11 +73,11 @@ class SiteDirectory:
             elif self._host.peer not in nodes and ingress.get("status"):
                 self._store.put({**ingress, "status": {}})  # what was so when this node served it
         mine = [ingress for ingress, nodes in entered if self._host.peer in nodes]
-        if self._running is None:
+        if self._carrier is None:
             for ingress in mine:
                 self._show(ingress, [NO_NETWORKS], ())
             return
-        held = {site.host: site.namespace for site in self._running.sites}
+        held = {site.host: site.namespace for site in self._carrier.sites}
         plan = planned(
             mine,
             self._store.find,
@@ -86,8 +86,8 @@ class SiteDirectory:
             own=self._host.certificate,
             now_s=self._clock.now_s(),
         )
-        await asyncio.to_thread(self._running.open, plan.sites, plan.certificates, self._host.ports)
-        told = self._running.proxy_status
+        await asyncio.to_thread(self._carrier.open, plan.sites, plan.certificates, self._host.ports)
+        told = self._carrier.proxy_status
         is_served = told.serves == mark(plan.sites, plan.certificates)
         for ingress in mine:
             found = [*plan.problems[key_of(ingress)], *_of_machine(told)]

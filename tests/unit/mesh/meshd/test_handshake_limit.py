@@ -1,4 +1,4 @@
-"""Budgets in virtual time, and what the door makes of them."""
+"""Budgets in virtual time, and what the limit on handshakes makes of them."""
 
 import pytest
 
@@ -17,7 +17,7 @@ def clock():
 
 
 @pytest.fixture
-def door(clock):
+def limit(clock):
     return HandshakeLimit(clock.monotonic_s, LIMITS)
 
 
@@ -52,38 +52,38 @@ def test_full_buckets_are_forgotten_first_and_the_number_is_bounded(clock):
     assert len(buckets) == 3
 
 
-def test_an_address_that_only_fails_is_refused_and_others_are_not(door, clock):
-    assert sum(door.admit("192.0.2.1") for _ in range(10_000)) == ADDRESS_BURST
-    assert door.refused == 10_000 - ADDRESS_BURST
-    assert door.admit("192.0.2.2")
+def test_an_address_that_only_fails_is_refused_and_others_are_not(limit, clock):
+    assert sum(limit.admit("192.0.2.1") for _ in range(10_000)) == ADDRESS_BURST
+    assert limit.refused == 10_000 - ADDRESS_BURST
+    assert limit.admit("192.0.2.2")
     clock.time_s += 10
-    assert sum(door.admit("192.0.2.1") for _ in range(100)) == 10 * ADDRESS_PER_S
+    assert sum(limit.admit("192.0.2.1") for _ in range(100)) == 10 * ADDRESS_PER_S
 
 
-def test_peers_behind_one_address_are_not_in_each_others_way(door):
+def test_peers_behind_one_address_are_not_in_each_others_way(limit):
     for number in range(1000):
-        assert door.admit("192.0.2.1")
-        door.passed("192.0.2.1", number.to_bytes(32, "big"))
+        assert limit.admit("192.0.2.1")
+        limit.passed("192.0.2.1", number.to_bytes(32, "big"))
 
 
-def test_one_peer_that_connects_over_and_over_is_refused(door):
+def test_one_peer_that_connects_over_and_over_is_refused(limit):
     passed = 0
-    while door.admit("192.0.2.1"):
-        door.passed("192.0.2.1", bytes(32))
+    while limit.admit("192.0.2.1"):
+        limit.passed("192.0.2.1", bytes(32))
         passed += 1
     assert passed == PEER_BURST + ADDRESS_BURST
 
 
-def test_many_addresses_together_have_a_limit_which_does_not_use_up_their_own(door):
-    admitted = sum(door.admit(f"10.0.{number // 256}.{number % 256}") for number in range(5000))
+def test_many_addresses_together_have_a_limit_which_does_not_use_up_their_own(limit):
+    admitted = sum(limit.admit(f"10.0.{number // 256}.{number % 256}") for number in range(5000))
     assert admitted == TOTAL_BURST
 
 
-def test_an_ipv6_network_is_one_address_and_a_mapped_one_is_ipv4(door):
+def test_an_ipv6_network_is_one_address_and_a_mapped_one_is_ipv4(limit):
     for number in range(ADDRESS_BURST):
-        assert door.admit(f"2001:db8::{number:x}")
-    assert not door.admit("2001:db8::ffff:1")
-    assert door.admit("2001:db8:0:1::1")
+        assert limit.admit(f"2001:db8::{number:x}")
+    assert not limit.admit("2001:db8::ffff:1")
+    assert limit.admit("2001:db8:0:1::1")
     for _ in range(ADDRESS_BURST):
-        assert door.admit("192.0.2.9")
-    assert not door.admit("::ffff:192.0.2.9")
+        assert limit.admit("192.0.2.9")
+    assert not limit.admit("::ffff:192.0.2.9")

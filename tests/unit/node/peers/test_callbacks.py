@@ -42,7 +42,7 @@ class Site:
         self.calling = Calling(
             LocalMember(self.identity, world.chain.cluster, self.mesh, world.projection, LoopClock()),
             reachability=self.reachability,
-            running=self.running,
+            carrier=self.running,
         )
         world.register(identity, name=f"node{number}", addresses=(f"/ip4/10.0.0.{number}/tcp/4001",))
 

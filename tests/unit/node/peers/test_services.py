@@ -63,7 +63,7 @@ class Scene:
             access=self.world.view.access,
             store=store,
             reports=reports,
-            running=running,
+            carrier=running,
             reachability=self.reachability[name],
         )
 
@@ -120,8 +120,8 @@ async def test_a_node_learns_where_the_others_of_its_namespace_are(scene: Scene)
     world = scene.world
     scene.ready(1, world.identity.peer_id)
     scene.ready(2, world.identity.peer_id, InstanceStatus(phase="Creating"))
-    assert scene.far._running is not None
-    scene.far._running.tell([WEB])
+    assert scene.far._carrier is not None
+    scene.far._carrier.tell([WEB])
     await scene.far.sync()
     state = scene.state()
     (service,) = state.services
@@ -138,8 +138,8 @@ async def test_a_node_learns_where_the_others_of_its_namespace_are(scene: Scene)
 async def test_a_node_that_lets_nobody_in_is_named_until_it_does(scene: Scene) -> None:
     scene.ready(1, scene.world.identity.peer_id)
     scene.shut = {("10.0.0.1", 4002)}
-    assert scene.far._running is not None
-    scene.far._running.tell([WEB])
+    assert scene.far._carrier is not None
+    scene.far._carrier.tell([WEB])
     await scene.far.sync()
     assert scene.reachability["far"].closed == ["home (10.0.0.1:4002)"]
     scene.shut.clear()
@@ -151,8 +151,8 @@ async def test_a_service_for_programs_that_find_each_other_before_they_serve(sce
     scene.ready(1, scene.world.identity.peer_id, InstanceStatus(phase="Running"))
     spec = {"selector": {"app": "hello"}, "clusterIP": "None", "publishNotReadyAddresses": True}
     scene.world.store.put({"kind": "Service", "metadata": {"namespace": "default", "name": "peers"}, "spec": spec})
-    assert scene.home._running is not None
-    scene.home._running.tell([WEB])
+    assert scene.home._carrier is not None
+    scene.home._carrier.tell([WEB])
     await scene.home.sync()
     ready = {one.name: [replica.replica for replica in one.workloads[0].ready] for one in scene.state("home").services}
     assert ready == {"hello": [0], "peers": [0, 1]}
@@ -192,8 +192,8 @@ async def test_a_node_port_is_entered_there_alone(scene: Scene) -> None:
 async def test_a_service_gives_another_name_and_port(scene: Scene) -> None:
     spec = {"selector": {"app": "hello"}, "ports": [{"port": 80, "targetPort": 5432}]}
     scene.world.store.put({"kind": "Service", "metadata": {"namespace": "default", "name": "front"}, "spec": spec})
-    assert scene.home._running is not None
-    scene.home._running.tell([WEB])
+    assert scene.home._carrier is not None
+    scene.home._carrier.tell([WEB])
     await scene.home.sync()
     front, _ = scene.state("home").services
     assert (front.name, front.ports, front.workloads[0].object_id, front.workloads[0].targets) == ("front", (80,), HELLO, (5432,))
@@ -244,8 +244,8 @@ async def test_a_taken_port_is_told_at_its_service(scene: Scene) -> None:
 
 
 async def test_a_node_that_hears_from_no_home_node_says_so(scene: Scene) -> None:
-    assert scene.far._running is not None
-    scene.far._running.tell([WEB])
+    assert scene.far._carrier is not None
+    scene.far._carrier.tell([WEB])
     scene.far._store.put(scene.world.store.get("Workload", "default", "hello"))
     await scene.far.sync()
     assert scene.said("Workload", "hello", store=scene.far._store) == ("", "", ""), "it is for home nodes to say"
@@ -258,14 +258,14 @@ async def test_policies_reach_whoever_runs_an_instance_and_its_firewall(scene: S
     """Where the chain has some and nobody has said what they come to, nothing is allowed."""
     calls: list[bool] = []
 
-    running = scene.far._running
+    running = scene.far._carrier
     assert running is not None
     running.narrow = lambda: calls.append(bool(running.policies("default")))
     assert not running.policies("default")
     envelope = Envelope(kind="NetworkPolicy", namespace="default", name="closed", uid=bytes(16), template=bytes(32))
     scene.world.anchor("NetworkPolicy", object_id("default", "closed"), encode(envelope))
     assert running.policies("default").entering("hello") == ()
-    scene.far._running.tell([WEB])
+    scene.far._carrier.tell([WEB])
     await scene.far.sync()
     assert calls == [True]
     (space,) = scene.state().spaces
@@ -284,14 +284,14 @@ async def test_policies_reach_whoever_runs_an_instance_and_its_firewall(scene: S
 
 
 async def test_what_is_known_holds_while_no_home_node_answers_and_over_a_restart(scene: Scene) -> None:
-    assert scene.far._running is not None
-    scene.far._running.tell([WEB])
+    assert scene.far._carrier is not None
+    scene.far._carrier.tell([WEB])
     await scene.far.sync()
     before = scene.state()
     scene.world.network.set_state(scene.world.identity.peer_id, PeerState.DEAD)
     await scene.far.sync()
     assert scene.state() == before
-    scene.far._running = CarrierSupervisor(scene.directory / "far", address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
+    scene.far._carrier = CarrierSupervisor(scene.directory / "far", address="10.88.0.1", listen="0.0.0.0:0", cgroup="")
     scene.far._heard.clear()
     await scene.far.sync()
     assert (scene.state().services, scene.state().addresses) == (before.services, before.addresses)
@@ -301,9 +301,9 @@ async def test_what_is_known_holds_while_no_home_node_answers_and_over_a_restart
 async def test_a_new_namespace_is_asked_for_again_soon_but_not_for_ever(scene: Scene) -> None:
     """While its home node does not know yet that an Instance runs here."""
     scene.ready(0, scene.world.identity.peer_id)
-    assert scene.far._running is not None
+    assert scene.far._carrier is not None
     assert not scene.far.waits
-    scene.far._running.tell([WEB])
+    scene.far._carrier.tell([WEB])
     await scene.far.sync()
     assert scene.far.waits
     for _ in range(TRIES_MAX):
@@ -312,11 +312,11 @@ async def test_a_new_namespace_is_asked_for_again_soon_but_not_for_ever(scene: S
 
 
 async def test_a_home_node_knows_without_asking(scene: Scene) -> None:
-    assert scene.home._running is not None
-    scene.home._running.tell([WEB])
+    assert scene.home._carrier is not None
+    scene.home._carrier.tell([WEB])
     await scene.home.sync()
     assert [one.name for one in scene.state("home").services] == ["hello"]
-    scene.home._running.tell([])
+    scene.home._carrier.tell([])
     await scene.home.sync()
     assert scene.state("home").services == ()
 

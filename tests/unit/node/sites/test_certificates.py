@@ -82,7 +82,7 @@ class Home:
         sites = SiteDirectory(
             SiteHost(peer=ME, name="home", ports=(80, 443), addresses=lambda: ["192.0.2.1", "home.test"], certificate=lambda: ""),
             store=self.store,
-            running=self.running,
+            carrier=self.running,
             entrances=lambda namespace: self.entrances,
             certificates=self.certificates,
             clock=self.clock,
