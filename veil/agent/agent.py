@@ -18,13 +18,13 @@ from veil.agent.containers import Containers
 from veil.agent.executor import AgentParts, Executor, RestartTable
 from veil.agent.grace import Grace
 from veil.agent.logs.container_logs import Logs
-from veil.agent.logs.redaction import FigureFilter
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.evictions import Evictions
 from veil.agent.machine.gpus import Gpus
 from veil.agent.machine.image_gc import ImageGc
 from veil.agent.machine.image_pulls import EveryImage, ImagePolicy, ImagePulls
 from veil.agent.network.networks import Networks, RuntimeNetworks
+from veil.agent.node_log_filter import FigureFilter
 from veil.agent.plan.addresses import LOOPBACK
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses

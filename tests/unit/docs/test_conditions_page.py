@@ -18,7 +18,7 @@ def test_every_reason_is_explained(source: str) -> None:
 
 
 def test_every_condition_of_a_node_is_explained() -> None:
-    source = (ROOT / "veil" / "node" / "parts" / "health.py").read_text()
+    source = (ROOT / "veil" / "node" / "parts" / "conditions.py").read_text()
     named = re.findall(r'Condition\("(\w+)", "(\w+)", "(\w+)"', source)
     assert len(named) >= 6
     verdicts = {

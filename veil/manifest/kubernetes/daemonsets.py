@@ -33,7 +33,8 @@ def holds(workload: Obj) -> bool:
 
 
 def workload_of(daemonset: Obj) -> Obj:
-    """Returns the Workload that a DaemonSet stands for. Its replicas are counted, by :mod:`veil.node.records.replica_counts`."""
+    """Returns the Workload that a DaemonSet stands for. Its replicas are counted, by
+    :mod:`veil.node.records.daemonset_replicas`."""
 
     def change(spec: Obj) -> None:
         strategy = spec.pop("updateStrategy", {})

@@ -1,4 +1,4 @@
-"""These checks decide the conditions that need more than one line of the table in :mod:`veil.node.parts.health`.
+"""These checks decide the conditions that need more than one line of the table in :mod:`veil.node.parts.conditions`.
 
 Each returns what is wrong in words (empty for nothing), or a verdict with a reason of its own.
 """

@@ -5,9 +5,9 @@ from dataclasses import dataclass
 
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState, make_cluster_state
+from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.execution import Execution, make_execution
 from veil.node.parts.foundation import Foundation
-from veil.node.parts.health import Health, make_health
 from veil.node.parts.key_epochs import KeyEpochs, make_key_epochs
 from veil.node.parts.listeners import Listeners, make_listeners
 from veil.node.parts.protocols import PeerProtocols, make_protocols

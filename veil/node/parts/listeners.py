@@ -11,9 +11,9 @@ from veil.node.access.guests import Guests
 from veil.node.drafts import PolicyDrafts
 from veil.node.gitops.previews import Previews
 from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.conditions import Health
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
-from veil.node.parts.health import Health
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.protocols import PeerProtocols
 from veil.node.parts.upkeep import Upkeep

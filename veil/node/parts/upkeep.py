@@ -22,8 +22,8 @@ from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.protocols import PeerProtocols
 from veil.node.parts.supply import Supply
 from veil.node.records.claim_places import ClaimPlaces
+from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
-from veil.node.records.replica_counts import ReplicaCounts
 from veil.node.runtimes import registries_of
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing

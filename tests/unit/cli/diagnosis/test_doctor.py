@@ -63,7 +63,7 @@ def told(*nodes: dict[str, Any]) -> dict[str, CheckResult]:
 
 
 def test_every_condition_of_a_node_has_advice() -> None:
-    source = (ROOT / "veil" / "node" / "parts" / "health.py").read_text()
+    source = (ROOT / "veil" / "node" / "parts" / "conditions.py").read_text()
     named = set(re.findall(r'Condition\("(\w+)"', source))
     assert len(named) >= 9
     assert named - set(ADVICE) == set()

@@ -5,7 +5,7 @@ from typing import Any
 from unittest.mock import MagicMock
 
 from veil.node.conditions.health import ConditionVerdict
-from veil.node.parts.health import Health, make_health
+from veil.node.parts.conditions import Health, make_health
 
 
 def health_of(**parts: Any) -> Health:

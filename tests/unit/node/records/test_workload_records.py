@@ -7,7 +7,7 @@ import pytest
 from tests.unit.node.world import World
 from veil.identity import Identity, peer_id_text
 from veil.node.records.claim_places import ClaimPlaces
-from veil.node.records.replica_counts import ReplicaCounts
+from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.types import Obj
 from veil.wire.steering import place_of
 

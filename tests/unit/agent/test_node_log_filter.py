@@ -4,7 +4,7 @@ import logging
 
 import pytest
 
-from veil.agent.logs.redaction import HIDDEN, REMEMBERED, FigureFilter
+from veil.agent.node_log_filter import HIDDEN, REMEMBERED, FigureFilter
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Resources
 
