@@ -13,3 +13,10 @@ def test_every_path_that_a_page_names_exists() -> None:
     named = {(page.name, path) for page in pages for path in NAMED.findall(page.read_text())}
     assert len(named) >= 50
     assert not {(page, path) for page, path in named if not any(ROOT.glob(path))}
+
+
+def test_the_tree_of_the_architecture_page_has_every_package_and_room() -> None:
+    page = (ROOT / "docs" / "internals" / "architecture.md").read_text()
+    drawn = {package: set(re.findall(r"(\w+)/", rest)) for package, rest in re.findall(r"^├─ (\w+)/(.*)", page, re.M)}
+    packages = [path.parent for path in (ROOT / "veil").glob("*/__init__.py")]
+    assert drawn == {one.name: {room.parent.name for room in one.glob("*/__init__.py")} for one in packages}
