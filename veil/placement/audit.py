@@ -1,8 +1,8 @@
-"""Checks a placement afterwards: that its leaf is in the log, that its round was what the leaf says, and who lied, if anybody.
+"""Checks a placement afterwards: that its leaf is in the log, that its round was what the leaf says, and who lied.
 
 Pure: evidence in, a report out. It trusts the chain as this node reads it, this node's own evaluator and nothing else: a
-transcript is what somebody kept, so each part of it counts for what its signatures say. A lie is only found by what its author
-signed (or, for a leaf, put on the chain); where a signature does not hold, the liar is who gave it away as sound.
+transcript is what a node kept, so each part of it counts for what its signatures say. A lie is only found by what its author
+signed (or, for a leaf, put on the chain); where a signature does not hold, the liar is the node that gave it away as sound.
 
 ``lie`` means that two things contradict each other which cannot both be honest; ``missing`` that something needed is not at
 hand; ``skipped`` that this node is not one that can check it.
@@ -32,7 +32,7 @@ from veil.wire.signed import Signed, open_signed
 
 
 class CheckState(StrEnum):
-    """Of one check, in the order in which they count."""
+    """Says how one check ended; the states stand in the order in which they count."""
 
     LIE = "lie"
     MISSING = "missing"
@@ -42,7 +42,10 @@ class CheckState(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Result:
-    """One check. ``liars`` are named where what they signed shows it; a lie without any is one whose author cannot be told."""
+    """Holds the outcome of one check.
+
+    ``liars`` are named where what they signed shows it; a lie without any is one whose author cannot be told.
+    """
 
     check: str
     state: CheckState
@@ -52,7 +55,7 @@ class Result:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Evidence:
-    """What was found of one placement, and at whom."""
+    """Holds what was found of one placement, and which nodes gave it."""
 
     row: LogRow
     index: int
@@ -61,23 +64,23 @@ class Evidence:
     bound: Bound | None = None
     bound_from: PeerId | None = None
     signed: Countersigned | None = None
-    """What bound the replica before, where the cluster has a state channel."""
+    """The signatures that bound the replica before its append, where the cluster has a state channel."""
     coordinator: Transcript | None = None
     coordinator_from: PeerId | None = None
     member: Transcript | None = None
-    """This node's own, as a member of the committee."""
+    """The transcript that this node kept as a member of the committee."""
     in_committee: bool = False
     evaluation: Digest | None = None
-    """Of this node's evaluator, now, on ``member``'s telemetry."""
+    """The digest of what this node's evaluator computes now from ``member``'s telemetry."""
     verified: bool | None = None
     """Whether the contract itself verifies the leaf's Merkle proof; None when it was not asked."""
     gaps: Mapping[str, str] = field(default_factory=dict)
-    """Why something is not there, by the name of its field."""
+    """Says why something is not there, by the name of its field."""
 
 
 @dataclass(frozen=True, slots=True)
 class Report:
-    """``agreed`` when nothing is a lie and nothing needed is missing."""
+    """Holds the results of an audit, which agrees when nothing is a lie and nothing needed is missing."""
 
     results: tuple[Result, ...]
 
@@ -93,19 +96,19 @@ class Report:
 
 @dataclass(slots=True)
 class _Case:
-    """What the checks have read so far; a later check that needs what is not there says nothing."""
+    """Holds what the checks have read so far; a later check that needs what is not there says nothing."""
 
     local: Local
     evidence: Evidence
     leaf: Leaf | None = None
-    """Shown to be the one on chain: whatever else was given as the leaf is not used."""
+    """The leaf, once it is shown to be the one on chain: nothing else that was given as the leaf is used."""
     opened: Open | None = None
     inputs: Inputs | None = None
     commits: dict[PeerId, Digest] | None = None
     coordinator: PeerId | None = None
     partials: dict[int, Partial] = field(default_factory=dict)
     telemetry_sound: bool = False
-    """Only then does evaluating again say anything about others."""
+    """True once the telemetry matches its commitments: only then does evaluating again say anything about other nodes."""
 
     @property
     def transcript(self) -> Transcript | None:
@@ -113,14 +116,14 @@ class _Case:
 
     @property
     def appended_by(self) -> tuple[PeerId, ...]:
-        """Who put the leaf on the chain: the round's coordinator if its operator sent it, else all nodes of the sender."""
+        """Returns who appended the leaf: the round's coordinator if its operator sent it, else all nodes of the sender."""
         row = self.evidence.row
         operated = tuple(node.peer for node in self.local.view.nodes() if node.operator == row.sender)
         return (self.coordinator,) if self.coordinator is not None and self.coordinator in operated else operated
 
     @property
     def answers_for_leaf(self) -> tuple[PeerId, ...]:
-        """Who says that the round decided so: those that signed the leaf, whoever appended it later, else its appender."""
+        """Returns the nodes that answer for the decision: the leaf's signers if it has any, else its appender."""
         signed = self.evidence.signed
         if signed is not None and signed.leaf == self.leaf and is_signed(self.local, signed):
             return tuple(PeerId(signer) for signer in signed.signers)
@@ -128,7 +131,7 @@ class _Case:
 
     @property
     def kept_by(self) -> tuple[PeerId, ...]:
-        """Who gave the transcript away as sound."""
+        """Returns the node that gave the transcript away as sound."""
         giver = self.evidence.coordinator_from if self.evidence.coordinator else self.local.peer
         return (giver,) if giver else ()
 
@@ -137,7 +140,7 @@ _Check = Callable[[_Case], Result | None]
 
 
 def audit(local: Local, evidence: Evidence) -> Report:
-    """All checks in order. Raises nothing for evidence of whatever kind."""
+    """Runs all checks in order. Raises nothing for evidence of whatever kind."""
     case = _Case(local, evidence)
     return Report(tuple(result for check in _CHECKS if (result := check(case)) is not None))
 
@@ -237,7 +240,7 @@ def _inputs(case: _Case) -> Result | None:
 
 
 def _left_out(case: _Case) -> Result | None:
-    """Whom the coordinator left out, and why, by what it signed for the members."""
+    """Checks which nodes the coordinator left out, and why, by what it signed for the members."""
     opened, transcript, coordinator = case.opened, case.transcript, case.coordinator
     if opened is None or transcript is None or coordinator is None:
         return None
@@ -435,7 +438,7 @@ def _evaluation(case: _Case) -> Result | None:
 
 
 def _evaluation_in(case: _Case, own: Transcript, signed: Signed) -> Digest | None:
-    """What a member signed as the result of exactly the inputs that are evaluated here; None for anything else."""
+    """Returns what a member signed as the result of exactly the inputs that are evaluated here; None for anything else."""
     try:
         partial = open_signed(signed, case.local.cluster, Partial)
     except (SignatureInvalid, WireInvalid):

@@ -1,4 +1,4 @@
-"""All roles of one node in one place: coordinator, committee member, key holder, candidate, winner.
+"""Puts all roles of one node in one place: coordinator, committee member, key holder, candidate, winner.
 
 A node that is several of them at once talks to itself through the same messages. Everything here is synchronous and takes
 its time from the clock it is given; what it wants done comes back as effects. So a whole cluster of these runs in a test
@@ -41,12 +41,12 @@ log = logging.getLogger(__name__)
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
 def _renewal_in(signed: Signed, cluster: ClusterId, sender: PeerId) -> Renew:
-    """Verified once: most renewals say the same again."""
+    """Verifies a renewal once: most renewals say the same again."""
     return open_signed(signed, cluster, Renew, by=sender)
 
 
 class Core:
-    """``receive``, ``look_again`` (time or the view has moved) and the ``on_…`` of finished effects."""
+    """Drives all roles by ``receive``, ``look_again`` (time or the view has moved) and the ``on_…`` of finished effects."""
 
     def __init__(
         self,
@@ -71,12 +71,12 @@ class Core:
         self.countersigner = Countersigner(local, journal.signed, self.leases)
         self.coordinator = Coordinator(local, self.leases, self.countersigner)
         self._disk_full = ""
-        """What the disk said when it last took no write."""
+        """Says what the disk said when it last took no write."""
 
     # messages
 
     def receive(self, sender: PeerId, payload: bytes) -> Effects:
-        """One message of a round. What is forged or malformed is dropped and logged."""
+        """Handles one message of a round. What is forged or malformed is dropped and logged."""
         try:
             message, signed = open_any(sender, payload, self.local.cluster)
             return self._shown(self._dispatch(sender, message, signed))
@@ -139,12 +139,12 @@ class Core:
                 return self.member.on_telemetry(signer, message, signed)
 
     def receive_renewals(self, sender: PeerId, renewals: Iterable[Signed]) -> tuple[list[RenewReply], Effects]:
-        """Each a Renew, with one look at what follows from them. Raises SignatureInvalid or WireInvalid."""
+        """Answers several Renew messages, with one look at what follows from them. Raises SignatureInvalid or WireInvalid."""
         replies = [self._renewed(sender, _renewal_in(signed, self.local.cluster, sender)) for signed in renewals]
         return replies, self._shown(self.coordinator.tick())
 
     def receive_renewal(self, sender: PeerId, payload: bytes) -> tuple[RenewReply, Effects]:
-        """One Renew, as nodes of earlier versions send it. Raises SignatureInvalid or WireInvalid."""
+        """Answers one Renew, as nodes of earlier versions send it. Raises SignatureInvalid or WireInvalid."""
         (reply,), effects = self.receive_renewals(sender, [decode(payload, Signed)])
         return reply, effects
 
@@ -165,14 +165,14 @@ class Core:
         return key not in self.coordinator.backlog
 
     def on_holdings(self, sender: PeerId, answer: HoldingsAnswer) -> Effects:
-        """All that ``sender`` holds of some shards. Raises SignatureInvalid or WireInvalid."""
+        """Takes all that ``sender`` holds of some shards. Raises SignatureInvalid or WireInvalid."""
         for signed in answer.renewals:
             self._renewed(sender, _renewal_in(signed, self.local.cluster, sender))
         self.coordinator.shards.heard_all_of(sender, answer.shards)
         return self._shown(self.coordinator.tick())
 
     def receive_pending(self, sender: PeerId, payload: bytes) -> None:
-        """A coordinator's word on a replica that waits. Raises SignatureInvalid or WireInvalid."""
+        """Takes a coordinator's word on a replica that waits. Raises SignatureInvalid or WireInvalid."""
         pending = open_signed(decode(payload, Signed), self.local.cluster, PendingReason, by=sender)
         key = key_of(pending)
         if self.local.ranking.is_coordinator_of(sender, key.object_id) and self.leases.get(key) is None:
@@ -181,7 +181,7 @@ class Core:
     # time, the chain, and finished effects
 
     def look_again(self, *, view_changed: bool = False) -> Effects:
-        """Time has passed, or the view has moved."""
+        """Advances all roles after time has passed, or the view has moved."""
         effects = self.own_pads.tick() + self.held_pads.tick()
         effects += self.member.look_again() + self.keys.tick() + self.offers.tick() + self.candidate.tick()
         effects += self._look_at_holdings(view_changed)
@@ -199,25 +199,27 @@ class Core:
         return effects
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        """A Fetch has ended."""
+        """Hands the result of a FetchContent to the roles."""
         roles = (self.member, self.keys, self.offers, self.candidate, self.holdings, self.held_pads)
         return self._shown([effect for role in roles for effect in role.on_content(wanted, content)])
 
     def on_pads_made(self, epoch: int, batch: Digest, made: Made | None) -> Effects:
-        """A MakePads has ended; None when it came to nothing."""
+        """Takes the result of a MakePads; ``made`` is None when it came to nothing."""
         return self.own_pads.on_made(epoch, batch, made)
 
     def on_pads_held(self, peer: PeerId, batch: Digest, voucher: bytes = b"") -> Effects:
-        """A committee member holds a batch of this node's; openings may have waited for that."""
+        """Notes that a committee member holds a batch of this node's; openings may have waited for that."""
         self.own_pads.on_held(peer, batch, voucher)
         return self._shown(self.candidate.tick())
 
     def on_pads_checked(self, maker: PeerId, batch: Digest, pads: tuple[bytes, ...] | None) -> Effects:
-        """A CheckPads has ended; None for a proof that does not hold."""
+        """Takes the result of a CheckPads; ``pads`` is None for a proof that does not hold."""
         return self._shown(self.held_pads.on_checked(maker, batch, pads) + self.member.on_pads())
 
     def on_evaluator_free(self, round: RoundId) -> Effects:
-        """The evaluation of ``round`` has ended; :meth:`on_evaluated` follows, and is enough where nobody is in a hurry."""
+        """Notes that the evaluation of ``round`` has ended. :meth:`on_evaluated` follows, and is enough where there is no
+        hurry.
+        """
         return self._shown(self.member.on_evaluator_free(round))
 
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
@@ -227,7 +229,7 @@ class Core:
         return self._shown(self.coordinator.on_append(shard, sequence, outcome))
 
     def on_turn(self, shard: Shard, at_s: int, *, refused: int = 0) -> Effects:
-        """This node's turn in the log begins then (Unix time), or another's ends, for which the append ``refused`` was."""
+        """Notes when this node's turn begins (Unix time), or when the turn ends that made the append ``refused`` fail."""
         return self._shown(self.coordinator.on_turn(shard, at_s, refused))
 
     def on_renew_reply(self, key: ReplicaKey, peer: PeerId, reply: RenewReply) -> Effects:
@@ -237,7 +239,7 @@ class Core:
         return self._shown(self.holdings.stopped(key))
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> Effects:
-        """End a replica here, and leave it to other nodes."""
+        """Ends a replica here, and leaves it to other nodes."""
         if self.holdings.is_ending(key, at_once=at_once):
             return []
         self.candidate.keep_off(key.object_id)

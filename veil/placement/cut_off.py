@@ -1,7 +1,7 @@
-"""Whether this node may be on the wrong side of a partition: the committee can decide there, and not here.
+"""Finds out whether this node may be on the wrong side of a partition: the committee can decide there, and not here.
 
 A majority of the committee decides a placement, so at most one side can. Only members that answer count: SWIM takes the words of
-others to declare somebody dead, and a node that is alone has nobody who could join in.
+others to declare a node dead, and a node that is alone has nobody who could join in.
 """
 
 from veil.mesh.ports import Mesh, PeerState
@@ -13,7 +13,9 @@ ASKED_EVERY_S = 0.5
 
 
 class CutOff:
-    """Call it. ``patience_s``: how long a member may be silent before it counts, so that a busy moment is no partition.
+    """Says, when called, whether this node is cut off.
+
+    ``patience_s``: how long a member may be silent before it counts, so that a busy moment is no partition.
 
     While the chain's key epoch is not known here, anybody else may be of its committee.
     """

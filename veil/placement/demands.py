@@ -1,4 +1,4 @@
-"""The demands that rounds are about, as contents: what committee members evaluate, and what winners check."""
+"""Keeps the demands that rounds are about, as contents: what committee members evaluate, and what winners check."""
 
 from collections import OrderedDict
 
@@ -7,7 +7,7 @@ from veil.types import Digest
 
 
 class AskedDemands:
-    """Those that were needed last."""
+    """Keeps the demands that were needed last."""
 
     def __init__(self) -> None:
         self._contents: OrderedDict[Digest, bytes] = OrderedDict()

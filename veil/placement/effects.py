@@ -1,4 +1,4 @@
-"""What the machines of a round ask for: whatever leaves this process or takes time.
+"""Defines what the machines of a round ask for: whatever leaves this process or takes time.
 
 A machine is given values and gives back a list of these, to be begun in order. What was journalled before a machine returned
 is durable before its first effect is begun, so that no promise leaves the node that a crash could make it forget.
@@ -21,12 +21,12 @@ HOLDINGS = "holdings/1"
 PADS = "pads/1"
 
 REFETCH_S = 0.5
-"""Between two attempts to get a content that nobody reachable had."""
+"""How long to wait between two attempts to get a content that no reachable node had."""
 
 
 @dataclass(frozen=True, slots=True)
 class Send:
-    """One message, one way; lost ones are sent again within ``deadline_s`` (receivers take repetitions)."""
+    """Sends one message, one way; lost ones are sent again within ``deadline_s`` (receivers take repetitions)."""
 
     peer: PeerId
     message: Signed
@@ -36,7 +36,7 @@ class Send:
 
 @dataclass(frozen=True, slots=True)
 class AskRenewal:
-    """Send a Renew and bring back the RenewReply (:meth:`Renewals.on_reply`). Never repeated: the next one is due soon."""
+    """Sends a Renew and brings back the RenewReply (:meth:`Renewals.on_reply`). Never repeated: the next one is due soon."""
 
     peer: PeerId
     key: ReplicaKey
@@ -45,7 +45,7 @@ class AskRenewal:
 
 @dataclass(frozen=True, slots=True)
 class AskHoldings:
-    """Have ``peer`` say what it holds (:meth:`Core.on_holdings`). Whoever asks repeats it."""
+    """Asks ``peer`` what it holds (:meth:`Core.on_holdings`). The coordinator repeats it."""
 
     peer: PeerId
     question: HoldingsQuestion
@@ -53,7 +53,7 @@ class AskHoldings:
 
 @dataclass(frozen=True, slots=True)
 class Evaluate:
-    """Have the evaluator of ``epoch`` run ``circuit``; evaluations queue."""
+    """Has the evaluator of ``epoch`` run ``circuit``; evaluations queue."""
 
     round: RoundId
     epoch: int
@@ -64,22 +64,25 @@ class Evaluate:
 
 @dataclass(frozen=True, slots=True)
 class FetchContent:
-    """A content by digest. Machines ask again until they have it: whoever performs this asks the mesh at most once at a time,
-    and not within REFETCH_S of a failure."""
+    """Fetches a content by digest.
+
+    Machines ask again until they have it: the service asks the mesh at most once at a time, and not within REFETCH_S of a
+    failure.
+    """
 
     digest: Digest
 
 
 @dataclass(frozen=True, slots=True)
 class MakePads:
-    """A batch of this node's own pads, in the background (:meth:`Core.on_pads_made`)."""
+    """Makes a batch of this node's own pads, in the background (:meth:`Core.on_pads_made`)."""
 
     epoch: int
 
 
 @dataclass(frozen=True, slots=True)
 class AskPads:
-    """Have ``peer`` hold a batch of this node's pads, and say whether it does. Whoever asks repeats it."""
+    """Asks ``peer`` to hold a batch of this node's pads, and to say whether it does. This node repeats the question."""
 
     peer: PeerId
     question: PadsQuestion
@@ -87,7 +90,7 @@ class AskPads:
 
 @dataclass(frozen=True, slots=True)
 class CheckPads:
-    """Whether ``content`` is a batch that ``maker`` proved, in the background (:meth:`Core.on_pads_checked`)."""
+    """Checks whether ``content`` is a batch that ``maker`` proved, in the background (:meth:`Core.on_pads_checked`)."""
 
     epoch: int
     maker: PeerId
@@ -97,14 +100,14 @@ class CheckPads:
 
 @dataclass(frozen=True, slots=True)
 class DropContent:
-    """A content that this node need not keep any more."""
+    """Drops a content that this node need not keep any more."""
 
     digest: Digest
 
 
 @dataclass(frozen=True, slots=True)
 class Append:
-    """One append to a shard's log. ``data`` is the encoded LeafBatch: kept here and pushed to ``holders`` first."""
+    """Appends once to a shard's log. ``data`` is the encoded LeafBatch: kept here and pushed to ``holders`` first."""
 
     shard: Shard
     sequence: int
@@ -116,14 +119,14 @@ class Append:
 
 @dataclass(frozen=True, slots=True)
 class TakeTurn:
-    """Have the registry keep the log of ``shard`` for this node alone for a while (:meth:`Core.on_turn` says from when on)."""
+    """Has the registry keep the log of ``shard`` for this node alone for a while (:meth:`Core.on_turn` says from when on)."""
 
     shard: Shard
 
 
 @dataclass(frozen=True, slots=True)
 class Show:
-    """A replica's pending state has changed: report it here and tell the home nodes."""
+    """Reports a replica's changed pending state here, and tells the home nodes."""
 
     key: ReplicaKey
     status: InstanceStatus
@@ -131,14 +134,14 @@ class Show:
 
 @dataclass(frozen=True, slots=True)
 class ReplicaGone:
-    """A retired replica runs nowhere any more."""
+    """Reports that a retired replica runs nowhere any more."""
 
     key: ReplicaKey
 
 
 @dataclass(frozen=True, slots=True)
 class Keep:
-    """A round's transcript is to be kept for whoever checks the decision later. ``role``: of a coordinator, or of a member."""
+    """Keeps a round's transcript for a later audit. ``role`` says whether this node was its coordinator or a member."""
 
     round: RoundId
     role: Literal["coordinator", "member"]
@@ -147,7 +150,7 @@ class Keep:
 
 @dataclass(frozen=True, slots=True)
 class KeepLeaf:
-    """What a leaf of the log stands for, and who signed it before, is to be kept as long as its round's transcript."""
+    """Keeps what a leaf of the log stands for, and which nodes signed it before, as long as its round's transcript."""
 
     bound: AnyBound
 

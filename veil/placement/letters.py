@@ -1,7 +1,7 @@
-"""One message for all that a node renews with another: a message costs both ends far more than what a renewal says.
+"""Sends one message for all that a node renews with another: a message costs both ends far more than what a renewal says.
 
-Letters and their answers have a few sizes, so that whoever sees them on their way cannot count what a node runs. Nodes of earlier
-versions take letters without padding, or renewals one by one. Who does not answer one form is sent the next for a while.
+Letters and their answers have a few sizes, so that an observer cannot count what a node runs. Nodes of earlier
+versions take letters without padding, or renewals one by one. A node that does not answer one form is sent the next for a while.
 """
 
 import logging
@@ -23,14 +23,14 @@ log = logging.getLogger(__name__)
 
 PADDED = "renewals/2"
 LETTER = "renewals/1"
-"""As nodes of earlier versions take it."""
+"""The protocol of letters without padding, which nodes of earlier versions accept."""
 
 ONE_BY_ONE_S = 60.0
-"""How long who did not take a letter is not sent another of its form."""
+"""How long a node that did not accept a letter is sent no other of that form."""
 
 
 class Letters:
-    """Of the node ``own``, which answers itself without the mesh.
+    """Sends and answers the renewals of the node ``own``, which answers itself without the mesh.
 
     ``one_by_one`` sends a single renewal, ``answered`` takes a reply, ``spawn`` runs what takes time, ``receive`` is asked for
     the replies to renewals that came, and ``perform`` begins what follows from them.
@@ -61,7 +61,7 @@ class Letters:
         mesh.serve(PADDED, self._serve_padded)
 
     def add(self, asked: AskRenewal) -> None:
-        """It goes out with all others that are added in this turn of the event loop."""
+        """Queues a renewal, which goes out with all others that are added in this turn of the event loop."""
         if not self._waiting:
             self._spawn(self._post())
         self._waiting.setdefault(asked.peer, []).append(asked)

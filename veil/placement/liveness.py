@@ -1,4 +1,4 @@
-"""Who is gone, and who abstains from decisions, as the mesh tells placement."""
+"""Tells placement which nodes are gone and which abstain from decisions, as the mesh reports it."""
 
 from veil.mesh.ports import Mesh, PeerState
 from veil.types import Clock, PeerId
@@ -9,7 +9,7 @@ MEMBERS_AGE_S = 0.02
 
 
 class MeshLiveness:
-    """Who is gone, as SWIM sees it; looked up once for all questions of one moment."""
+    """Says which nodes are gone, as SWIM sees it; it looks once for all questions of one moment."""
 
     def __init__(self, mesh: Mesh, clock: Clock) -> None:
         self._mesh = mesh
@@ -25,6 +25,6 @@ class MeshLiveness:
         return peer not in self._here
 
     def abstains(self, peer: PeerId) -> int:
-        """The key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
+        """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
         said = (read_presence(member.metadata) for member in self._mesh.members() if member.peer == peer)
         return next((one.abstains for one in said if isinstance(one, PresenceOfOneWhoAbstains)), 0)

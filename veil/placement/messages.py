@@ -1,4 +1,4 @@
-"""What comes in on ``round/1``: one signed message of a closed list, by the peer that sent it, and those that it carries."""
+"""Reads what comes in on ``round/1``: one message of a closed list, signed by its sender, and the messages that it carries."""
 
 import io
 
@@ -58,14 +58,14 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Withheld,
     )
 }
-"""By tag."""
+"""The messages of a round, by tag."""
 
 COVER_ROUND = RoundId(bytes(16))
 """The round of telemetry that is sent only to be seen on the wire."""
 
 
 def open_any(sender: PeerId, payload: bytes, cluster: ClusterId) -> tuple[Message, Signed]:
-    """The message of a round that ``sender`` itself signed. Raises SignatureInvalid, WireInvalid."""
+    """Returns the message of a round that ``sender`` itself signed. Raises SignatureInvalid, WireInvalid."""
     signed = decode(payload, Signed)
     if signed.signer != sender:
         raise SignatureInvalid("a round message that its sender did not sign")
@@ -73,7 +73,7 @@ def open_any(sender: PeerId, payload: bytes, cluster: ClusterId) -> tuple[Messag
 
 
 def open_passed(passed: Passed, cluster: ClusterId) -> Open | Commit | Inputs | Telemetry:
-    """What somebody signed, by way of another. Raises SignatureInvalid, WireInvalid."""
+    """Returns a message that one node signed and another passed on. Raises SignatureInvalid, WireInvalid."""
     message = _read(passed.message, cluster)
     if not isinstance(message, Open | Commit | Inputs | Telemetry):
         raise WireInvalid(f"a {type(message).__name__} is not passed on")
@@ -81,7 +81,7 @@ def open_passed(passed: Passed, cluster: ClusterId) -> Open | Commit | Inputs | 
 
 
 def read_opening(signed: Signed, cluster: ClusterId, *, by: PeerId | None = None) -> Open:
-    """An opening of either form, under the name that its contents give it. Raises SignatureInvalid, WireInvalid."""
+    """Returns an opening of either form, under the name that its contents give it. Raises SignatureInvalid, WireInvalid."""
     message = _read(signed, cluster)
     if not isinstance(message, Open) or by not in (None, signed.signer):
         raise WireInvalid("no opening, or another node's")
@@ -96,7 +96,10 @@ def _read(signed: Signed, cluster: ClusterId) -> Message:
 
 
 def read_commits(local: Local, opened: Open, inputs: Inputs) -> dict[PeerId, Digest]:
-    """The commits by candidate. Raises SignatureInvalid or WireInvalid for a forged one, a stranger's, or a wrong order."""
+    """Returns the commits by candidate.
+
+    Raises SignatureInvalid or WireInvalid for a forged one, a stranger's, or a wrong order.
+    """
     position = {PeerId(peer): index for index, peer in enumerate(opened.candidates)}
     commits: dict[PeerId, Digest] = {}
     last = -1
@@ -111,7 +114,7 @@ def read_commits(local: Local, opened: Open, inputs: Inputs) -> dict[PeerId, Dig
 
 
 def read_round(local: Local, signed_open: Signed, signed_inputs: Signed) -> tuple[Open, Inputs]:
-    """Opening and inputs, both signed by one peer for one round. Raises SignatureInvalid or WireInvalid."""
+    """Returns opening and inputs, both signed by one peer for one round. Raises SignatureInvalid or WireInvalid."""
     opened = read_opening(signed_open, local.cluster)
     inputs = open_signed(signed_inputs, local.cluster, Inputs)
     if signed_open.signer != signed_inputs.signer or opened.round != inputs.round:
@@ -120,7 +123,7 @@ def read_round(local: Local, signed_open: Signed, signed_inputs: Signed) -> tupl
 
 
 def _kind_of(body: bytes) -> type[Message]:
-    """The type that the tag names; the fields are taken only once the signature is verified."""
+    """Returns the type that the tag names; the fields are taken only once the signature is verified."""
     try:
         array = cbor2.CBORDecoder(io.BytesIO(body)).decode()
     except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError) as error:

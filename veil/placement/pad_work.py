@@ -1,4 +1,4 @@
-"""What pads take time for: they are made, asked for and checked beside the event loop, one batch at a time.
+"""Makes, asks for and checks pads beside the event loop, one batch at a time.
 
 A batch takes a core for a second to make, and for a quarter of one to check.
 """
@@ -23,15 +23,15 @@ from veil.wire.signed import Signed
 log = logging.getLogger(__name__)
 
 ASK_S = 2.0
-"""For an answer of a few bytes."""
+"""How long to wait for a member's answer, which has a few bytes."""
 
 TAKE_S = 5.0
 LOOK_S = 0.1
-"""Whoever writes a workload waits at most TAKE_S for a pad, which is looked for each LOOK_S. The demand follows then."""
+"""A node that writes a workload waits at most TAKE_S for a pad, which is looked for each LOOK_S. The demand follows then."""
 
 
 class PadWork:
-    """``perform`` begins what follows from a result."""
+    """Carries out the effects that concern pads; ``perform`` begins what follows from a result."""
 
     def __init__(self, mesh: Mesh, core: Core, perform: Callable[[Effects], None]) -> None:
         self._mesh = mesh
@@ -52,7 +52,7 @@ class PadWork:
                 await self._drop(asked.digest)
 
     async def take(self, epoch: Epoch) -> ProvenPad:
-        """A pad for a demand: the first ones take some seconds after a start, as do the next ones where many are used at once."""
+        """Returns a pad for a demand; that takes some seconds after a start, and where many are used at once."""
         until_s = self._local.now() + TAKE_S
         while True:
             if (taken := self._core.own_pads.take_proven(epoch)) is not None:
@@ -66,7 +66,7 @@ class PadWork:
         return self._local.sign(message)
 
     async def serve(self, peer: PeerId, payload: bytes) -> bytes:
-        """Another node asks whether its batch is held here."""
+        """Tells another node whether its batch is held here."""
         answer, effects = self._core.held_pads.on_question(peer, decode(payload, PadsQuestion))
         self._perform(effects)
         return encode(answer)

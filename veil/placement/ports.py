@@ -1,4 +1,4 @@
-"""What placement asks of the rest of the node.
+"""Holds what placement asks of the rest of the node.
 
 The chain's projection and the journal are read and written in place (they are this node's own and answer at once); whatever
 leaves the process or takes time is an effect (:mod:`veil.placement.effects`).
@@ -21,7 +21,7 @@ from veil.wire.policy import ClusterPolicy
 
 @dataclass(frozen=True, slots=True)
 class WantedReplica:
-    """A replica that has an Instance object here. ``generation`` is its template's."""
+    """Describes a replica that has an Instance object here. ``generation`` is its template's."""
 
     object_id: ObjectId
     generation: Generation
@@ -36,16 +36,16 @@ class WantedReplica:
 
 @dataclass(frozen=True, slots=True)
 class Asker:
-    """Whose workload a round is for, as the registry says."""
+    """Says whose workload a round is for, as the registry says."""
 
     accounts: frozenset[Address] = frozenset()
-    """Who owns its namespace: an account, or those that hold the role which owns it, and what stands for that role."""
+    """The owners of the workload's namespace: one account, or the holders of the owning role and what stands for that role."""
     free: bool = False
     """The registry lets one of them ask any node alone, and as often as it likes."""
 
 
 class ClusterView(Protocol):
-    """What the chain says, as far as this node has read it (:class:`veil.store.projection.Projection`), and its key epoch."""
+    """Shows the chain as far as this node has read it (:class:`veil.store.projection.Projection`), and its key epoch."""
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None: ...
 
@@ -58,11 +58,11 @@ class ClusterView(Protocol):
     def finality(self, level: str) -> int: ...
 
     def term(self) -> Term:
-        """Of the newest block here."""
+        """Returns the term of the newest block here."""
         ...
 
     def terms_since(self, term: Term) -> int:
-        """How many have begun after ``term``."""
+        """Returns how many terms have begun after ``term``."""
         ...
 
     def term_members(self, term: int) -> tuple[PeerId, ...]: ...
@@ -72,7 +72,7 @@ class ClusterView(Protocol):
     def subscribe(self, callback: Callable[[], None]) -> Callable[[], None]: ...
 
     def key_epoch(self) -> KeyEpoch | None:
-        """The epoch that this node works with; None while the chain has none or its material is not here."""
+        """Returns the epoch that this node works with; None while the chain has none or its material is not here."""
         ...
 
     def policy(self) -> ClusterPolicy:
@@ -88,21 +88,21 @@ class ClusterView(Protocol):
         ...
 
     def decision_limit(self, object_id: ObjectId) -> int:
-        """What the registry allows of one key epoch to all workloads of the object's namespace together; 0 for no limit."""
+        """Returns how many decisions of one key epoch the registry allows the object's whole namespace; 0 for no limit."""
         ...
 
     def asker(self, object_id: ObjectId) -> Asker:
-        """Whose workload it is; nobody's when the chain has no such namespace."""
+        """Returns the owners of the workload; none when the chain has no such namespace."""
         ...
 
     def homes(self, object_id: ObjectId) -> tuple[PeerId, ...]:
-        """The home nodes of the object's namespace, as far as they are known."""
+        """Returns the home nodes of the object's namespace, as far as they are known."""
         ...
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochParts:
-    """One key epoch as working parts; ``evaluator`` and ``decryptor`` only on committee members."""
+    """Holds one key epoch as working parts; ``evaluator`` and ``decryptor`` only on committee members."""
 
     key_epoch: KeyEpoch
     encryptor: Encryptor
@@ -110,63 +110,69 @@ class EpochParts:
     evaluator: Evaluator | None = None
     decryptor: Decryptor | None = None
     pads: LatePads = field(default_factory=LatePads)
-    """This node's own, for the demands that it makes."""
+    """This node's own pads, for the demands that it makes."""
 
 
 class SpentRounds(Protocol):
-    """The journal's record of released decryptions."""
+    """Records the released decryptions in the journal."""
 
     def spend(self, spent: SpentRound) -> bool:
-        """Durable once it returns. False when the round was spent on anything else; one member more is the same, once."""
+        """Records a round as spent, durably once it returns.
+
+        False when the round was spent on anything else; one member more is the same, once.
+        """
         ...
 
     def is_spent(self, round: RoundId) -> bool: ...
 
     def decisions(self, epoch: Epoch, candidate: PeerId) -> int:
-        """Rounds of ``epoch`` that were spent with ``candidate`` in them."""
+        """Returns rounds of ``epoch`` that were spent with ``candidate`` in them."""
         ...
 
     def of_namespace(self, epoch: Epoch, namespace: bytes) -> int:
-        """Rounds of ``epoch`` that were spent for workloads of ``namespace`` (16 bytes)."""
+        """Returns rounds of ``epoch`` that were spent for workloads of ``namespace`` (16 bytes)."""
         ...
 
     def decided_since(self, object_id: ObjectId, at_s: int) -> int:
-        """Rounds of a workload that were spent at ``at_s`` (Unix seconds) or later."""
+        """Returns rounds of a workload that were spent at ``at_s`` (Unix seconds) or later."""
         ...
 
     def used_by(self, telemetry: Digest) -> tuple[PeerId, RoundId] | None:
-        """Whose telemetry, in which of the spent rounds, had that digest."""
+        """Returns the node and the spent round whose telemetry had that digest."""
         ...
 
     def count(self, epoch: Epoch) -> int: ...
 
 
 class AskedTable(Protocol):
-    """The journal's record of how many replicas of each namespace were decided about of late."""
+    """Records in the journal how many replicas of each namespace were decided about of late."""
 
     def allows(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int) -> bool:
-        """Whether these, of one workload, may be decided about."""
+        """True if these replicas of one workload may be decided about."""
         ...
 
     def take(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int) -> None:
-        """They are decided about. Durable once it returns."""
+        """Records that these replicas are decided about, durably once it returns."""
         ...
 
 
 class SignedLeafRecord(Protocol):
-    """The journal's record of the leaves that this node has signed as a coordinator."""
+    """Records in the journal the leaves that this node has signed as a coordinator."""
 
     def sign(self, term: Term, leaves: Mapping[ReplicaKey, Digest], *, instead_of: Collection[Digest] = ()) -> bool:
-        """Durable once it returns. False when another leaf was signed in ``term`` for one of these replicas, and is not among
-        those whose holders are given up (``instead_of``); then none is."""
+        """Records the leaves as signed, durably once it returns.
+
+        False when another leaf was signed in ``term`` for one of these replicas, and is not among those whose holders are given
+        up (``instead_of``); then none is.
+        """
         ...
 
 
 class BindingTable(Protocol):
-    """The journal's record of what this node has promised or holds."""
+    """Records in the journal what this node has promised or holds."""
 
     def put(self, binding: Binding) -> None:
-        """Durable once it returns."""
+        """Stores a binding, durably once it returns."""
         ...
 
     def get(self, object_id: ObjectId, generation: Generation, replica: int) -> Binding | None: ...
@@ -177,19 +183,19 @@ class BindingTable(Protocol):
 
 
 class CounterTable(Protocol):
-    """The journal's named numbers, which never go back."""
+    """Keeps the journal's named numbers, which never go back."""
 
     def value(self, name: str) -> int:
-        """0 for one that nobody has raised yet."""
+        """Returns the counter's value; 0 for one that was never raised."""
         ...
 
     def raise_to(self, name: str, value: int) -> None:
-        """Durable once it returns; changes nothing when it is that high already."""
+        """Raises a counter, durably once it returns; changes nothing when it is that high already."""
         ...
 
 
 class PlacementJournal(Protocol):
-    """The part of the journal that placement writes."""
+    """Gives the part of the journal that placement writes."""
 
     @property
     def rounds(self) -> SpentRounds: ...
@@ -208,16 +214,16 @@ class PlacementJournal(Protocol):
 
 
 class CapacityPort(Protocol):
-    """This node's resources, exactly."""
+    """Keeps exact account of this node's resources."""
 
     @property
     def closed(self) -> bool:
-        """Whether this node takes nothing new for now."""
+        """True if this node takes nothing new for now."""
         ...
 
     @property
     def full(self) -> bool:
-        """Whether it has as many replicas as it may."""
+        """True if this node has as many replicas as it may."""
         ...
 
     def free(self) -> Figures: ...
@@ -225,22 +231,22 @@ class CapacityPort(Protocol):
     def total(self) -> Figures: ...
 
     def reserve(self, key: ReplicaKey, figures: Figures, ttl_s: float) -> bool:
-        """Take ``figures`` for ``key`` if they are free (what ``key`` has already counts as free); False when they are not."""
+        """Takes ``figures`` for ``key`` if they are free (what ``key`` has already counts as free); False when they are not."""
         ...
 
     def confirm(self, key: ReplicaKey) -> None:
-        """No TTL any more."""
+        """Makes a reservation last: it has no TTL any more."""
         ...
 
     def restore(self, key: ReplicaKey, figures: Figures) -> None:
-        """Count ``figures`` as taken by ``key`` until it is released, whether they fit or not."""
+        """Counts ``figures`` as taken by ``key`` until it is released, whether they fit or not."""
         ...
 
     def release(self, key: ReplicaKey) -> None: ...
 
 
 class ReportPort(Protocol):
-    """Where this node shows what it hears of replicas."""
+    """Shows what this node hears of replicas."""
 
     def report(
         self, object_id: ObjectId, generation: Generation, replica: int, status: InstanceStatus, bound: AnyBound | None
@@ -250,12 +256,12 @@ class ReportPort(Protocol):
 
 
 class Liveness(Protocol):
-    """Who is alive, as SWIM sees it from here."""
+    """Says which nodes are alive, as SWIM sees it from here."""
 
     def gone(self, peer: PeerId) -> bool:
-        """DEAD, LEFT, or not a member at all."""
+        """True if ``peer`` is DEAD, LEFT, or not a member at all."""
         ...
 
     def abstains(self, peer: PeerId) -> int:
-        """The key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
+        """Returns the key epoch in which ``peer`` says itself that it can check no decision; 0 for none."""
         ...

@@ -1,4 +1,4 @@
-"""Why something is not done: stable identifiers, shown in conditions and logs. They never carry a figure."""
+"""Names why something is not done: stable identifiers, shown in conditions and logs. They never carry a figure."""
 
 # of a replica that waits (conditions)
 NO_NODE_FITS = "NoNodeFits"

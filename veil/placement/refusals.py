@@ -1,4 +1,4 @@
-"""What a node itself has signed about an offer that it did not take, for those who are told that it refused."""
+"""Reads what a node itself signed about an offer that it did not accept, for members that are told that it refused."""
 
 from contextlib import suppress
 
@@ -10,17 +10,20 @@ from veil.wire.signed import open_signed
 
 
 def is_refusal(exclusion: Exclusion, cluster: ClusterId) -> bool:
-    """Whether the word that comes with ``exclusion`` is the node's own: it did not take all that the round offered it."""
+    """True if the node itself signed the word in ``exclusion``: it did not accept all that the round offered it."""
     return _reason(exclusion, cluster) != ""
 
 
 def lacks_room(exclusion: Exclusion, cluster: ClusterId) -> bool:
-    """Whether it says so for want of room. For any other reason a coordinator can have a node decline."""
+    """True if the node itself says that it refused for want of room.
+
+    For any other reason a coordinator can have a node decline.
+    """
     return _reason(exclusion, cluster) == reasons.CAPACITY_SHORT
 
 
 def _reason(exclusion: Exclusion, cluster: ClusterId) -> str:
-    """Empty without such a word."""
+    """Returns the reason that the node signed; empty without such a word."""
     if exclusion.word is None:
         return ""
     with suppress(SignatureInvalid, WireInvalid):

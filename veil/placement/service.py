@@ -1,4 +1,4 @@
-"""The placement of one node on asyncio: effects of the machines carried out over mesh, chain and evaluator.
+"""Runs the placement of one node on asyncio: carries out the machines' effects over mesh, chain and evaluator.
 
 All decisions are in :class:`veil.placement.core.Core`, which is synchronous. This file brings it messages, time, changes of the
 view and the results of what it asked for, one at a time, and begins what it asks for next.
@@ -70,13 +70,13 @@ FAILED_TURN_MAX_S = 2.0
 """The longest pause after a turn that failed: leases are renewed in turns."""
 
 RESEND_S = 0.3
-"""Between two attempts to send a message that was not taken."""
+"""How long to wait between two attempts to send a message that was not accepted."""
 
 ATTEMPT_S = 2.0
 """How long one attempt may take."""
 
 EVALUATOR_FIRST_S = 0.002
-"""Before anything is made of an evaluation when another one waits: so long it takes to hand that one's inputs over."""
+"""How long a result waits when another evaluation is due: so long it takes to hand that one's inputs over."""
 
 FETCH_DEADLINE_S = 3.0
 PUSH_DEADLINE_S = 2.0
@@ -106,7 +106,7 @@ class PlacementStorage:
 
 
 class PlacementService:
-    """One node's part in all rounds. Everything is called from the event loop's thread."""
+    """Plays one node's part in all rounds. Everything is called from the event loop's thread."""
 
     def __init__(
         self,
@@ -158,7 +158,7 @@ class PlacementService:
         self._closed = False
 
     async def start(self) -> None:
-        """Begin to answer and to act. The mesh has been started."""
+        """Begins to answer and to act. The mesh has been started."""
         self._mesh.serve(ROUND, self._serve_round)
         self._mesh.serve(RENEW, self._serve_renewal)
         self._mesh.serve(LETTER, self._letters.serve)
@@ -169,7 +169,7 @@ class PlacementService:
         self._spawn(self._turn())
 
     async def close(self) -> None:
-        """Stop. What is bound stays so."""
+        """Stops all tasks. What is bound stays so."""
         self._unsubscribe()
         self._closed = True
         tasks = list(self._tasks)
@@ -179,24 +179,26 @@ class PlacementService:
 
     @property
     def local(self) -> Local:
-        """What its machines share; for who audits them."""
+        """Returns what this node's machines share, for audits."""
         return self._local
 
     @property
     def pads_problem(self) -> str:
-        """Why this node does not answer in rounds yet, where that takes pads; empty when it does."""
+        """Returns why this node does not answer in rounds yet, where that takes pads; empty when it does."""
         return self._core.own_pads.problem
 
     # what the node tells and asks
 
     def set_epoch(self, parts: EpochParts | None, last: EpochParts | None = None) -> None:
-        """Open rounds with ``parts`` from now on (None: with none), and end those that were begun with ``last``."""
+        """Opens rounds with ``parts`` from now on (None: with none), and ends those that were begun with ``last``."""
         self._local.epoch, self._local.last_epoch = parts, last
         self._view_changed()
 
     def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
-        """All replicas with an Instance object here, of the shards coordinated here, and those whose objects wait until nothing
-        of them runs any more. Level-triggered."""
+        """Takes all replicas with an Instance object here, of the shards coordinated here.
+
+        ``ending`` are those whose objects wait until nothing of them runs any more. It is level-triggered.
+        """
         self._core.coordinator.set_wanted(wanted, ending)
         if wanted != self._wanted:
             self._wanted = wanted
@@ -204,73 +206,76 @@ class PlacementService:
         self._woken.set()
 
     def bindings(self) -> list[Binding]:
-        """What this node has promised (reserved), is to run (bound) and is to stop (superseded)."""
+        """Returns what this node has promised (reserved), is to run (bound) and is to stop (superseded)."""
         return self._core.holdings.bindings()
 
     def permit(self, key: ReplicaKey) -> Permit:
-        """What may be done here with a replica that is bound. Like the bindings, it changes with a call to who subscribed."""
+        """Returns what may be done here with a replica that is bound.
+
+        Subscribers are called when it changes, as for the bindings.
+        """
         return self._core.holdings.permit(key)
 
     def release(self, key: ReplicaKey) -> None:
-        """Nothing of a replica runs here any more."""
+        """Notes that nothing of a replica runs here any more."""
         self._perform(self._core.release(key))
 
     def give_up(self) -> None:
-        """End everything here: this node is no member any more. Level-triggered."""
+        """Ends everything here: this node is no member any more. Level-triggered."""
         self._perform(self._core.holdings.give_up())
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """What the agent says of a replica; it goes out with the next renewal."""
+        """Takes what the agent says of a replica; it goes out with the next renewal."""
         self._core.renewals.status_changed(key, status)
         if status.phase in ("Succeeded", "Failed"):
             self._core.holdings.has_ended(key)
         self._stir()
 
     def move(self, keys: frozenset[ReplicaKey]) -> None:
-        """Exactly these of the bound replicas are to be taken over by other nodes; they run until then. Level-triggered."""
+        """Has other nodes take over exactly these of the bound replicas; they run until then. Level-triggered."""
         if keys != self._core.renewals.moving:
             self._core.renewals.move(keys)
             self._stir()
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> None:
-        """End a replica here, with its grace period unless ``at_once``. Other nodes take it; this one does not for an hour."""
+        """Ends a replica here, with its grace period unless ``at_once``. Other nodes take it; this one does not for an hour."""
         self._perform(self._core.evict(key, at_once=at_once))
 
     @property
     def at_once(self) -> frozenset[ReplicaKey]:
-        """Those of :meth:`bindings` that are to end without a grace period."""
+        """Returns the replicas of :meth:`bindings` that are to end without a grace period."""
         return self._core.holdings.at_once
 
     def hindrance(self, key: ReplicaKey) -> str:
-        """Why a replica that is to move has not moved: a condition's reason, or empty."""
+        """Returns why a replica that is to move has not moved: a condition's reason, or empty."""
         return self._core.holdings.hindrance(key)
 
     def said(self, key: ReplicaKey) -> InstanceStatus | None:
-        """What the agent last said of a replica."""
+        """Returns what the agent last said of a replica."""
         return self._core.renewals.status_of(key)
 
     def holds_lease(self, peer: PeerId) -> bool:
-        """Whether ``peer`` was heard to hold something, and has not been silent long enough to be counted off."""
+        """True if ``peer`` was heard to hold something, and has not been silent long enough to be counted off."""
         return self._core.leases.holds(peer)
 
     def coordinates(self, object_id: ObjectId) -> bool:
-        """Whether this node acts as the coordinator of the object's shard right now."""
+        """True if this node acts as the coordinator of the object's shard right now."""
         return self._core.coordinator.shards.is_acting(shard_of(object_id))
 
     def coordinators_of(self, object_id: ObjectId) -> tuple[PeerId, ...]:
-        """Who may act for the object's shard now, in their order."""
+        """Returns the nodes that may act for the object's shard now, in their order."""
         return self._local.ranking.coordinators(shard_of(object_id), self._local.ranking.term())
 
     def rounds_of(self, object_id: ObjectId) -> list[Noted]:
-        """Those that this node coordinated of late, also those that placed nothing; the oldest first."""
+        """Returns the workload's rounds that this node coordinated of late, also those that placed nothing; the oldest first."""
         return self._core.coordinator.notes.of(object_id)
 
     def subscribe_bindings(self, callback: Callable[[], None]) -> None:
-        """Called after every change of :meth:`bindings`."""
+        """Has ``callback`` called after every change of :meth:`bindings`."""
         self._binding_callbacks.append(callback)
 
     def subscribe_coordination(self, callback: Callable[[], None]) -> None:
-        """Called when this node begins or ceases to act for a shard."""
+        """Has ``callback`` called when this node begins or ceases to act for a shard."""
         self._coordination_callbacks.append(callback)
 
     # turns
@@ -387,7 +392,7 @@ class PlacementService:
             log.critical("placement: %s", error, exc_info=error)
 
     async def _send(self, effect: Send) -> None:
-        """Until it is taken, or no longer of use. A node talks to itself without the mesh."""
+        """Sends a message until it is accepted, or no longer of use. A node talks to itself without the mesh."""
         try:
             payload = encode(effect.message)
         except LimitExceeded as error:
@@ -442,7 +447,7 @@ class PlacementService:
         self._perform(self._core.on_evaluated(asked.round, result))
 
     async def _result_of(self, asked: Evaluate) -> bytes | None:
-        """None when it cannot be had."""
+        """Returns the evaluation's result; None when it cannot be had."""
         parts = self._local.parts_of(asked.epoch)
         if parts is None or parts.evaluator is None:
             return None

@@ -1,4 +1,4 @@
-"""The figures of placement, in named presets: each with its reason.
+"""Holds the figures of placement, in named presets: each with its reason.
 
 The relations between them matter more than the figures. A reservation ends before anybody who waits a lease can have given
 the replica to another node (``reserve_s + 2 * renew_s <= lease_s``, checked here), so that "listen for one lease" is enough
@@ -19,8 +19,10 @@ ROUNDS_AT_ONCE = 2
 """Undecided rounds of a coordinator, at most: one is evaluated while the other is prepared. More only make inputs older."""
 
 WAIT_SHARE = 0.5
-"""Of ``release_s``: how long a round may wait for the evaluations before it. The rest is for its own, for estimates that are
-wrong, and for coordinators that come later and whose turn is earlier."""
+"""The share of ``release_s`` that a round may wait for the evaluations before it.
+
+The rest is for its own, for estimates that are wrong, and for coordinators that come later and whose turn is earlier.
+"""
 
 ROUNDS_HELD_MAX = 64
 """Rounds that a member or a candidate remembers; the oldest is forgotten."""
@@ -50,7 +52,7 @@ SILENT_LEASES = 3
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PlacementSettings:
-    """All times in seconds."""
+    """Holds the settings of placement; all times are in seconds."""
 
     renew_s: float
     """A winner renews each binding this often. Missing seven or five in a row is no accident."""
@@ -59,37 +61,44 @@ class PlacementSettings:
     reserve_s: float
     """How long capacity stays reserved between Accept and the append that must follow."""
     gather_s: float
-    """Waiting for the other replicas of a workload to be asked for, since the last one was: they share a round."""
+    """How long a coordinator waits for further replicas of a workload, since the last one was asked for: they share a round."""
     commit_s: float
-    """Waiting for commits: one message each way and 1 ms of encryption."""
+    """How long a coordinator waits for commits: one message each way and 1 ms of encryption."""
     release_s: float
-    """Waiting for partials: telemetry, a queue of evaluations, each below 5 s at 64 candidates. Members evaluate nothing that
-    they could not release within it."""
+    """How long a coordinator waits for partials: telemetry, a queue of evaluations, each below 5 s at 64 candidates.
+
+    Members evaluate nothing that they could not release within it.
+    """
     check_s: float
-    """Waiting on for the member that checks, once enough have answered to decrypt: its evaluation, had it begun last."""
+    """How long a coordinator waits on for the member that checks, once enough have answered to decrypt.
+
+    That is the time of its evaluation, had it begun last.
+    """
     telemetry_s: float
     """How long a member waits for telemetry that was committed, or for its own view to catch up."""
     offer_s: float
-    """Waiting for an answer to an offer: the sealed part by digest, key shares, one reservation."""
+    """How long a coordinator waits for an answer to an offer: the sealed part by digest, key shares, one reservation."""
     round_s: float
     """After this nobody acts on a round's messages any more: the sum of the above with one repetition."""
     countersign_s: float
-    """With a state channel: waiting for a second coordinator's signature, one message each way, before a leaf goes to the log."""
+    """How long to wait for a second coordinator's signature (state channel; one message each way) before a leaf goes to the
+    log.
+    """
     append_retry_s: float
-    """Between two attempts to append when the chain did not answer."""
+    """How long to wait between two attempts to append when the chain did not answer."""
     bound_retry_s: float
-    """Between two Bound messages to a winner that was not heard yet."""
+    """How long to wait between two Bound messages to a winner that was not heard yet."""
     stand_in_s: float
     """How long the ranks above must be gone before a stand-in acts; again for each rank."""
     backoff_min_s: float
-    """After a round that placed nothing; doubled each time, because each try costs budget."""
+    """How long to wait after a round that placed nothing; doubled each time, because each try costs budget."""
     backoff_max_s: float
     tick_s: float
     """How often timeouts are looked at."""
     cover_tick_s: float = 60.0
-    """Telemetry that is never used, of the same size, so that traffic does not say who is eligible; 0 for none."""
+    """How often a node sends unused telemetry of the same size, so that traffic does not say who is eligible; 0 for none."""
     renew_on_change: bool = False
-    """Whether a changed status is told at once. It shows when something happens, so only where nobody else watches."""
+    """True if a changed status is told at once. It shows when something happens, so only where nobody else watches."""
     finality: str = "finalized"
     """How deep a leaf must be before its instance starts."""
 
@@ -122,7 +131,7 @@ DEV = PlacementSettings(
     renew_on_change=True,
     finality="latest",
 )
-"""One machine: messages take a millisecond, evaluations share two cores, and people wait in front of it."""
+"""The preset for one machine: messages take a millisecond, evaluations share two cores, and people wait in front of it."""
 
 LAN = PlacementSettings(
     renew_s=5.0,
@@ -143,7 +152,7 @@ LAN = PlacementSettings(
     backoff_max_s=300.0,
     tick_s=0.1,
 )
-"""Separate machines in one region, a public chain: half a minute of silence before anything is placed twice."""
+"""The preset for machines in one region and a public chain: half a minute of silence before anything is placed twice."""
 
 PRESETS = {"dev": DEV, "lan": LAN, "wan": LAN}
 """Rounds count in seconds, within which a message crosses the earth: only who is alive is judged more slowly there."""

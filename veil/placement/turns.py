@@ -1,4 +1,4 @@
-"""Whose turn it is among those who ask again and again: whoever was served longest ago. A flood then only delays its author."""
+"""Gives the turn to the asker that was served longest ago. A flood then only delays its author."""
 
 from collections import Counter, OrderedDict
 from collections.abc import Callable, Hashable, Iterable
@@ -8,18 +8,18 @@ K = TypeVar("K", bound=Hashable)
 T = TypeVar("T")
 
 SERVED_REMEMBERED_MAX = 4096
-"""Of those who were served; the one served longest ago is forgotten, and counts as one that never was."""
+"""How many served askers are remembered; the one served longest ago is forgotten, and counts as never served."""
 
 
 class Turns(Generic[K]):
-    """Counts services, not time: whoever asks for nothing saves up nothing but the next turn."""
+    """Counts services, not time: an asker that asks for nothing saves up nothing but the next turn."""
 
     def __init__(self) -> None:
         self._served: OrderedDict[K, int] = OrderedDict()
         self._count = 0
 
     def take(self, who: K) -> None:
-        """``who`` is served now."""
+        """Notes that ``who`` is served now."""
         self._count += 1
         self._served[who] = self._count
         self._served.move_to_end(who)
@@ -27,7 +27,10 @@ class Turns(Generic[K]):
             self._served.popitem(last=False)
 
     def order(self, waiting: Iterable[T], of: Callable[[T], K]) -> list[T]:
-        """One of each in turn, then the second of each. ``waiting`` has each one's own in the order in which it wants them."""
+        """Returns the first item of each asker in turn, then the second of each.
+
+        ``waiting`` has each asker's items in the order in which it wants them.
+        """
         before: Counter[K] = Counter()
         places: list[tuple[int, int, int, T]] = []
         for number, one in enumerate(waiting):

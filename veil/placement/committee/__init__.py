@@ -1,1 +1,1 @@
-"""A committee member: it checks and evaluates rounds, and releases its parts of decisions and of content keys."""
+"""Plays the committee member, which checks and evaluates rounds, and releases its parts of decisions and of content keys."""

@@ -1,4 +1,4 @@
-"""How many replicas of a namespace strangers' nodes are asked about: each committee member counts what it decrypts itself."""
+"""Limits how many replicas of a namespace strangers' nodes are asked about: each member counts what it decrypts itself."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ from veil.wire.placement.rounds import Open
 
 
 class Allowance:
-    """A round that asks no strangers takes nothing from it."""
+    """Counts a namespace's replicas against its hourly limit; a round that asks no strangers counts nothing."""
 
     def __init__(self, local: Local, asked: AskedTable) -> None:
         self.local = local
@@ -21,12 +21,12 @@ class Allowance:
         return per_hour == 0 or self._asked.allows(_replicas(opened), per_hour, self.local.wall_s())
 
     def take(self, opened: Open) -> None:
-        """Raises StorageUnavailable."""
+        """Counts the round's replicas against the hourly limit. Raises StorageUnavailable."""
         if per_hour := self._per_hour(opened):
             self._asked.take(_replicas(opened), per_hour, self.local.wall_s())
 
     def _per_hour(self, opened: Open) -> int:
-        """0 when it is not counted."""
+        """Returns the hourly limit for this round; 0 when the round is not counted."""
         per_hour = self.local.view.policy().replicas_per_hour
         if per_hour == 0 or strangers_of(self.local.view, ObjectId(opened.object_id)).isdisjoint(map(PeerId, opened.candidates)):
             return 0

@@ -1,6 +1,6 @@
-"""What a committee member checks before it releases its part (DESIGN section 4.3): one small function for each demand.
+"""Lists what a committee member checks before it releases its part (DESIGN section 4.3): one small function for each demand.
 
-There is no decryption oracle: a result is decrypted because of what these found, never because somebody asked. A finding
+There is no decryption oracle: a result is decrypted because of what these found, never because a node asked. A finding
 with ``wait`` may be this member's own view lagging behind, or a message under way; the member looks again until its patience
 ends. Everything is checked against this node's own view of the chain, nothing against what the coordinator says.
 """
@@ -23,7 +23,7 @@ from veil.wire.placement.rounds import DrawnOpen, Exclusion, Inputs, Open, Relea
 
 @dataclass(frozen=True, slots=True)
 class Objection:
-    """Why nothing is released."""
+    """Says why nothing is released."""
 
     reason: str
     message: str = ""
@@ -33,7 +33,7 @@ class Objection:
 
 @dataclass(frozen=True, slots=True)
 class Search:
-    """A coordinator has this member look for commitments that it did not get, at ``begun_s``; who answered, and when."""
+    """Records a search for commitments that a coordinator did not get: when it began, which candidates answered, and when."""
 
     coordinator: PeerId
     begun_s: float
@@ -43,7 +43,7 @@ class Search:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Case:
-    """One request as it is checked: the messages, and what this member holds itself."""
+    """Holds one request as it is checked: the messages, and what this member holds itself."""
 
     local: Local
     parts: EpochParts
@@ -52,21 +52,21 @@ class Case:
     inputs: Inputs
     coordinator: PeerId
     commits: Mapping[PeerId, Digest]
-    """By candidate, as signed."""
+    """The commitments by candidate, as they were signed."""
     held: Mapping[PeerId, Digest]
     """Digests of the telemetry that this member holds for the round, by its signed sender."""
     pads: Mapping[PeerId, Digest]
-    """The names of the pads under which it came, in an epoch that has them."""
+    """The names of the pads under which the telemetry came, in an epoch that has pads."""
     used: Mapping[Digest, tuple[PeerId, RoundId]]
-    """Of telemetry committed to and of pads, who first sent it for which round, as far as this member has seen."""
+    """The node and round that first used each committed telemetry and each pad, as far as this member has seen."""
     exclusions: Sequence[Exclusion] = ()
-    """Whom the coordinator leaves out, and why."""
+    """The nodes that the coordinator leaves out, with its reasons."""
     earlier: Mapping[RoundId, EarlierRound] = field(default_factory=dict)
     """What this member knows of the rounds that the exclusions name."""
     search: Search | None = None
-    """For commitments of this round."""
+    """This member's search for commitments of this round."""
     decided: Callable[[], int] = lambda: 0
-    """How many of the workload's rounds this member decided of late."""
+    """Says how many of the workload's rounds this member decided of late."""
     used_up: frozenset[PeerId] = frozenset()
     """Excluded nodes about which, by this member's own count, the epoch allows no more decisions."""
 
@@ -75,7 +75,7 @@ Check = Callable[[Case], Objection | None]
 
 
 def form_is_due(case: Case) -> Objection | None:
-    """The cluster's policy may want rounds that leave their coordinator no choice; one that knows of no such rounds is out."""
+    """Objects to a round that leaves its coordinator a choice, where the cluster's policy wants rounds that leave none."""
     if draws.are_due(case.local.view) and not isinstance(case.open, DrawnOpen):
         return Objection(reasons.FORM_OUTDATED, "the cluster's policy wants rounds of a later form", wait=True)
     return None
@@ -88,7 +88,7 @@ def epoch_is_ours(case: Case) -> Objection | None:
 
 
 def circuit_is_registered(case: Case) -> Objection | None:
-    """By name, in the epoch, large enough, of the cluster's profile, and no more telling than the round needs."""
+    """Objects unless the epoch has the named circuit, large enough, of the cluster's profile, and telling no more than needed."""
     epoch, opened = case.parts.key_epoch, case.open
     found, profile = circuit_of(epoch, opened.circuit), case.local.view.policy().profile
     if found is None or found.candidates < len(opened.candidates):
@@ -120,7 +120,7 @@ def round_is_open(case: Case) -> Objection | None:
 
 
 def members_are_a_quorum(case: Case) -> Objection | None:
-    """The threshold or up to two more, sorted, of this epoch's committee, this member among them.
+    """Objects unless the members are the threshold or up to two more, sorted, of this committee, and include this member.
 
     The threshold alone only if nobody is left who could check their decision; this member may hear later of who is gone.
     """
@@ -137,7 +137,10 @@ def members_are_a_quorum(case: Case) -> Objection | None:
 
 
 def generation_is_anchored(case: Case) -> Objection | None:
-    """The template's generation is the chain's, and the replicas are wanted: scaling up may not be in this member's view yet."""
+    """Objects unless the template's generation is the chain's and the replicas are wanted.
+
+    Scaling up may not be in this member's view yet.
+    """
     found = anchored(case.local.view, ObjectId(case.open.object_id))
     if found is None or found.generation < case.open.generation:
         return Objection(reasons.NOT_ANCHORED, "the chain has no such generation", wait=True)
@@ -151,7 +154,7 @@ def generation_is_anchored(case: Case) -> Objection | None:
 
 
 def demand_is_anchored(case: Case) -> Objection | None:
-    """The demand is the chain's for this workload and epoch, and was made from the resources that the envelope names."""
+    """Objects unless the demand is the chain's for this workload and epoch, made from the resources that the envelope names."""
     found = anchored(case.local.view, ObjectId(case.open.object_id))
     demand = anchored_demand(case.local.view, ObjectId(case.open.object_id), case.open.epoch)
     if found is None or demand is None or demand.demand != case.open.demand:
@@ -162,7 +165,7 @@ def demand_is_anchored(case: Case) -> Objection | None:
 
 
 def candidates_are_complete(case: Case) -> Objection | None:
-    """Every eligible node but the excluded ones, in the order that was drawn; nobody else, nobody twice."""
+    """Objects unless the candidates are exactly the eligible nodes less the excluded ones, each once, in the drawn order."""
     found = anchored(case.local.view, ObjectId(case.open.object_id))
     if found is None:
         return Objection(reasons.NOT_ANCHORED, "the chain has no such workload", wait=True)
@@ -186,7 +189,7 @@ def candidates_are_complete(case: Case) -> Objection | None:
 
 
 def candidates_have_company(case: Case) -> Objection | None:
-    """It is no question to a few strangers without their leave, which may not be in this member's view yet."""
+    """Objects if the round asks a few strangers without their permission, which may not be in this member's view yet."""
     object_id = ObjectId(case.open.object_id)
     found = anchored(case.local.view, object_id)
     if found is None or has_company(case.local.view, object_id, found.envelope):
@@ -196,7 +199,7 @@ def candidates_have_company(case: Case) -> Objection | None:
 
 
 def company_is_left(case: Case) -> Objection | None:
-    """Nor does it become one by leaving the others out: only reasons that no coordinator can bring about make them fewer."""
+    """Objects if exclusions leave too few strangers; only reasons that no coordinator can bring about lower the number needed."""
     found, circuit = anchored(case.local.view, ObjectId(case.open.object_id)), circuit_of(case.parts.key_epoch, case.open.circuit)
     if found is None or circuit is None or not isinstance(case.open, DrawnOpen):
         return None
@@ -207,7 +210,7 @@ def company_is_left(case: Case) -> Objection | None:
 
 
 def exclusions_are_founded(case: Case) -> Objection | None:
-    """Nobody is left out for a reason that this member knows to be wrong; of who is gone its view may be behind."""
+    """Objects if a node is left out for a reason that this member knows to be wrong; its view of gone nodes may be behind."""
     committee = tuple(case.parts.key_epoch.committee)
     wrong = [one for one in case.exclusions if not is_founded(one, case.open, case.earlier, case.local, committee)]
     if not wrong:
@@ -221,7 +224,7 @@ def exclusions_are_founded(case: Case) -> Objection | None:
 
 
 def silence_is_heard(case: Case) -> Objection | None:
-    """A candidate without a commitment did not answer this member either.
+    """Objects unless each candidate without a commitment did not answer this member either.
 
     The coordinator waits twice as long as counts here, so that what this member passes on still reaches it.
     """
@@ -240,7 +243,7 @@ def silence_is_heard(case: Case) -> Objection | None:
 
 
 def telemetry_is_fresh(case: Case) -> Objection | None:
-    """No digest twice in the round, and none that another signer or round has used; nor any pad."""
+    """Objects to a digest that occurs twice in the round, and to a digest or pad that another signer or round has used."""
     digests = list(case.commits.values())
     copied = [peer for peer, digest in case.commits.items() if digests.count(digest) > 1]
     round = RoundId(case.open.round)
@@ -254,7 +257,7 @@ def telemetry_is_fresh(case: Case) -> Objection | None:
 
 
 def telemetry_is_here(case: Case) -> Objection | None:
-    """All that was committed, from its signer, with the digest that was committed."""
+    """Objects unless all committed telemetry has arrived from its signer, with the digest that was committed."""
     missing = tuple(peer for peer, digest in case.commits.items() if case.held.get(peer) != digest)
     if missing:
         return Objection(reasons.TELEMETRY_MISSING, "committed telemetry has not arrived", wait=True, peers=missing)
@@ -278,10 +281,10 @@ MEMBER_CHECKS: Sequence[Check] = (
     telemetry_is_fresh,
     telemetry_is_here,
 )
-"""In this order: what is wrong for good before what may still come."""
+"""The checks run in this order: what is wrong for good comes before what may still arrive."""
 
 
 def first_finding(case: Case, checks: Sequence[Check] = MEMBER_CHECKS) -> Objection | None:
-    """None when every check is content. What can be waited for comes after what cannot."""
+    """Returns the first objection, or None if all checks pass. Objections that can be waited out come last."""
     found = [finding for check in checks if (finding := check(case)) is not None]
     return min(found, key=lambda finding: finding.wait, default=None)

@@ -1,4 +1,4 @@
-"""A committee member as holder of content key shares: it lets a sealed part be opened by the node that a round chose.
+"""A committee member holds shares of content keys, and lets a sealed part be opened by the node that a round chose.
 
 It asks nobody whom the round chose: it combines the partials itself. Each of them is signed by a committee member that
 checked the round, and names the transcript of exactly this opening and these inputs, so that a coordinator cannot show the
@@ -68,18 +68,18 @@ class KeyKeeper:
         return [FetchContent(wanted)]
 
     def chosen(self, round: RoundId) -> frozenset[PeerId]:
-        """Whom this member was asked to give keys to, of the nodes that ``round`` decided for."""
+        """Returns the nodes that ``round`` decided for and that this member was asked to give keys to."""
         return frozenset(self._chosen.get(round, ()))
 
     def tick(self) -> Effects:
-        """Ask again for parts that did not come; forget requests that are over."""
+        """Asks again for parts that did not come, and forgets requests that are over."""
         now = self.local.now()
         for key in [key for key, granted in self._waiting.items() if now > granted.until_s]:
             del self._waiting[key]
         return [FetchContent(wanted) for wanted, _, _ in self._waiting]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        """The sealed part that a granted request waits for."""
+        """Sends key shares once the sealed part that a granted request waits for has come."""
         keys = [key for key in self._waiting if key[0] == wanted]
         if content is None or not keys:
             return []
@@ -111,7 +111,7 @@ class KeyKeeper:
     # what must hold
 
     def _check(self, sender: PeerId, request: KeyRequest) -> tuple[Open, bytes]:
-        """The opening, and the digest of the part whose key is asked for. Raises Untrusted with the reason."""
+        """Returns the opening, and the digest of the part whose key is asked for. Raises Untrusted with the reason."""
         opened, inputs = read_round(self.local, request.open, request.inputs)
         read_commits(self.local, opened, inputs)
         parts = self.local.parts_of(opened.epoch)

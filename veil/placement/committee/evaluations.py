@@ -1,7 +1,7 @@
-"""What a committee member evaluates next, and which rounds it turns away because they would be done too late.
+"""Decides what a committee member evaluates next, and which rounds it turns away because they would be done too late.
 
 An evaluation takes seconds and a coordinator waits for a limited time, so a queue that only grows ends in work for rounds that
-were given up. Two rules prevent that. At the door: a round is taken on if what is before it takes no more than a part of its
+were given up. Two rules prevent that. On arrival: a round is taken on if what is before it takes no more than a part of its
 coordinator's patience. In the queue: one that cannot be done in time any more is told so at once, not when its turn comes.
 
 The members of a quorum have to evaluate the same rounds, and tell each other nothing. They have the same ones before them, and
@@ -20,18 +20,18 @@ from veil.types import PeerId, RoundId
 
 @dataclass(frozen=True, slots=True)
 class Due:
-    """One round whose inputs are checked."""
+    """Describes one round whose inputs are checked and that waits for its evaluation."""
 
     coordinator: PeerId
     expires_s: int
-    """As the opening has it: by this all members see which of two rounds is older."""
+    """When the opening says that the round expires: by this all members see which of two rounds is older."""
     until_s: float
     """How long its coordinator waits (monotonic)."""
     evaluate: Evaluate
 
 
 class EvaluationQueue:
-    """One at a time: the evaluator uses all cores."""
+    """Orders the evaluations, which run one at a time because the evaluator uses all cores."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -39,12 +39,14 @@ class EvaluationQueue:
         self._running: Due | None = None
         self._begun_s = 0.0
         self._took_s: dict[str, float] = {}
-        """By circuit, as it was of late."""
+        """How long an evaluation took of late, by circuit."""
         self._turns: Turns[PeerId] = Turns()
 
     def take(self, due: Due, *, whatever: bool = False) -> bool:
-        """False when too much is before it, unless it is to be done ``whatever`` that is. One that is here already stays, and is
-        waited for anew."""
+        """Queues a round; returns False when too much is before it, unless ``whatever`` is set.
+
+        A round that is here already stays, and is waited for anew.
+        """
         round = due.evaluate.round
         if self._running is not None and self._running.evaluate.round == round:
             return True
@@ -56,11 +58,11 @@ class EvaluationQueue:
         return False
 
     def drop(self, round: RoundId) -> None:
-        """Nobody waits for it any more. One that runs cannot be stopped."""
+        """Drops a round that its coordinator no longer waits for. An evaluation that runs cannot be stopped."""
         self._waiting.pop(round, None)
 
     def late(self) -> list[RoundId]:
-        """Those that cannot be done in time any more; they are dropped."""
+        """Drops and returns the rounds that cannot be evaluated in time any more."""
         done_s, late = self.local.now() + self._left_s, []
         for due in self._ordered():
             if done_s + self._expected_s(due) > due.until_s:
@@ -71,7 +73,7 @@ class EvaluationQueue:
         return late
 
     def begin(self) -> Evaluate | None:
-        """The next one; None while one runs, or none waits."""
+        """Begins and returns the next evaluation; None while one runs, or none waits."""
         if self._running is not None or not self._waiting:
             return None
         due = self._ordered()[0]
@@ -81,7 +83,7 @@ class EvaluationQueue:
         return due.evaluate
 
     def ended(self, round: RoundId) -> None:
-        """The evaluator is free again. Said twice it is heard once."""
+        """Notes that the evaluator is free again. A second call for the same round changes nothing."""
         if self._running is None or self._running.evaluate.round != round:
             return
         circuit, took_s = self._running.evaluate.circuit, self.local.now() - self._begun_s
@@ -101,12 +103,12 @@ class EvaluationQueue:
         return self._turns.order(oldest_first, lambda due: due.coordinator)
 
     def _before_s(self, due: Due) -> float:
-        """Until it can begin."""
+        """Returns how long it takes until ``due`` can begin."""
         return self._left_s + sum(self._expected_s(one) for one in takewhile(lambda one: one is not due, self._ordered()))
 
     @property
     def _left_s(self) -> float:
-        """Of the one that runs."""
+        """Returns how long the running evaluation is expected to go on."""
         if self._running is None:
             return 0.0
         return max(0.0, self._begun_s + self._expected_s(self._running) - self.local.now())

@@ -1,9 +1,9 @@
-"""What a committee member makes of the reasons for which a coordinator leaves nodes out of a round.
+"""A committee member judges the reasons for which a coordinator leaves nodes out of a round.
 
 It takes no word for what it can know itself: that SWIM holds a node alive, that the telemetry said to be missing is here, that
 nobody asked it for the keys of an offer said to be refused. A reason that comes from an earlier round counts only for members
-that were asked in that round, of the same workload, and for as long as one more round may take: so that whoever wants to keep a
-node out has to let it take part in between.
+that were asked in that round, of the same workload, and for as long as one more round may take: so that a coordinator that wants
+to keep a node out has to let it take part in between.
 
 Some reasons a coordinator can bring about. They are enough to leave a node out, and take it from the company of the others
 (:func:`is_certain`).
@@ -23,7 +23,7 @@ from veil.wire.signed import Signed, open_signed
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EarlierRound:
-    """What this member knows of an earlier round, because it was asked in it."""
+    """Holds what this member knows of an earlier round, because it was asked in it."""
 
     open: Open
     asked_s: float
@@ -32,15 +32,18 @@ class EarlierRound:
     held: Mapping[PeerId, Digest]
     """Digests of the telemetry of that round which has come here."""
     named: frozenset[PeerId]
-    """Whom this member itself named when it withheld its part."""
+    """The candidates that this member itself named when it withheld its part."""
     released: bool
-    """It gave its part, or nothing about the round kept it from that: then it was to be asked for the keys of each offer."""
+    """True if this member gave its part, or nothing about the round kept it from that.
+
+    Then the coordinator had to ask it for the keys of each offer.
+    """
     chosen: frozenset[PeerId]
     """Nodes that the round decided for and whose keys this member was asked for."""
 
 
 def read_exclusions(local: Local, opened: Open, signed: Signed, by: PeerId) -> tuple[Exclusion, ...]:
-    """A reason for each node that ``opened`` leaves out. Raises SignatureInvalid or WireInvalid."""
+    """Returns a reason for each node that ``opened`` leaves out. Raises SignatureInvalid or WireInvalid."""
     exclusions = open_signed(signed, local.cluster, Exclusions, by=by)
     named = tuple(exclusion.peer for exclusion in exclusions.exclusions)
     if exclusions.round != opened.round or named != opened.excluded:
@@ -51,7 +54,7 @@ def read_exclusions(local: Local, opened: Open, signed: Signed, by: PeerId) -> t
 def is_founded(
     exclusion: Exclusion, opened: Open, known: Mapping[RoundId, EarlierRound], local: Local, committee: tuple[bytes, ...]
 ) -> bool:
-    """False when this member knows better, or would have to know and does not."""
+    """True unless this member knows better than the exclusion says, or would have to know of its reason and does not."""
     if exclusion.reason == reasons.GONE:
         return local.liveness.gone(PeerId(exclusion.peer))
     earlier = known.get(RoundId(exclusion.round))
@@ -73,7 +76,7 @@ def is_founded(
 
 
 def is_certain(exclusion: Exclusion, known: Mapping[RoundId, EarlierRound], used_up: Collection[PeerId], local: Local) -> bool:
-    """Whether a founded reason is the node's own doing: no coordinator, and no other member, can have brought it about."""
+    """True if a founded reason is the node's own doing: no coordinator, and no other member, can have brought it about."""
     peer, earlier = PeerId(exclusion.peer), known.get(RoundId(exclusion.round))
     match exclusion.reason:
         case reasons.GONE:
@@ -86,7 +89,7 @@ def is_certain(exclusion: Exclusion, known: Mapping[RoundId, EarlierRound], used
 
 
 def _is_before(earlier: EarlierRound, opened: Open, local: Local) -> bool:
-    """Of the same replicas' workload, and not long over."""
+    """True if the earlier round was of the same workload, generation and epoch, and is not long over."""
     before = earlier.open
     same = (before.object_id, before.generation, before.epoch) == (opened.object_id, opened.generation, opened.epoch)
     recent = local.now() <= earlier.asked_s + 2 * local.settings.round_s
@@ -94,7 +97,7 @@ def _is_before(earlier: EarlierRound, opened: Open, local: Local) -> bool:
 
 
 def _says(exclusion: Exclusion, local: Local, committee: tuple[bytes, ...]) -> bool:
-    """Whether a committee member says so in writing: what one member has seen, others need not have."""
+    """True if a committee member says so in writing: what one member has seen, others need not have."""
     if exclusion.word is None or exclusion.word.signer not in committee:
         return False
     try:

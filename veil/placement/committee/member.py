@@ -1,4 +1,4 @@
-"""A committee member: it holds telemetry, evaluates, checks, journals, and only then releases its part of a decision.
+"""A committee member holds telemetry, evaluates, checks, journals, and only then releases its part of a decision.
 
 It decrypts nothing but what it evaluated itself from inputs that it holds itself, so a request can at most make it do work.
 Telemetry never leaves it. What a member has released for a round is journalled first; a member that lost its journal must
@@ -51,7 +51,9 @@ TOO_LATE = Objection(reasons.ROUND_EXPIRED, "the coordinator does not wait any m
 
 
 class CommitteeMember:
-    """``checks`` are all of DESIGN 4.3 but the journal and the budget, which are inseparable from the release itself.
+    """Answers release requests with partial decryptions.
+
+    ``checks`` are all of DESIGN 4.3 but the journal and the budget, which are inseparable from the release itself.
 
     ``chosen`` names the nodes that a round decided for and whose keys this member was asked for.
     """
@@ -86,7 +88,7 @@ class CommitteeMember:
     # telemetry
 
     def on_telemetry(self, signer: PeerId, telemetry: Telemetry, signed: Signed) -> Effects:
-        """Keep it if it is of this epoch and has the right form. The first sender of a ciphertext is its owner."""
+        """Keeps telemetry that is of this epoch and has the right form. The first sender of a ciphertext is its owner."""
         parts, round = self.local.parts_of(telemetry.epoch), RoundId(telemetry.round)
         if parts is None or round == COVER_ROUND or (signer, round) in self._telemetry:
             return []
@@ -110,7 +112,7 @@ class CommitteeMember:
         return self._advance(request) if request else []
 
     def on_pads(self) -> Effects:
-        """Some are here that were not: what came under them can be read."""
+        """Reads the telemetry that waited for pads which have now arrived."""
         unread, self._unread = self._unread, OrderedDict()
         return [
             effect
@@ -135,12 +137,12 @@ class CommitteeMember:
             self._forget_request()
 
     def _is_awaited(self, round: RoundId) -> bool:
-        """Also when it was answered: a larger quorum may be asked, and whoever was busy is asked again."""
+        """True while the coordinator waits, also after an answer: it may ask a larger quorum, and asks a busy member again."""
         request = self._requests.get(round)
         return request is not None and self.local.now() <= request.until_s
 
     def _forget_request(self) -> None:
-        """The oldest of the coordinator that has most here, so that no flood drives out what others asked."""
+        """Forgets the oldest request of the coordinator that has most here, so that no flood drives out what others asked."""
         asked = Counter(entry.coordinator for entry in self._requests.values())
         most = max(asked, key=lambda peer: asked[peer])
         oldest = next(round for round, entry in self._requests.items() if entry.coordinator == most)
@@ -150,7 +152,7 @@ class CommitteeMember:
     # what has not come
 
     def on_missing(self, sender: PeerId, missing: MissingContents) -> Effects:
-        """Look for commitments that a coordinator has not got; give another member telemetry that it has not got."""
+        """Looks for commitments that a coordinator lacks, or gives another member the telemetry that it lacks."""
         opened = read_opening(missing.open, self.local.cluster)
         parts, round = self.local.parts_of(opened.epoch), RoundId(opened.round)
         if parts is None or self.local.peer not in parts.key_epoch.committee:
@@ -168,7 +170,7 @@ class CommitteeMember:
         return [self.local.send(peer, Passed(message=missing.open)) for peer in peers]
 
     def on_commit(self, signer: PeerId, commit: Commit, signed: Signed) -> Effects:
-        """A candidate that was looked for answers."""
+        """Passes the commitment of a candidate that was looked for on to the coordinator."""
         search = self._searches.get(RoundId(commit.round))
         if search is None or signer not in search.peers or signer in search.found_s:
             return []
@@ -176,7 +178,9 @@ class CommitteeMember:
         return [self.local.send(search.coordinator, Passed(message=signed))]
 
     def _look_for_telemetry(self, entry: Request, peers: Sequence[PeerId]) -> Effects:
-        """Once, after a third of its patience: a candidate that served some members only is then one that served all.
+        """Asks other members for missing telemetry, once, after a third of this member's patience.
+
+        So a candidate that served only some members has served all.
 
         The candidates get the inputs, too: who lacks them was not told by the coordinator to send anything.
         """
@@ -218,7 +222,7 @@ class CommitteeMember:
         return self._advance(entry)
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        """A demand that was fetched; None when nobody had it."""
+        """Takes a demand that was fetched; ``content`` is None when no node had it."""
         if content is None:
             return []
         if not any(entry.open.demand == wanted for entry in self._requests.values()):
@@ -227,11 +231,11 @@ class CommitteeMember:
         return self.look_again()
 
     def look_again(self) -> Effects:
-        """The view or the clock has moved."""
+        """Advances all requests after the view or the clock has moved."""
         return [effect for entry in list(self._requests.values()) for effect in self._advance(entry)]
 
     def on_over(self, sender: PeerId, over: Over) -> Effects:
-        """The coordinator does not wait any more: nothing is evaluated or decrypted for it."""
+        """Abandons a round whose coordinator does not wait any more: nothing is evaluated or decrypted for it."""
         entry = self._requests.get(RoundId(over.round))
         if entry is not None and entry.coordinator == sender and entry.state is not RequestState.ANSWERED:
             log.info("round %s abandoned", over.round.hex()[:8])
@@ -241,12 +245,12 @@ class CommitteeMember:
         return []
 
     def on_evaluator_free(self, round: RoundId) -> Effects:
-        """The evaluation of ``round`` has ended, well or not: the next one begins."""
+        """Begins the next evaluation once that of ``round`` has ended, well or not."""
         self._evaluations.ended(round)
         return self._evaluate_next()
 
     def on_evaluated(self, round: RoundId, result: bytes | None) -> Effects:
-        """``result`` None: the evaluator failed."""
+        """Releases this member's part after an evaluation; ``result`` is None when the evaluator failed."""
         effects, entry = self.on_evaluator_free(round), self._requests.get(round)
         if entry is None or entry.state is RequestState.ANSWERED:
             return effects
@@ -284,7 +288,7 @@ class CommitteeMember:
         )
 
     def _used_up(self, entry: Request) -> Iterator[PeerId]:
-        """Whom it leaves out because the epoch allows no more decisions about them, as far as this member's count confirms it.
+        """Yields the nodes left out because the epoch allows no more decisions about them, as far as this member's count agrees.
 
         Others may have decrypted more, or less: half the number is enough here.
         """
@@ -296,18 +300,18 @@ class CommitteeMember:
                 yield peer
 
     def _held(self, entry: Request) -> dict[PeerId, Digest]:
-        """The digests of the telemetry of its candidates that is here."""
+        """Returns the digests of the telemetry of its candidates that is here."""
         round = RoundId(entry.open.round)
         held = {peer: vector for peer in entry.commits if (vector := self._telemetry.get((peer, round))) is not None}
         return {peer: sha256(vector) for peer, vector in held.items()}
 
     def _pads_of(self, entry: Request) -> dict[PeerId, Digest]:
-        """The names of the pads under which its candidates' telemetry came."""
+        """Returns the names of the pads under which its candidates' telemetry came."""
         round = RoundId(entry.open.round)
         return {peer: pad for peer in entry.commits if (pad := self._padded.get((peer, round))) is not None}
 
     def _earlier(self, exclusions: Sequence[Exclusion]) -> dict[RoundId, EarlierRound]:
-        """Of the rounds that are given as reasons, those in which this member was asked."""
+        """Returns what this member knows of the rounds that are given as reasons and in which it was asked."""
         named = {RoundId(exclusion.round) for exclusion in exclusions}
         return {
             round: EarlierRound(
@@ -324,7 +328,10 @@ class CommitteeMember:
         }
 
     def _user_of(self, telemetry: Digest) -> tuple[PeerId, RoundId] | None:
-        """Whose it is: by the rounds that this member released ever, else by what it has received since it started."""
+        """Returns the node and round that used a digest.
+
+        It goes by all rounds that this member ever released, else by what it has received since it started.
+        """
         return self._rounds.used_by(telemetry) or self._used.get(telemetry)
 
     def _advance(self, entry: Request) -> Effects:
@@ -368,20 +375,23 @@ class CommitteeMember:
         return self._evaluate_next()
 
     def _places(self, entry: Request) -> tuple[Places, dict[PeerId, bytes]]:
-        """Where its candidates stand in the circuit, and the telemetry that they revealed."""
+        """Returns where its candidates stand in the circuit, and the telemetry that they revealed."""
         round = RoundId(entry.open.round)
         revealed = {peer: self._telemetry[peer, round] for peer in entry.commits if (peer, round) in self._telemetry}
         return places_of(entry.open, revealed), revealed
 
     def _evaluate_next(self) -> Effects:
-        """And tell those that would wait in vain."""
+        """Begins the next evaluation, and tells coordinators that would wait in vain."""
         late = [entry for round in self._evaluations.late() if (entry := self._requests.get(round)) is not None]
         effects = [effect for entry in late for effect in self._answer(entry, BUSY)]
         following = self._evaluations.begin()
         return [following, *effects] if following is not None else effects
 
     def _release(self, entry: Request) -> Effects:
-        """Check once more, journal, decrypt: in this order. For somebody who waits: each decision tells a little."""
+        """Checks once more, journals and decrypts, in this order.
+
+        It does so only while the coordinator waits: each decision tells a little.
+        """
         if self.local.now() > entry.until_s:
             return self._answer(entry, TOO_LATE)
         case = self._case(entry)
@@ -424,7 +434,10 @@ class CommitteeMember:
         traces.round_ended(entry.open.round, "member", took_s, entry.steps_ms, outcome=outcome, epoch=entry.open.epoch)
 
     def _over_budget(self, entry: Request, case: Case) -> Objection | None:
-        """Looked at before evaluating, to save the work, and once more before the round is spent. A spent one is paid for."""
+        """Objects if a budget is used up; a round that is spent is paid for.
+
+        It is called before evaluating, to save the work, and once more before the round is spent.
+        """
         epoch = Epoch(entry.open.epoch)
         if self._rounds.is_spent(RoundId(entry.open.round)):
             return None
@@ -448,7 +461,7 @@ class CommitteeMember:
         )
 
     def _transcript(self, entry: Request, release: Release) -> Keep:
-        """What this member evaluated and said, for whoever checks the decision later."""
+        """Returns what this member evaluated and said, for whoever checks the decision later."""
         round = RoundId(entry.open.round)
         transcript = Transcript(
             open=entry.request.open,
@@ -461,7 +474,7 @@ class CommitteeMember:
         return Keep(round, "member", transcript)
 
     def _unspent(self, entry: Request, evaluation: Digest) -> Objection | None:
-        """None once the journal has it."""
+        """Journals the round as spent; returns None once the journal has it."""
         try:
             spent = self._spend(entry, evaluation)
         except StorageUnavailable as error:

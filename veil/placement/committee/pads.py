@@ -1,4 +1,4 @@
-"""Other nodes' pads, as a committee member holds them: fetched and checked before a round needs them, or as soon as one does.
+"""A committee member fetches, checks and holds other nodes' pads, before a round needs them, or as soon as one does.
 
 A difference counts under a pad that its signer proved, and under no other. So whatever a candidate sends in a round, the member
 evaluates a ciphertext whose maker knows what it holds.
@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 
 CHECKED_MAX = 60
 CHECKED_WITHIN_S = 3600.0
-"""One node has at most CHECKED_MAX batches checked in that time: 15 s of a core. Whoever restarts each minute is served."""
+"""One node has at most CHECKED_MAX batches checked in that time: 15 s of a core. A node that restarts each minute is served."""
 
 WANTED_MAX = 2
 """Batches of one node that are on their way at one time."""
@@ -33,23 +33,23 @@ WANTED_S = 60.0
 
 
 class PadStore(Protocol):
-    """Batches that were checked, by who made them."""
+    """Keeps the batches that were checked, by the node that made them."""
 
     def has(self, maker: PeerId, batch: Digest) -> bool: ...
 
     def put(self, epoch: int, maker: PeerId, batch: Digest, pads: Sequence[bytes]) -> list[Digest]:
-        """Keep them. Gives back the batches that are not kept any more. Raises StorageUnavailable."""
+        """Keeps a batch, and returns the batches that are not kept any more. Raises StorageUnavailable."""
         ...
 
     def get(self, maker: PeerId, batch: Digest, place: int) -> bytes | None: ...
 
     def digests(self, maker: PeerId, batch: Digest) -> list[Digest]:
-        """Of all its pads, in their order."""
+        """Returns the digests of all pads of the batch, in their order."""
         ...
 
 
 class CandidateVector(NamedTuple):
-    """One candidate's vector."""
+    """Holds one candidate's telemetry vector."""
 
     vector: bytes
     pad: Digest | None = None
@@ -57,7 +57,7 @@ class CandidateVector(NamedTuple):
 
 
 class MissingPad(NamedTuple):
-    """A difference under a pad that is not held here yet."""
+    """Says that a difference came under a pad that is not held here yet."""
 
     batch: Digest
 
@@ -71,17 +71,17 @@ class _Wanted:
 
 
 class HeldPads:
-    """``store`` keeps what was checked, over restarts."""
+    """Fetches and checks other nodes' pads; ``store`` keeps what was checked, over restarts."""
 
     def __init__(self, local: Local, store: PadStore) -> None:
         self.local = local
         self._store = store
         self._wanted: OrderedDict[tuple[PeerId, Digest], _Wanted] = OrderedDict()
-        """By who says to have made it: that is what the proof is checked for."""
+        """Batches on their way, by the node that claims to have made them: the proof is checked for that node."""
         self._checked_s: dict[PeerId, deque[float]] = {}
 
     def on_question(self, sender: PeerId, question: PadsQuestion) -> tuple[PadsAnswer | PadsVouched, Effects]:
-        """A node has made a batch: say whether it is held, and vouch for it where demands need that; and else get it."""
+        """Tells a node whether its batch is held, with a voucher where demands need one; fetches a batch that is not held."""
         batch, parts = Digest(question.batch), self.local.prepared(question.epoch)
         vouches, held = parts is not None and parts.encryptor.pads_demands, self._store.has(sender, batch)
         effects = [] if held else self.look_for(sender, question.epoch, batch)
@@ -95,11 +95,11 @@ class HeldPads:
         return self.local.sign(PadsVoucher(maker=maker, root=root_of(digests))).signature if digests else b""
 
     def keep(self, epoch: int, batch: Digest, pads: Sequence[bytes]) -> Effects:
-        """This node's own, which it need not prove to itself; what it made before a restart goes. Raises StorageUnavailable."""
+        """Keeps this node's own batch without a proof, and drops what it made before a restart. Raises StorageUnavailable."""
         return [DropContent(one) for one in self._store.put(epoch, self.local.peer, batch, pads)]
 
     def look_for(self, maker: PeerId, epoch: int, batch: Digest) -> Effects:
-        """A batch that is not held here; other members may have it, too."""
+        """Fetches a batch that is not held here; other members may have it, too."""
         parts = self.local.prepared(epoch)
         if parts is None or not parts.encryptor.uses_pads or self.local.peer not in parts.key_epoch.committee:
             return []
@@ -113,7 +113,7 @@ class HeldPads:
         return [FetchContent(batch)]
 
     def tick(self) -> Effects:
-        """Ask again for what has not come."""
+        """Asks again for batches that have not come."""
         now = self.local.now()
         for key in [key for key, one in self._wanted.items() if now > one.until_s and not one.is_here]:
             del self._wanted[key]
@@ -129,7 +129,7 @@ class HeldPads:
         return effects
 
     def on_checked(self, maker: PeerId, batch: Digest, pads: tuple[bytes, ...] | None) -> Effects:
-        """None when the proof does not hold."""
+        """Stores a batch that was checked; ``pads`` is None when the proof does not hold."""
         wanted = self._wanted.pop((maker, batch), None)
         if wanted is None:
             return []
@@ -144,7 +144,7 @@ class HeldPads:
         return [DropContent(one) for one in replaced]
 
     def read(self, parts: EpochParts, signer: PeerId, sent: bytes) -> CandidateVector | MissingPad:
-        """What ``signer`` sent in a round of that epoch. Raises CiphertextInvalid, WireInvalid."""
+        """Reads what ``signer`` sent in a round of that epoch. Raises CiphertextInvalid, WireInvalid."""
         if not parts.encryptor.uses_pads:
             parts.encryptor.check_telemetry(sent)
             return CandidateVector(sent)
@@ -160,5 +160,5 @@ class HeldPads:
 
 
 def name_of(difference: Difference) -> Digest:
-    """Of the pad: what journals have of it, and what no second round may have."""
+    """Returns the name of the pad, which journals record and no second round may use."""
     return sha256(b"veil/pad/1" + difference.batch + difference.place)

@@ -1,4 +1,4 @@
-"""What a coordinator asked a committee member for one round, and how far the member is with it."""
+"""Holds what a coordinator asked a committee member for one round, and how far the member is with it."""
 
 import logging
 from dataclasses import dataclass, field
@@ -17,7 +17,7 @@ log = logging.getLogger(__name__)
 
 
 class RequestState(Enum):
-    """``ANSWERED`` is also what nobody waits for any more."""
+    """Says how far a request is; ``ANSWERED`` also stands for one that its coordinator no longer waits for."""
 
     CHECKING = auto()
     EVALUATING = auto()
@@ -34,25 +34,25 @@ class Request:
     exclusions: tuple[Exclusion, ...]
     begun_s: float
     deadline_s: float
-    """For what has to arrive."""
+    """Until when this member waits for what has to arrive."""
     until_s: float
     """How long the coordinator waits for an answer."""
     looked: bool = False
-    """Whether other members were asked for telemetry that has not come."""
+    """True if other members were asked for telemetry that has not come."""
     state: RequestState = RequestState.CHECKING
     result: bytes = b""
-    """As this member signs it (:mod:`veil.placement.rules.draws`)."""
+    """The result as this member signs it (:mod:`veil.placement.rules.draws`)."""
     answer: Send | None = None
     let_off: bool = False
-    """It did not come to a release, and not because of the round: nobody waited any more, or there was too much to do."""
+    """True if nothing was released, and not because of the round: the coordinator no longer waited, or this member was busy."""
     named: frozenset[PeerId] = frozenset()
-    """Whom it was withheld for."""
+    """The candidates because of which this member withheld its part."""
     steps_ms: dict[str, int] = field(default_factory=dict)
-    """From its beginning to the end of each step."""
+    """How long it took from the request's beginning to the end of each step."""
 
 
 def demand_vector(local: Local, opened: Open, content: bytes) -> bytes | None:
-    """The ciphertext in the demand that ``opened`` names; None when ``content`` is not it, or does not prove what it has to."""
+    """Returns the ciphertext of the demand that ``opened`` names; None if ``content`` is another one, or its proof fails."""
     parts = local.parts_of(opened.epoch)
     try:
         demand = decode(content, Demand)

@@ -1,1 +1,1 @@
-"""The coordinator of a shard: it opens rounds, offers replicas, appends leaves to the log and hears renewals."""
+"""The coordinator of a shard opens rounds, offers replicas, appends leaves to the log and hears renewals."""

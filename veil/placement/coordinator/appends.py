@@ -1,12 +1,12 @@
-"""From accepted leaves to the placement log: one append per shard at a time, however many leaves wait.
+"""Brings accepted leaves into the placement log: one append per shard at a time, however many leaves wait.
 
 The log's sequence is the fence. A leaf is appended at the sequence that follows what the coordinator knew when it opened the
-round; if anybody appended meanwhile, what it knew is stale, the leaf is dropped and nobody starts anything. An append whose
+round; if any node appended meanwhile, what it knew is stale, the leaf is dropped and nobody starts anything. An append whose
 answer is lost is neither repeated elsewhere nor given up before the log shows what took its sequence, because the transaction
 may still be on its way.
 
-Somebody may take every next sequence. Where its appends do not count, the leaves go on to the sequence after it; and a
-coordinator that has lost again and again, to whomever, asks the registry for a turn, in which nobody else appends.
+Another node may take every next sequence. Where its appends do not count, the leaves go on to the sequence after it; and a
+coordinator that has lost again and again, to any node, asks the registry for a turn, in which nobody else appends.
 """
 
 from dataclasses import dataclass, field
@@ -33,7 +33,7 @@ EXPIRY_MARGIN_S = 1
 
 @dataclass(frozen=True, slots=True)
 class WaitingLeaf:
-    """One accepted leaf; ``base`` counts the appends of others that were known when its round was opened."""
+    """Holds one accepted leaf; ``base`` counts the appends of others that were known when its round was opened."""
 
     accepted: Accepted
     base: int
@@ -59,7 +59,7 @@ class _Flight:
 
 @dataclass(frozen=True, slots=True)
 class Appended:
-    """The log has them: tell the winners."""
+    """Holds the leaves that the log has taken, whose winners are to be told."""
 
     bounds: list[Bound]
     accepted: list[Accepted]
@@ -67,17 +67,17 @@ class Appended:
 
 @dataclass(slots=True)
 class ShardAppends:
-    """One shard's queue and its append under way. Its owner moves ``news`` on when somebody else appends."""
+    """Holds one shard's queue and its append under way. Its owner moves ``news`` on when another node appends."""
 
     local: Local
     shard: Shard
     news: int = 0
-    """The count of others' appends: leaves of rounds that were opened at another one are dropped."""
+    """Says the count of others' appends: leaves of rounds that were opened at another one are dropped."""
     last_own: int = 0
     lost: int = 0
-    """How often in a row another's append came first."""
+    """Says how often in a row another's append came first."""
     closed_until_s: float = 0.0
-    """Unix time: until this node's turn, or the end of another's."""
+    """Nothing is appended before this Unix time: the beginning of this node's turn, or the end of another's."""
     _queue: list[WaitingLeaf] = field(default_factory=list)
     _flight: _Flight | None = None
 
@@ -87,38 +87,40 @@ class ShardAppends:
 
     @property
     def is_closed(self) -> bool:
-        """Whether it is of no use to decide anything now."""
+        """True while this node waits for a turn, so that it is of no use to decide anything."""
         return self.local.wall_s() < self.closed_until_s
 
     def wants_turn(self) -> bool:
-        """Whether to ask for one; True once, and then again after further losses."""
+        """True if this node should ask for a turn: once, and then again after further losses."""
         if self.lost < LOST_MAX:
             return False
         self.lost, self.closed_until_s = 0, float("inf")
         return True
 
     def on_turn(self, at_s: int, refused: int) -> None:
-        """This node's turn begins then, or another's ends, for which the append ``refused`` was. Its leaves wait again, unless it
-        was tried before and so may be on its way."""
+        """Notes when this node's turn begins, or when the turn ends that made the append ``refused`` fail.
+
+        Its leaves wait again, unless it was tried before and so may be on its way.
+        """
         self.closed_until_s, flight = at_s, self._flight
         if flight is not None and flight.sequence == refused and flight.retry_s == float("inf"):
             self._flight, self._queue = None, flight.batch + self._queue
 
     @property
     def departs(self) -> bool:
-        """Whether the next append can take more leaves than those that wait for it."""
+        """True if the next append can take more leaves than those that wait for it."""
         return self._flight is None and bool(self._queue)
 
     @property
     def keys(self) -> set[ReplicaKey]:
-        """Replicas whose leaf waits or is under way."""
+        """Returns replicas whose leaf waits or is under way."""
         return {waiting.key for waiting in [*self._queue, *(self._flight.batch if self._flight else [])]}
 
     def __contains__(self, key: ReplicaKey) -> bool:
         return key in self.keys
 
     def supersedes(self, bound: AnyBound) -> bool:
-        """Whether another and later leaf of the same replica is under way, so that ``bound`` cannot be counted on any more."""
+        """True if another and later leaf of the same replica is under way, so that ``bound`` cannot be counted on any more."""
         flight, key, leaf = self._flight, key_of(bound.leaf), bound.leaf
         known = bound.sequence if isinstance(bound, Bound) else bound.after
         if flight is None or flight.sequence <= known:
@@ -126,12 +128,15 @@ class ShardAppends:
         return any(w.key == key and not w.held and w.accepted.leaf != leaf for w in flight.batch)
 
     def take_back(self, key: ReplicaKey, *, but_held: bool = False) -> None:
-        """Somebody holds that replica after all: append nothing for it, unless it is under way (``but_held``: or is to follow
-        a holder that wants to be rid of it)."""
+        """Takes back the waiting leaf of a replica that a node holds after all.
+
+        A leaf that is under way stays; with ``but_held`` so does one that is to follow a holder that wants to be rid of the
+        replica.
+        """
         self._queue = [waiting for waiting in self._queue if waiting.key != key or (but_held and waiting.held)]
 
     def next(self, last_seen: int) -> Effects:
-        """Begin the next append, or repeat the present one when its answer is overdue. ``last_seen``: the log's end here."""
+        """Begins the next append, or repeats the present one when its answer is overdue. ``last_seen``: the log's end here."""
         now = self.local.now()
         if self._flight is not None:
             flight = self._flight
@@ -162,7 +167,7 @@ class ShardAppends:
         return self.local.wall_s() + margin_s >= waiting.accepted.expires_s
 
     def on_answer(self, sequence: int, outcome: str) -> Appended | None:
-        """What the chain said of an append: ``appended``, ``conflict``, or anything else when it did not answer."""
+        """Takes what the chain said of an append: ``appended``, ``conflict``, or anything else when it did not answer."""
         flight = self._flight
         if flight is None or flight.sequence != sequence:
             return None
@@ -175,7 +180,7 @@ class ShardAppends:
         return None
 
     def settle(self) -> Appended | None:
-        """Look whether the log shows what took the sequence under way: this append, or somebody else's."""
+        """Looks whether the log shows what took the sequence under way: this append, or another node's."""
         flight = self._flight
         if flight is None:
             return None
@@ -191,7 +196,7 @@ class ShardAppends:
         return None
 
     def give_up(self) -> int | None:
-        """Forget an append in doubt whose reservations are over: should it land yet, it counts as somebody else's.
+        """Forgets an append in doubt whose reservations are over: should it land yet, it counts as another node's.
 
         Gives back its sequence.
         """

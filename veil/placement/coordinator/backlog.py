@@ -1,4 +1,4 @@
-"""Which replicas wait for a place, since when, and when to try again.
+"""Tracks which replicas wait for a place, since when, and when to try again.
 
 Each attempt costs some of the epoch's decryption budget, so attempts that placed nothing are spaced out exponentially, with
 jitter. What can change the outcome (another set of nodes, a new demand or epoch) makes the next attempt due at once.
@@ -16,32 +16,35 @@ from veil.wire.placement.rounds import Exclusion
 
 @dataclass(slots=True)
 class BacklogEntry:
-    """One wanted replica."""
+    """Holds one wanted replica."""
 
     wanted: WantedReplica
     since_s: float
-    """When it was first wanted (monotonic)."""
+    """Says when it was first wanted (monotonic)."""
     due_s: float
-    """When it may be tried again. Whoever is due longest comes first, so an attempt that goes on at once keeps its place."""
+    """When it may be tried again.
+
+    The replica that is due longest comes first, so an attempt that goes on at once keeps its place.
+    """
     attempts: int = 0
     left_out: dict[PeerId, Exclusion] = field(default_factory=dict)
-    """Not asked until the back-off is over, each with the reason: refused an offer, or committed and did not deliver."""
+    """Nodes that are not asked until the back-off is over, each with its reason: it refused, or committed and did not deliver."""
     insisted: set[PeerId] = field(default_factory=set)
-    """Asked whether they seem gone or not, until the back-off is over: members know that they are not."""
+    """Nodes that are asked until the back-off is over even if they seem gone: members know that they are not."""
     disputes: int = 0
-    """Attempts in a row that ended because members would not leave somebody out."""
+    """Attempts in a row that ended because members would not leave a node out."""
     optimistic: bool = False
     """The next attempt rounds in favour of fitting: the last one said that nobody has room."""
     spent: bool = False
-    """Whether candidates were left out because the epoch allows no more decisions about them."""
+    """True if candidates were left out because the epoch allows no more decisions about them."""
     draw: int = 0
     """Which nodes the next attempt asks, where it cannot ask all."""
     setting: object = None
-    """What the last outcome depended on; when it changes, a new attempt is due."""
+    """Says what the last outcome depended on; when it changes, a new attempt is due."""
 
 
 class Backlog:
-    """Level-triggered: it is told what is wanted, all of it, each time."""
+    """Holds the wanted replicas; it is level-triggered, and is told all of them each time."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -54,7 +57,7 @@ class Backlog:
         return self._entries.get(key)
 
     def set_wanted(self, wanted: list[WantedReplica]) -> set[ReplicaKey]:
-        """Replace the whole list; gives back what is not wanted any more."""
+        """Replaces the whole list, and returns the replicas that are not wanted any more."""
         named = {one.key: one for one in wanted}
         gone = set(self._entries) - set(named)
         for key in gone:
@@ -64,7 +67,7 @@ class Backlog:
         return gone
 
     def due(self, waits: Callable[[ReplicaKey], bool] = lambda key: True) -> list[list[BacklogEntry]]:
-        """Entries that wait and may be tried now, longest due first, those together that one round can place."""
+        """Returns entries that wait and may be tried now, longest due first, those together that one round can place."""
         now = self.local.now()
         groups: dict[object, list[BacklogEntry]] = {}
         due = [entry for key, entry in self._entries.items() if entry.due_s <= now and waits(key)]
@@ -76,18 +79,18 @@ class Backlog:
         return list(groups.values())
 
     def count(self, object_id: ObjectId, generation: Generation) -> int:
-        """Replicas of that template that are wanted, placed or not."""
+        """Counts the replicas of that template that are wanted, placed or not."""
         return sum((key.object_id, key.generation) == (object_id, generation) for key in self._entries)
 
     def of(self, shard: Shard) -> list[ReplicaKey]:
-        """What is wanted in that shard, placed or not."""
+        """Returns what is wanted in that shard, placed or not."""
         return [key for key in self._entries if shard_of(key.object_id) == shard]
 
     def entries(self) -> list[BacklogEntry]:
         return list(self._entries.values())
 
     def later(self, entry: BacklogEntry, setting: object) -> None:
-        """The last attempt placed nothing: wait, twice as long each time, and let everybody be asked again then."""
+        """Backs off after an attempt that placed nothing, twice as long each time; then all nodes are asked again."""
         settings = self.local.settings
         pause = min(settings.backoff_max_s, settings.backoff_min_s * 2**entry.attempts)
         jitter = 0.75 + 0.5 * self.local.random.bytes(1)[0] / 255
@@ -99,29 +102,32 @@ class Backlog:
     def soon(
         self, entry: BacklogEntry, *, without: Sequence[Exclusion] = (), optimistic: bool = False, spent: bool = False
     ) -> None:
-        """The next attempt has a reason to end differently: make it now, without those who spoilt this one."""
+        """Lets the next attempt begin now, without the nodes that spoilt this one: it has a reason to end differently."""
         entry.left_out |= {PeerId(exclusion.peer): exclusion for exclusion in without}
         entry.spent |= spent
         entry.optimistic = optimistic
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
-        """Try again now, and ask those whom members would not see left out."""
+        """Lets the next attempt begin now, and ask the nodes that members would not see left out."""
         for peer in disputed:
             entry.left_out.pop(peer, None)
         entry.insisted |= disputed
         entry.disputes += 1
 
     def draw_on(self, entry: BacklogEntry, *, decided: bool, refused: bool) -> None:
-        """The last attempt placed nothing. After a decision others are asked; ``refused``: members know of fewer decisions."""
+        """Chooses the next draw after an attempt that placed nothing.
+
+        After a decision other nodes are asked; ``refused``: members know of fewer decisions.
+        """
         entry.draw = 0 if refused else entry.draw + decided
 
     def reconsider(self, entry: BacklogEntry, setting: object) -> None:
-        """What the last outcome depended on is ``setting`` now."""
+        """Makes the entry due at once if ``setting`` differs from what its last outcome depended on."""
         if entry.setting is not None and entry.setting != setting:
             entry.attempts, entry.due_s, entry.setting = 0, self.local.now(), None
 
     def settled(self, key: ReplicaKey) -> None:
-        """It has a place."""
+        """Resets the back-off of a replica that has a place."""
         entry = self._entries.get(key)
         if entry is not None:
             entry.attempts, entry.due_s, entry.setting, entry.draw = 0, self.local.now(), None, 0
@@ -129,7 +135,7 @@ class Backlog:
 
 
 def _forgive(entry: BacklogEntry) -> None:
-    """Everybody may be asked again."""
+    """Lets all nodes be asked again."""
     entry.left_out.clear()
     entry.insisted.clear()
     entry.disputes = 0

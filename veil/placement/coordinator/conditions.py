@@ -1,4 +1,4 @@
-"""What people are told of a replica that waits for a node: one reason at a time, and each once."""
+"""Tells users why a replica waits for a node: one reason at a time, and each once."""
 
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
@@ -38,12 +38,12 @@ _CONDITIONS = {
 
 
 def condition_of(reason: str) -> str:
-    """All that people cannot tell apart comes down to a quorum that did not come about."""
+    """Returns the condition for a reason; all that users cannot tell apart comes down to a quorum that did not come about."""
     return _CONDITIONS.get(reason, reasons.QUORUM_MISSING)
 
 
 class Conditions:
-    """Of the replicas that this node is to place."""
+    """Remembers the reason that was shown for each replica that this node is to place."""
 
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
@@ -51,16 +51,18 @@ class Conditions:
         self._shown: dict[ReplicaKey, str] = {}
 
     def __contains__(self, key: ReplicaKey) -> bool:
-        """Whether anything was said of it."""
+        """True if a reason was shown for the replica."""
         return key in self._shown
 
     def forget(self, key: ReplicaKey) -> None:
-        """It does not wait any more."""
+        """Forgets a replica that does not wait any more."""
         self._shown.pop(key, None)
 
     def show(self, key: ReplicaKey, reason: str, message: str) -> Effects:
-        """Told when it changes. An outcome stays shown while the next attempt runs. Of what runs and is to move it is told
-        to its holder alone."""
+        """Shows a replica's reason when it changes.
+
+        An outcome stays shown while the next attempt runs. For a replica that runs and is to move, only its holder is told.
+        """
         if reason == reasons.NO_NODE_FITS and self._has_data(key):
             reason, message = reasons.DATA_STAYS, "the node that has its data is away, or has no room"
         before, lease = self._shown.get(key), self._leases.get(key)

@@ -1,4 +1,4 @@
-"""The coordinator: all replicas that this node is to place, their rounds, appends and leases.
+"""The coordinator looks after all replicas that this node is to place: their rounds, appends and leases.
 
 Nothing here is durable. Whatever it knows it can learn again: from the log, from one lease of listening, from the Instance
 objects. What keeps two nodes from placing one replica twice is not this file but the log's fence; this file only sees to it
@@ -56,7 +56,7 @@ log = logging.getLogger(__name__)
 
 
 class Coordinator:
-    """One node's coordination of all its shards."""
+    """Coordinates all shards of one node."""
 
     def __init__(self, local: Local, leases: LeaseTable, countersigner: Countersigner) -> None:
         self.local = local
@@ -68,7 +68,7 @@ class Coordinator:
         self.notes = Notes()
         self._openings = RoundOpenings(local)
         self._turns: Turns[bytes] = Turns()
-        """Of namespaces."""
+        """Whose turn it is among the namespaces."""
         self._rounds: dict[RoundId, Round] = {}
         self._parting: Effects = []
         """What is to be said yet of rounds that ended while nothing could be said."""
@@ -84,7 +84,9 @@ class Coordinator:
     # what is told
 
     def set_wanted(self, wanted: list[WantedReplica], ending: Collection[ReplicaKey] = ()) -> None:
-        """All replicas with an Instance object here. One that is no longer among them, of a shard coordinated here, retires.
+        """Takes all replicas with an Instance object here.
+
+        One that is no longer among them, of a shard coordinated here, retires.
 
         So do those that are ``ending``, whose objects stay until nobody holds them.
         """
@@ -101,7 +103,7 @@ class Coordinator:
                 self.leases.retire(key)
 
     def view_changed(self) -> Effects:
-        """The chain has moved."""
+        """Follows the chain after it has moved."""
         for shard in self.shards.view_changed():
             log.info("another node appended in shard %d: listening before anything is placed again", shard)
             self._stale(shard)
@@ -116,7 +118,7 @@ class Coordinator:
         return effects + self.tick()
 
     def tick(self) -> Effects:
-        """Time has passed."""
+        """Lets time pass: ends leases, advances rounds and appends, and opens new rounds."""
         self.shards.tick()
         effects, self._parting = [*self._parting, *self._call_roll()], []
         for key in self.leases.expired():
@@ -136,7 +138,7 @@ class Coordinator:
         return effects + self._winners.tell_again(self.shards.is_acting) + self._tell_gone() + self._open_rounds()
 
     def _call_roll(self) -> Effects:
-        """Of shards in which something is wanted, held or to end."""
+        """Calls the roll for shards in which a replica is wanted, held or to end."""
         if not (listening := set(self.shards.listening)):
             return []
         keys = [*(entry.wanted.key for entry in self.backlog.entries()), *self.leases.all(), *self.leases.retiring()]
@@ -161,13 +163,13 @@ class Coordinator:
         return round.on_accept(signer, accept, signed) + self._after(round) if round else []
 
     def on_countersignature(self, signer: PeerId, said: Countersignature, signed: Signed) -> Effects:
-        """Another coordinator has signed leaves of this one. Not if a third has appended since they were decided."""
+        """Binds the leaves that another coordinator has signed, unless a third has appended since they were decided."""
         shard, leaves = Shard(said.shard), self._signatures.on_countersignature(signer, said, signed)
         fresh = [leaf for leaf in leaves if self.shards.is_acting(shard) and leaf.waiting.base == self.shards.news(shard)]
         return [effect for leaf in fresh for effect in self._won(leaf.bound, leaf.waiting.accepted)]
 
     def on_decline(self, signer: PeerId, decline: Decline, signed: Signed) -> Effects:
-        """Of an offer; or, later, of the binding itself."""
+        """Takes a node's refusal of an offer or, later, of the binding itself."""
         round = self._rounds.get(RoundId(decline.round))
         if round:
             return round.on_decline(signer, decline, signed) + self._after(round)
@@ -177,9 +179,11 @@ class Coordinator:
         return []
 
     def on_renew(self, sender: PeerId, renew: Renew) -> RenewReply:
-        """Somebody holds a replica: a round for it ends, and its leaf is taken back unless it has departed already. One that
-        its holder wants to be rid of is placed as one that nobody holds, and handed over
-        (:mod:`veil.placement.coordinator.leases`)."""
+        """Answers a renewal: a round for that replica ends, and its leaf is taken back unless it has departed already.
+
+        A replica that its holder wants to be rid of is placed as one that no node holds, and handed over
+        (:mod:`veil.placement.coordinator.leases`).
+        """
         key = key_of(renew.bound.leaf)
         shard = shard_of(key.object_id)
         acting, appends = self.shards.is_acting(shard), self._appends.get(shard)
@@ -195,7 +199,7 @@ class Coordinator:
         return self.leases.reply(renew, acting=acting, informed=self.shards.may_place(shard, 0))
 
     def on_append(self, shard: Shard, sequence: int, outcome: str) -> Effects:
-        """What the chain said: ``appended``, ``conflict`` or ``unknown``; ``unwritten`` when this node's disk took no data."""
+        """Takes an append's outcome: ``appended``, ``conflict``, ``unknown``, or ``unwritten`` (this disk took no data)."""
         appends = self._appends.get(shard)
         if appends is None:
             return []
@@ -205,14 +209,14 @@ class Coordinator:
         return effects + self._landed(shard, appends.on_answer(sequence, outcome))
 
     def on_turn(self, shard: Shard, at_s: int, refused: int) -> Effects:
-        """This node's turn in the log begins then (Unix time), or another's ends, for which the append ``refused`` was."""
+        """Notes when this node's turn begins (Unix time), or when the turn ends that made the append ``refused`` fail."""
         self._shard(shard).on_turn(at_s, refused)
         return []
 
     # rounds
 
     def _open_rounds(self) -> Effects:
-        """As many as the committee takes; namespaces in turn, of each one's workloads that which is due longest."""
+        """Opens as many rounds as the committee takes: namespaces in turn, and in each the workload that is due longest."""
         effects: Effects = []
         if not self._has_room():
             return effects
@@ -230,7 +234,7 @@ class Coordinator:
         return self.pace.allows(sum(round.undecided for round in self._rounds.values()))
 
     def _try(self, group: list[BacklogEntry]) -> Effects:
-        """One round for all of ``group``, which are replicas of one workload."""
+        """Tries to open one round for all of ``group``, which are replicas of one workload."""
         object_id, generation, _ = group[0].wanted.key
         shard = shard_of(object_id)
         found = anchored(self.local.view, object_id)
@@ -258,7 +262,7 @@ class Coordinator:
         return self._open(group, parts, found, demand)
 
     def _gathers(self, group: list[BacklogEntry], found: Anchored) -> bool:
-        """Whether replicas of the workload may still be on their way here, so that one round can place them with these."""
+        """True if replicas of the workload may still be on their way here, so that one round can place them with these."""
         known = self.backlog.count(found.object_id, found.generation)
         newest_s = max(entry.since_s for entry in group)
         return known < found.envelope.replicas and self.local.now() < newest_s + self.local.settings.gather_s
@@ -313,14 +317,14 @@ class Coordinator:
         return [*self._show_all(group, reasons.PLACING, "a round is open"), *round.start()]
 
     def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:
-        """Whom the next round leaves out, and why."""
+        """Returns whom the next round leaves out, and why."""
         gone = {peer for peer in able - entry.insisted if self.local.liveness.gone(peer) and peer != self.local.peer}
         out = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
         out |= {peer: why for peer, why in entry.left_out.items() if peer in able}
         return [out[peer] for peer in sorted(out)][:CANDIDATES_MAX]
 
     def _members(self, parts: EpochParts, object_id: ObjectId) -> list[int]:
-        """Key holders that are not gone, in the order in which they are asked: this node, the prompt ones, the others.
+        """Returns key holders that are not gone, in the order in which they are asked: this node, the prompt ones, the others.
 
         Each workload has an order of its own, so that all of a large committee has to do, and the same one in each of its rounds:
         members confirm only what they have seen of the round before.
@@ -364,14 +368,14 @@ class Coordinator:
         return effects
 
     def _bind(self, shard: Shard, group: list[WaitingLeaf]) -> Effects:
-        """By a second coordinator's signature where the cluster has a state channel, and else by the log."""
+        """Binds the leaves by a second coordinator's signature where the cluster has a state channel, and else by the log."""
         asked = self._signatures.ask(shard, self.shards.last_sequence(shard), group)
         for waiting in group if not asked else []:
             self._shard(shard).add(waiting)
         return asked
 
     def _left(self, round: Round) -> Effects:
-        """What becomes of the replicas that a round which is over has not placed."""
+        """Decides what becomes of the replicas that a round which is over has not placed."""
         failed = round.failed
         group = [entry for key in round.keys if self._may_place(key) and (entry := self.backlog.get(key)) is not None]
         if failed is None or not group:
@@ -409,7 +413,7 @@ class Coordinator:
         return lease is None or lease.moving
 
     def _under_way(self) -> set[ReplicaKey]:
-        """What rounds and appends are to give a place."""
+        """Returns what rounds and appends are to give a place."""
         decided = {key for appends in self._appends.values() for key in appends.keys}
         return decided.union(self._signatures.keys, *(round.keys for round in self._rounds.values()))
 
@@ -427,7 +431,7 @@ class Coordinator:
             appends.take_back(key, but_held=moving)
 
     def _stale(self, shard: Shard) -> None:
-        """Another appended: rounds opened before that are void."""
+        """Voids the rounds that were opened before another node appended."""
         news, appends = self.shards.news(shard), self._shard(shard)
         appends.news = news
         void = [round for round in self._rounds.values() if round.shard == shard and round.base != news]
@@ -472,7 +476,7 @@ class Coordinator:
         return effects + self._next(shard)
 
     def _won(self, bound: AnyBound, accepted: Accepted) -> Effects:
-        """Its leaf counts: the winner is told."""
+        """Tells the winner that its leaf counts."""
         key = key_of(bound.leaf)
         self.leases.begin(bound)
         self.backlog.settled(key)
@@ -481,7 +485,7 @@ class Coordinator:
     # what is shown
 
     def _tell_gone(self) -> Effects:
-        """Retired replicas that nobody holds, as far as one lease of listening can tell."""
+        """Returns retired replicas that nobody holds, as far as one lease of listening can tell."""
         effects: Effects = []
         for key in self.leases.retiring():
             if self._is_free(key) and self.shards.may_place(shard_of(key.object_id), 0):
@@ -500,7 +504,7 @@ class Coordinator:
         return self._show_all(group, reason, message)
 
     def _setting(self, key: ReplicaKey) -> tuple[object, ...]:
-        """What the outcome of an attempt depends on, beside capacities: when it changes, trying again makes sense."""
+        """Returns what the outcome of an attempt depends on, beside capacities: when it changes, trying again makes sense."""
         parts, found = self.local.epoch, anchored(self.local.view, key.object_id)
         demand = anchored_demand(self.local.view, key.object_id, parts.key_epoch.epoch) if parts else None
         able = frozenset(eligible(self.local.view, found.envelope)) if found else frozenset()

@@ -1,8 +1,8 @@
-"""What this node signs as one of a shard's coordinators: that a replica is bound to a node ahead of the append.
+"""This node signs, as one of a shard's coordinators, that a replica is bound to a node ahead of the append.
 
 Two signatures make a binding, so the rule is each signer's own: in one term one leaf for a replica, and the journal has it before
-the signature leaves the node. Another one follows only when the signer itself has given the first one's holder up. Whoever signs
-for another coordinator looks for itself whether the committee has decided so.
+the signature leaves the node. Another one follows only when the signer itself has given the first one's holder up. A node that
+signs for another coordinator looks for itself whether the committee has decided so.
 """
 
 import logging
@@ -32,7 +32,7 @@ class Countersigner:
         self._leases = leases
 
     def sign(self, shard: Shard, after: int, leaves: Sequence[Leaf]) -> Countersignature | None:
-        """What this node may sign of ``leaves`` in the present term: all or, for None, nothing."""
+        """Signs ``leaves`` in the present term: all of them or, where it returns None, none."""
         term, hashes = self.local.ranking.term(), [hash_of(leaf) for leaf in leaves]
         try:
             wanted = {key_of(leaf): hashed for leaf, hashed in zip(leaves, hashes, strict=True)}
@@ -43,7 +43,7 @@ class Countersigner:
         return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes)) if free else None
 
     def on_countersign(self, sender: PeerId, request: Countersign) -> Effects:
-        """Another coordinator's leaves. A refusal is silence: then they wait for their append."""
+        """Signs another coordinator's leaves. A refusal is silence: then they wait for their append."""
         try:
             opened = self._check(sender, request)
         except (Untrusted, FheUnavailable) as error:
@@ -53,7 +53,7 @@ class Countersigner:
         return [self.local.send(sender, said)] if said is not None else []
 
     def _check(self, sender: PeerId, request: Countersign) -> Open:
-        """Raises Untrusted, FheUnavailable."""
+        """Returns the opening if this node may sign the request. Raises Untrusted, FheUnavailable."""
         opened, inputs = read_round(self.local, request.open, request.inputs)
         read_commits(self.local, opened, inputs)
         shard, term, parts = Shard(opened.shard), Term(opened.term), self.local.parts_of(opened.epoch)
@@ -72,7 +72,7 @@ class Countersigner:
         return opened
 
     def _check_leaves(self, opened: Open, request: Countersign) -> None:
-        """They are of this round and its winner, each for another replica that nobody else holds."""
+        """Checks that the leaves are of this round and its winner, each for another replica that nobody else holds."""
         transcript = transcript_root(request.open, request.inputs, sha256(request.result))
         expected = (request.winner, opened.object_id, opened.generation, opened.round, opened.epoch, transcript)
         for leaf in request.leaves:

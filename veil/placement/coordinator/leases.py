@@ -1,4 +1,4 @@
-"""Who holds what, as this node hears it: the lease table of coordinators, stand-ins and home nodes.
+"""Tracks which node holds which replica, as this node hears it: the lease table of coordinators, stand-ins and home nodes.
 
 A lease lives by renewals. Every renewal carries its proof, so that a node with empty state learns everything from the first
 cadence it hears. Of two holders of one replica the later append wins; the earlier one is told to stop when it next renews.
@@ -22,7 +22,7 @@ from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, 
 
 @dataclass(slots=True)
 class Lease:
-    """One holder. ``heard_s`` is monotonic; until ``renewed`` it is when its leaf began to count."""
+    """Describes one holder of a replica. ``heard_s`` is monotonic; until ``renewed`` it is when its leaf began to count."""
 
     bound: AnyBound
     heard_s: float
@@ -31,7 +31,7 @@ class Lease:
     moving: bool = False
     """Its holder wants to be rid of it."""
     hindrance: str = ""
-    """Why no other node has taken over what is moving."""
+    """Says why no other node has taken over what is moving."""
 
     @property
     def peer(self) -> PeerId:
@@ -39,13 +39,13 @@ class Lease:
 
     @property
     def could_start(self) -> bool:
-        """Whether its winner lacks nothing but the word that nobody else holds the replica."""
+        """True if its winner lacks nothing but the word that no other node holds the replica."""
         waits = (reasons.WAITING_FOR_FINALITY, reasons.WAITING_FOR_KEY)
         return self.renewed and self.status.reason not in waits
 
 
 class LeaseTable:
-    """All leases known here."""
+    """Holds all leases known here."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -60,7 +60,7 @@ class LeaseTable:
         self._heard_by_s = float("-inf")
         """No lease here was heard before then, so that none can be over for another lease."""
         self.knows_for: Callable[[Shard, PeerId], bool] = lambda shard, peer: False
-        """Whether this node, which does not act, can tell one that acts and has only just begun (:class:`Shards`)."""
+        """True if this node, which does not act, can inform one that acts and has only just begun (:class:`Shards`)."""
 
     def get(self, key: ReplicaKey) -> Lease | None:
         return self._leases.get(key)
@@ -71,7 +71,10 @@ class LeaseTable:
     # what is heard
 
     def begin(self, bound: AnyBound) -> None:
-        """What this node has appended, or signed with another coordinator: its winner has one lease to be heard."""
+        """Begins the lease of a leaf that this node appended, or signed with another coordinator.
+
+        Its winner has one lease to be heard.
+        """
         key = key_of(bound.leaf)
         known = self._leases.get(key)
         if known is not None and known.bound.leaf == bound.leaf:
@@ -81,7 +84,7 @@ class LeaseTable:
             self._put(key, Lease(bound, self.local.now(), False, waiting))
 
     def _put(self, key: ReplicaKey, lease: Lease) -> None:
-        """The present one. Who was heard before, and was another, may run on until it says that it has stopped."""
+        """Sets the present lease. Another holder that was heard before may run on until it says that it has stopped."""
         before, self._leases[key] = self._leases.get(key), lease
         if isinstance(lease.bound, Bound) or self.given_up.get(key) == hash_of(lease.bound.leaf):
             self.given_up.pop(key, None)
@@ -96,7 +99,7 @@ class LeaseTable:
             self._earlier.pop(key, None)
 
     def _drop(self, key: ReplicaKey) -> bool:
-        """Its lease is over. An earlier holder that is still there has it again; whether nobody has it any more."""
+        """Ends a lease; True if no node holds the replica any more. An earlier holder that is still there has it again."""
         del self._leases[key]
         others = self._earlier.get(key)
         if not others:
@@ -107,8 +110,10 @@ class LeaseTable:
         return False
 
     def heard(self, sender: PeerId, renew: Renew) -> bool:
-        """Take a renewal in. False when it changes nothing: forged, a leaf that does not count as seen here, or of an earlier
-        holder."""
+        """Takes a renewal in.
+
+        False when it changes nothing: forged, a leaf that does not count as seen here, or of an earlier holder.
+        """
         bound, key = renew.bound, key_of(renew.bound.leaf)
         if bound.leaf.peer != sender or not is_bound(self.local, bound):
             return False
@@ -130,21 +135,26 @@ class LeaseTable:
         return True
 
     def _surer(self, known: AnyBound, said: AnyBound) -> AnyBound:
-        """Of two proofs for one leaf: an append, also one that its winner has not seen yet, unless the log has another there."""
+        """Returns the surer of two proofs for one leaf.
+
+        That is an append, also one that its winner has not seen yet, unless the log has another there.
+        """
         if isinstance(known, Bound) and isinstance(said, Countersigned):
             row = self.local.view.log_at(known.shard, known.sequence)
             return known if row is None or row.root == known.root else said
         return said
 
     def _is_outranked(self, known: Lease | None, bound: AnyBound) -> bool:
-        """Whether another leaf for the replica counts instead of this one. Who was given up does not come back beside its
-        successor."""
+        """True if another leaf for the replica counts instead of this one.
+
+        A holder that was given up does not come back beside its successor.
+        """
         if known is None or known.bound.leaf == bound.leaf:
             return False
         return self.given_up.get(key_of(bound.leaf)) == hash_of(bound.leaf) or rank_of(known.bound) > rank_of(bound)
 
     def reply(self, renew: Renew, *, acting: bool, informed: bool) -> RenewReply:
-        """What the holder is told. Only an acting coordinator ends a binding, and only for what it knows.
+        """Returns what the holder is told. Only an acting coordinator ends a binding, and only for what it knows.
 
         ``informed``: it has listened long enough to know of every holder.
         """
@@ -165,7 +175,7 @@ class LeaseTable:
         return RenewReply(keep=True, reason=hindrance, informed=informed and key not in self._earlier)
 
     def refused(self, sender: PeerId, decline: Decline) -> list[ReplicaKey]:
-        """The winner of a leaf says that it does not hold these (any more): their leases are over at once."""
+        """Ends at once, and returns, the leases of replicas that their winner says it does not hold (any more)."""
         over = [
             key
             for key, lease in self._leases.items()
@@ -174,13 +184,13 @@ class LeaseTable:
         return [key for key in over if self._drop(key)]
 
     def unappended(self) -> list[Countersigned]:
-        """What holders have by signatures alone."""
+        """Returns what holders have by signatures alone."""
         return [lease.bound for lease in self._leases.values() if lease.renewed and isinstance(lease.bound, Countersigned)]
 
     # what is wanted
 
     def retire(self, key: ReplicaKey) -> None:
-        """Its Instance object is gone, or is to go: whoever holds it is to stop.
+        """Retires a replica whose Instance object is gone, or is to go: its holder is to stop.
 
         Also where it had gone before: another coordinator's late word can bring the object back, which ends with the next Gone.
         """
@@ -191,19 +201,19 @@ class LeaseTable:
         self._retired.pop(key, None)
 
     def is_retired(self, key: ReplicaKey) -> bool:
-        """Not wanted any more: what is heard of it is not shown, or its Instance object would come back."""
+        """True if the replica is no longer wanted: its renewals are not shown, or its Instance object would come back."""
         return key in self._retired
 
     def retiring(self) -> list[ReplicaKey]:
-        """Retired replicas that have not gone yet."""
+        """Returns retired replicas that have not gone yet."""
         return [key for key, gone in self._retired.items() if not gone]
 
     def has_gone(self, key: ReplicaKey) -> None:
-        """Nobody holds it. Should a holder turn up yet, it is told to stop."""
+        """Notes that no node holds the retired replica. Should a holder turn up yet, it is told to stop."""
         self._retired[key] = True
 
     def _unwanted(self, key: ReplicaKey) -> str:
-        """Why nobody is to hold ``key``, empty when somebody may. Its append is in this view, so its workload once was."""
+        """Returns why no node is to hold ``key``; empty when one may. Its append is in this view, so its workload once was."""
         if key in self._retired:
             return reasons.RETIRED
         row = self.local.view.object(WORKLOAD, key.object_id)
@@ -217,7 +227,10 @@ class LeaseTable:
     # time
 
     def expired(self) -> list[ReplicaKey]:
-        """Leases that are over: silent for a lease and not alive for SWIM, or silent for longer. They are dropped."""
+        """Drops and returns the leases that are over: silent for a lease and not alive for SWIM, or silent for longer.
+
+        They are dropped.
+        """
         if self.local.now() - self._heard_by_s < self.local.settings.lease_s:
             return []
         for key, others in list(self._earlier.items()):
@@ -231,7 +244,7 @@ class LeaseTable:
         return gone
 
     def _everybody(self) -> list[Lease]:
-        """Earlier holders too."""
+        """Returns all leases, also those of earlier holders."""
         return [*self._leases.values(), *(lease for earlier in self._earlier.values() for lease in earlier.values())]
 
     def _is_over(self, lease: Lease) -> bool:
@@ -241,9 +254,9 @@ class LeaseTable:
         return self.local.now() - lease.heard_s >= patience * self.local.settings.lease_s
 
     def holds(self, peer: PeerId) -> bool:
-        """Whether ``peer`` has a lease that is not over."""
+        """True if ``peer`` has a lease that is not over."""
         return any(lease.peer == peer and not self._is_over(lease) for lease in self._everybody())
 
     def unheard(self) -> list[Lease]:
-        """Own leaves whose winner has not renewed yet: tell it again."""
+        """Returns the leases of own leaves whose winner has not renewed yet, and is to be told again."""
         return [lease for lease in self._leases.values() if not lease.renewed]

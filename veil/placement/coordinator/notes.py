@@ -1,4 +1,4 @@
-"""What a coordinator remembers of its rounds for people: the steps with their times, who was left out, what came of it.
+"""A coordinator remembers its rounds for users: the steps with their times, the nodes left out, and the outcome.
 
 Also of rounds that placed nothing, of which the chain has no trace. It is in memory, as events are, and nothing depends on it.
 There is no figure in it, and nothing of the order of candidates.
@@ -11,12 +11,12 @@ from dataclasses import dataclass, field
 from veil.types import Epoch, Generation, ObjectId, PeerId, RoundId
 
 ROUNDS_NOTED_MAX = 1024
-"""Of all workloads together; the oldest go first."""
+"""How many rounds are remembered, of all workloads together; the oldest go first."""
 
 
 @dataclass(slots=True, kw_only=True)
 class Noted:
-    """One round; it changes until it has an ``outcome``."""
+    """Describes one round; it changes until it has an ``outcome``."""
 
     round: RoundId
     object_id: ObjectId
@@ -24,13 +24,13 @@ class Noted:
     replicas: Sequence[int]
     epoch: Epoch
     opened_s: int
-    """Unix time."""
+    """When the round was opened (Unix time)."""
     candidates: int
-    """How many nodes were asked."""
+    """Says how many nodes were asked."""
     left_out: Sequence[tuple[PeerId, str]]
-    """Who was not asked, and the reason."""
+    """The nodes that were not asked, each with the reason."""
     steps_ms: dict[str, int] = field(default_factory=dict)
-    """From the opening to the end of each step."""
+    """How long it took from the opening to the end of each step."""
     outcome: str = ""
     """``Placed``, ``Abandoned`` or the reason why nothing was placed."""
     message: str = ""
@@ -44,5 +44,5 @@ class Notes:
         self._rounds.append(noted)
 
     def of(self, object_id: ObjectId) -> list[Noted]:
-        """Those of one workload, the oldest first."""
+        """Returns the rounds of one workload, the oldest first."""
         return [noted for noted in self._rounds if noted.object_id == object_id]

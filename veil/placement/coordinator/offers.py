@@ -21,7 +21,7 @@ from veil.wire.signed import Signed
 
 
 class Offers:
-    """``order`` is best first; at most :func:`shown_max` of it are ever asked."""
+    """Hands replicas out down ``order``, which is best first; at most :func:`shown_max` of its nodes are ever asked."""
 
     def __init__(self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner) -> None:
         self._order = list(order[: shown_max(len(replicas))])
@@ -33,23 +33,23 @@ class Offers:
 
     @property
     def left(self) -> list[int]:
-        """Replicas that nobody has accepted, offered or not."""
+        """Returns replicas that nobody has accepted, offered or not."""
         return sorted([*self._waiting, *(replica for offered in self._open.values() for replica in offered)])
 
     @property
     def over(self) -> bool:
-        """Nothing is under way and nothing more can be offered."""
+        """True if no offer is under way and nothing more can be offered."""
         return not self._open and not (self._waiting and self._free())
 
     def offered(self, peer: PeerId) -> tuple[int, ...]:
-        """What is with ``peer`` and unanswered."""
+        """Returns what is with ``peer`` and unanswered."""
         return self._open.get(peer, ())
 
     def place(self, peer: PeerId) -> int:
         return self._order.index(peer)
 
     def next(self) -> list[tuple[PeerId, tuple[int, ...]]]:
-        """The offers to make now; they count as made."""
+        """Returns the offers to make now; they count as made."""
         free = self._free()
         if not self._waiting or not free or (self._open and not self._manner.spread):
             return []
@@ -62,7 +62,7 @@ class Offers:
         return [(peer, self._open[peer]) for peer in made]
 
     def answered(self, peer: PeerId, accepted: Sequence[int]) -> None:
-        """``peer`` takes these of what it was offered, perhaps none, and not the others."""
+        """Notes that ``peer`` accepts these of the replicas that it was offered, perhaps none, and refuses the others."""
         offered = self._open.pop(peer)
         self._taken[peer] = self._taken.get(peer, 0) + len(accepted)
         if rest := sorted(set(offered) - set(accepted)):
@@ -70,11 +70,11 @@ class Offers:
             self._waiting = sorted(self._waiting + rest)
 
     def withdraw(self, replica: int) -> None:
-        """It is not to be placed any more; an acceptance of it that still comes is not used."""
+        """Stops offering a replica; an acceptance of it that still comes is not used."""
         self._waiting = [one for one in self._waiting if one != replica]
 
     def _free(self) -> list[PeerId]:
-        """Nodes that can be asked, those with the fewest of this round's replicas first when they are to be spread."""
+        """Returns nodes that can be asked, those with the fewest of this round's replicas first when they are to be spread."""
         free = [peer for peer in self._order if peer not in self.refused and peer not in self._open]
         if not self._manner.again:
             free = [peer for peer in free if not self._taken.get(peer)]
@@ -91,7 +91,7 @@ class Offers:
 
 @dataclass(slots=True, kw_only=True)
 class Decided:
-    """One decision, as its coordinator holds it while it makes offers."""
+    """Holds one decision, as its coordinator holds it while it makes offers."""
 
     open: Open
     signed_open: Signed
@@ -101,11 +101,11 @@ class Decided:
     checked: bool
     offers: Offers
     deadlines_s: dict[PeerId, float] = field(default_factory=dict)
-    """Of the offers that are out."""
+    """When each offer that is out ends."""
     refusals: dict[PeerId, Signed] = field(default_factory=dict)
     """What nodes said that did not take all that they were offered."""
     keys_asked_s: float = 0.0
-    """When members were last asked for the keys of offers."""
+    """Says when members were last asked for the keys of offers."""
 
     @property
     def result(self) -> bytes:
@@ -116,7 +116,7 @@ class Decided:
         return transcript_root(self.signed_open, self.signed_inputs, sha256(self.result))
 
     def proof(self, peer: PeerId) -> DecisionProof:
-        """That the round chose ``peer``, at its place in the order."""
+        """Returns the proof that the round chose ``peer``, at its place in the order."""
         members, signed = tuple(self.given), tuple(one.signed for one in self.given.values())
         return DecisionProof(self.signed_open, self.signed_inputs, members, signed, self.result, self.offers.place(peer))
 

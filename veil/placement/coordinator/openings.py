@@ -1,4 +1,4 @@
-"""The openings that a coordinator makes: whom a round asks, and under which name."""
+"""Makes a coordinator's openings: which nodes a round asks, and under which name."""
 
 from collections import OrderedDict
 from collections.abc import Collection, Sequence
@@ -19,14 +19,14 @@ from veil.wire.placement.rounds import DrawnOpen, Exclusion, Open, round_name
 
 
 class RoundOpenings:
-    """One coordinator's."""
+    """Makes the openings of one coordinator, and gives no name twice."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
         self._named: OrderedDict[RoundId, None] = OrderedDict()
 
     def make(self, fields: dict[str, Any], found: Anchored, asked: Collection[PeerId], circuit: CircuitInfo, draw: int) -> Open:
-        """``fields`` of an opening, with its candidates: as many of ``asked`` as the circuit takes."""
+        """Returns an opening with ``fields`` and its candidates: as many of ``asked`` as the circuit takes."""
         if not draws.are_due(self.local.view):
             round = RoundId(self.local.random.bytes(16))
             return Open(**fields, round=round, candidates=candidates_of(found.seed, round, asked, circuit))
@@ -40,7 +40,7 @@ class RoundOpenings:
         return replace(opened, round=name)
 
     def keeps_company(self, found: Anchored, opened: Open, exclusions: Sequence[Exclusion], circuit: CircuitInfo) -> bool:
-        """Whether members will hold that enough nodes of other organisations are asked together, as far as this node can tell."""
+        """True if members will hold that enough nodes of other organisations are asked together, as far as this node can tell."""
         known = (reasons.GONE, reasons.TELEMETRY_MISSING, reasons.BUDGET_EXHAUSTED)
         certain = {PeerId(one.peer) for one in exclusions if one.reason in known or lacks_room(one, self.local.cluster)}
         asked = map(PeerId, opened.candidates)

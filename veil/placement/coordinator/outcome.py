@@ -1,4 +1,4 @@
-"""What a round comes to: a decision that others can be shown, leaves to append, or why replicas are left."""
+"""Describes what a round comes to: a decision that others can be shown, leaves to append, or why replicas are left."""
 
 from dataclasses import dataclass
 from typing import Literal
@@ -10,12 +10,12 @@ from veil.wire.signed import Signed
 
 @dataclass(frozen=True, slots=True)
 class DecisionProof:
-    """What shows others whom the round chose: committee members, and with a state channel another coordinator."""
+    """Shows which node a round chose: to committee members, and with a state channel to another coordinator."""
 
     opened: Signed
     inputs: Signed
     members: tuple[int, ...]
-    """Those whose partials these are."""
+    """The members that made these partials."""
     partials: tuple[Signed, ...]
     result: bytes
     place: int
@@ -23,18 +23,18 @@ class DecisionProof:
 
 @dataclass(frozen=True, slots=True)
 class Accepted:
-    """``leaf`` is to be appended before ``expires_s`` (Unix seconds)."""
+    """Holds an accepted ``leaf``, which is to be appended before ``expires_s`` (Unix seconds)."""
 
     leaf: Leaf
     expires_s: int
     proof: DecisionProof | None
     signed: Countersigned | None = None
-    """By what its winner holds it already; then there is no proof."""
+    """The signatures by which the winner holds the replica already; then there is no proof."""
 
 
 @dataclass(frozen=True, slots=True)
 class RoundFailure:
-    """Why replicas are left."""
+    """Says why replicas are left."""
 
     reason: str
     message: str = ""
@@ -49,7 +49,7 @@ class RoundFailure:
 def key_request(
     proof: DecisionProof, winner: PeerId, piece: Literal["resources", "template"], bound: AnyBound | None = None
 ) -> KeyRequest:
-    """What committee members are shown to release a content key's shares to ``winner``."""
+    """Returns what committee members are shown to release a content key's shares to ``winner``."""
     return KeyRequest(
         open=proof.opened,
         inputs=proof.inputs,

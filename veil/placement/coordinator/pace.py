@@ -1,7 +1,7 @@
-"""How many rounds a coordinator has with the committee at once: as many as the committee takes on.
+"""Limits how many rounds a coordinator has with the committee at once: as many as the committee takes on.
 
-Nobody says how much room there is. A coordinator that is turned away rests, then tries one round, and has one more at once
-after each decision. Members take coordinators in turn, so that whoever comes back from a rest is not behind those who never left.
+Nobody says how much room there is. A coordinator that is turned away rests, then tries one round, and has one more at once after
+each decision. Members take coordinators in turn, so that one that comes back from a rest is not behind those that never left.
 """
 
 from veil.placement import reasons
@@ -11,7 +11,7 @@ from veil.placement.settings import ROUNDS_AT_ONCE, WAIT_SHARE
 
 
 class RoundPace:
-    """One coordinator's, for all its workloads: they ask the same committee."""
+    """Paces the rounds of one coordinator, for all its workloads together: they ask the same committee."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -19,11 +19,11 @@ class RoundPace:
         self._rests_until_s = 0.0
 
     def allows(self, undecided: int) -> bool:
-        """Whether another round may be opened beside so many of which no decision is known yet."""
+        """True if another round may be opened beside so many of which no decision is known yet."""
         return undecided < self._at_once and self.local.now() >= self._rests_until_s
 
     def ended(self, *, decided: bool, failed: RoundFailure | None) -> None:
-        """What came of a round."""
+        """Adjusts the pace to what came of a round."""
         if decided:
             self.decided()
         elif failed is not None and failed.reason == reasons.COMMITTEE_BUSY:
@@ -33,7 +33,7 @@ class RoundPace:
         self._at_once = min(ROUNDS_AT_ONCE, self._at_once + 1)
 
     def turned_away(self) -> None:
-        """Come back before the committee has done what it had, or it would stand idle; and not all at once."""
+        """Rests, with jitter, and comes back before the committee has done what it had, or it would stand idle."""
         jitter = 0.5 + 0.5 * self.local.random.bytes(1)[0] / 255
         self._at_once = 1
         self._rests_until_s = self.local.now() + jitter * WAIT_SHARE * self.local.settings.release_s

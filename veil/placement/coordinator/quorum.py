@@ -1,4 +1,4 @@
-"""The quorum of one round: whom to ask for partial decryptions, whom to wait for, and what is there.
+"""Tracks the quorum of one round: which members to ask for partial decryptions, which to wait for, and what has come.
 
 One member more than the threshold is asked where that many are alive, so that a wrong partial shows. If one does not answer,
 evaluates differently or lies, the quorum is enlarged once, by one member; after that, what is there decides. A member never
@@ -17,7 +17,7 @@ from veil.wire.signed import Signed
 
 @dataclass(frozen=True, slots=True)
 class MemberAnswer:
-    """One member's answer: its partials, as signed, and the result that they decrypt."""
+    """Holds one member's answer: its partials, as signed, and the result that they decrypt."""
 
     partial: Partial
     signed: Signed
@@ -26,7 +26,7 @@ class MemberAnswer:
 
 @dataclass(slots=True)
 class Quorum:
-    """``members`` are those alive, 1-based, in the order in which they are asked."""
+    """Collects the answers of one quorum; ``members`` are those alive, 1-based, in the order in which they are asked."""
 
     threshold: int
     members: Sequence[int]
@@ -35,21 +35,21 @@ class Quorum:
     _given: dict[int, MemberAnswer] = field(default_factory=dict)
     _withheld: set[int] = field(default_factory=set)
     _busy: set[int] = field(default_factory=set)
-    """Of those that withheld; in time they may answer."""
+    """Members that withheld because they were busy; in time they may answer."""
     _asked_twice: set[int] = field(default_factory=set)
 
     @property
     def askable(self) -> tuple[int, ...]:
-        """All that the first quorum or the enlarged one may consist of."""
+        """Returns all members that the first quorum or the enlarged one may consist of."""
         return tuple(self.members[: self.threshold + 2])
 
     def begin(self) -> bool:
-        """Choose the first quorum. False when there are too few members."""
+        """Chooses the first quorum. False when there are too few members."""
         self.asked = tuple(sorted(self.members[: self.threshold + 1]))
         return len(self.asked) >= self.threshold
 
     def enlarge(self) -> bool:
-        """Ask all of them and one more: once, and only while another member is alive."""
+        """Enlarges the quorum by one member and asks all anew: once, and only while another member is alive."""
         others = [member for member in self.members if member not in self.asked]
         if self.enlarged or not others:
             return False
@@ -61,7 +61,7 @@ class Quorum:
         return True
 
     def give(self, given: MemberAnswer) -> bool:
-        """False for what was not asked."""
+        """Takes a member's answer; returns False for one that was not asked for."""
         partial = given.partial
         if partial.members != self.asked or partial.member not in self.asked:
             return False
@@ -69,7 +69,7 @@ class Quorum:
         return True
 
     def withhold(self, member: int, *, busy: bool = False) -> bool:
-        """False for one that was not asked. ``busy``: it has too much to do."""
+        """Notes that a member withholds; returns False for one that was not asked. ``busy``: it has too much to do."""
         if member in self.asked:
             self._withheld.add(member)
             self._busy |= {member} if busy else set()
@@ -77,16 +77,16 @@ class Quorum:
 
     @property
     def turned_away(self) -> bool:
-        """Whether so many have too much to do that the others cannot decrypt."""
+        """True if so many have too much to do that the others cannot decrypt."""
         return len(self.asked) - len(self._busy) < self.threshold
 
     @property
     def late(self) -> bool:
-        """Whether one is waited for that was busy: it has an evaluation more before it."""
+        """True if a member that was busy is waited for: it has one more evaluation before it."""
         return bool(self._asked_twice & self.missing)
 
     def ask_twice(self) -> set[int]:
-        """Those that were busy and are waited for again, now that another has evaluated: each once."""
+        """Returns the members that were busy and are waited for again, now that another has evaluated: each once."""
         again = self._busy - self._asked_twice if self._given else set()
         self._asked_twice |= again
         self._busy -= again
@@ -94,18 +94,18 @@ class Quorum:
         return again
 
     def discard(self, member: int) -> None:
-        """What it gave is of no use: as if it had withheld."""
+        """Discards a member's answer, as if it had withheld."""
         self._given.pop(member, None)
         self._withheld.add(member)
 
     @property
     def missing(self) -> set[int]:
-        """Asked, and not heard yet."""
+        """Returns the members that were asked and have not answered yet."""
         return set(self.asked) - set(self._given) - self._withheld
 
     @property
     def agreeing(self) -> dict[int, MemberAnswer]:
-        """The largest set of members whose evaluations are the same, bit for bit."""
+        """Returns the largest set of members whose evaluations are the same, bit for bit."""
         sets: dict[bytes, dict[int, MemberAnswer]] = {}
         for member in sorted(self._given):
             given = self._given[member]
@@ -114,15 +114,15 @@ class Quorum:
 
     @property
     def enough(self) -> bool:
-        """Whether those that agree can decrypt."""
+        """True if the members that agree can decrypt."""
         return len(self.agreeing) >= self.threshold
 
     @property
     def whole(self) -> bool:
-        """Whether all that were asked agree."""
+        """True if all members that were asked agree."""
         return len(self.agreeing) == len(self.asked)
 
     @property
     def differing(self) -> set[int]:
-        """Members whose evaluation is not that of the largest set."""
+        """Returns members whose evaluation is not that of the largest set."""
         return set(self._given) - set(self.agreeing)

@@ -1,4 +1,4 @@
-"""Asking all nodes what they hold, so that whoever begins to coordinate a shard need not listen for a lease.
+"""Asks all nodes what they hold, so that a node that begins to coordinate a shard need not listen for a lease.
 
 A coordinator knows of every holder once each node has said what it holds as of the last append that the coordinator has seen. An
 append that it has not seen yet makes its own one fail (:mod:`veil.placement.coordinator.appends`), and it calls the roll anew. A
@@ -16,7 +16,7 @@ from veil.wire.placement.holdings import HoldingsQuestion, ShardEnd
 
 
 class RollCall:
-    """Of all shards that this node coordinates."""
+    """Calls the roll for all shards that this node coordinates."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -25,22 +25,25 @@ class RollCall:
         self._gone_since_s: dict[PeerId, float] = {}
 
     def others(self) -> list[PeerId]:
-        """All nodes that may hold something, but this one."""
+        """Returns all nodes that may hold something, but this one."""
         rows = self.local.view.nodes()
         return [row.peer for row in rows if row.proven and row.peer != self.local.peer and row.status != NodeStatus.GONE]
 
     def begin(self, shard: Shard) -> None:
-        """What was answered about the shard is out of date."""
+        """Forgets the answers about a shard, which are out of date."""
         self._present.pop(shard, None)
         self._asked_s.pop(shard, None)
 
     def look(self, *, cut_off: bool) -> None:
-        """See who is gone. Nobody counts as gone to a node that is cut off itself."""
+        """Notes which nodes are gone. No node counts as gone to a node that is cut off itself."""
         now, before = self.local.now(), {} if cut_off else self._gone_since_s
         self._gone_since_s = {peer: before.get(peer, now) for peer in self.others() if self.local.liveness.gone(peer)}
 
     def ask(self, ends: Mapping[Shard, int]) -> Effects:
-        """Ask who has not answered yet, each node for all shards at once. ``ends``: the last append that was seen of each."""
+        """Asks the nodes that have not answered yet, each for all shards at once.
+
+        ``ends``: the last append that was seen of each.
+        """
         now, again_s = self.local.now(), self.local.settings.bound_retry_s
         due = [shard for shard in ends if now - self._asked_s.get(shard, float("-inf")) >= again_s]
         questions: dict[PeerId, list[ShardEnd]] = {}
@@ -52,16 +55,19 @@ class RollCall:
         return [AskHoldings(peer, HoldingsQuestion(shards=tuple(shards))) for peer, shards in questions.items()]
 
     def answered(self, peer: PeerId, shards: Iterable[Shard]) -> None:
-        """``peer`` has said all that it holds of these."""
+        """Notes that ``peer`` has said all that it holds of these shards."""
         for shard in shards:
             self._present.setdefault(shard, set()).add(peer)
 
     def is_complete(self, shard: Shard) -> bool:
-        """Whether no node can hold anything of the shard that it has not told."""
+        """True if no node can hold anything of the shard that it has not told."""
         return not self._missing(shard)
 
     def _missing(self, shard: Shard) -> list[PeerId]:
-        """This node among them: what it holds, it may have renewed only with the coordinators before it."""
+        """Returns the nodes whose answer is missing.
+
+        This node is among them: it may have renewed what it holds only with the coordinators before it.
+        """
         present, now, lease_s = self._present.get(shard, set()), self.local.now(), self.local.settings.lease_s
         everybody = [self.local.peer, *self.others()]
         return [peer for peer in everybody if peer not in present and now - self._gone_since_s.get(peer, now) < lease_s]

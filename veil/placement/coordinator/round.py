@@ -1,4 +1,4 @@
-"""One round, as its coordinator runs it: open, gather commits, ask for partials, combine, offer, hear acceptances.
+"""A coordinator runs one round: it opens, gathers commits, asks for partials, combines, offers, and hears acceptances.
 
 It learns the order of nodes and who refused, nothing else. Every message may be lost, repeated or late: what does not belong to
 the present phase is dropped, and each phase has a named time limit. A round never places anything by itself: what it gives back
@@ -57,7 +57,9 @@ class Phase(Enum):
 
 
 class Round:
-    """Give it messages and ticks, take :meth:`accepted` after each; it is over once ``failed`` or ``over`` says so.
+    """Runs one round, which is over once ``failed`` or ``over`` says so.
+
+    Give it messages and ticks, and take :meth:`accepted` after each.
 
     ``base`` counts the appends of others that the coordinator had seen in the shard's log when it opened the round: what it held
     to be unbound, it held so as of then. ``members`` are the committee's 1-based indices in the order in which they are asked.
@@ -80,7 +82,7 @@ class Round:
         self.open = opened
         self.base = base
         self.held = held
-        """Whether its replicas run on nodes that want to be rid of them: then it is not over because somebody holds them."""
+        """True if its replicas run on nodes that want to be rid of them: then the round goes on although a node holds them."""
         self.noted = Noted(
             round=RoundId(opened.round),
             object_id=ObjectId(opened.object_id),
@@ -104,9 +106,9 @@ class Round:
         self._opened_s = 0.0
         self._deadline_s = 0.0
         self._look_s = 0.0
-        """When members are asked to look for commitments, too; infinite once they were."""
+        """Says when members are asked to look for commitments, too; infinite once they were."""
         self._release_until_s = 0.0
-        """How long the members that were asked last may take: they evaluate nothing that they could not release by then."""
+        """Says how long the members that were asked last may take: they evaluate nothing that they could not release by then."""
         self._commits: dict[PeerId, Signed] = {}
         self._quorum = Quorum(parts.key_epoch.threshold, members)
         self._finding: RoundFailure | None = None
@@ -121,12 +123,12 @@ class Round:
 
     @property
     def name(self) -> str:
-        """As logs have it: every node logs a round's steps under it, which shows where its time goes."""
+        """Returns the round's name in logs: every node logs a round's steps under it, which shows where its time goes."""
         return self.id.hex()[:8]
 
     @property
     def keys(self) -> list[ReplicaKey]:
-        """Replicas that it still tries to place, or has placed."""
+        """Returns the replicas that the round still tries to place, or has placed."""
         return [self.open.key_of(replica) for replica in self.open.replicas if replica not in self._withdrawn]
 
     @property
@@ -143,11 +145,11 @@ class Round:
 
     @property
     def undecided(self) -> bool:
-        """Whether the committee still has to do with it."""
+        """True while the committee still has work with the round."""
         return self.phase in (Phase.COMMITTING, Phase.RELEASING)
 
     def accepted(self) -> list[Accepted]:
-        """What was accepted since this was last asked."""
+        """Returns what was accepted since this was last asked."""
         taken, self._accepted = self._accepted, []
         return taken
 
@@ -159,14 +161,14 @@ class Round:
         return [Send(PeerId(peer), self._signed_open) for peer in self.open.candidates]
 
     def withdraw(self, key: ReplicaKey) -> Effects:
-        """Somebody holds that replica, or it is not wanted any more. Without any it ends."""
+        """Takes out a replica that a node holds, or that is not wanted any more. The round ends when it has no replica left."""
         self._withdrawn.add(key.replica)
         if self._decided is not None:
             self._decided.offers.withdraw(key.replica)
         return [] if self.keys else self.end()
 
     def end(self) -> Effects:
-        """Nothing comes of it any more. Members that work for it are told; others have time limits of their own."""
+        """Ends the round. Members that work for it are told; others have time limits of their own."""
         effects = self._let_go()
         self._is_over(self.failed.reason if self.failed else "Abandoned")
         return effects
@@ -180,7 +182,7 @@ class Round:
         return self._close() if len(self._commits) == len(self.open.candidates) else []
 
     def on_release(self, signer: PeerId, signed: Signed, partial: Partial, result: bytes) -> Effects:
-        """A member's partials for exactly the quorum that was asked."""
+        """Takes a member's partials, if they are for exactly the quorum that was asked."""
         if self.phase is not Phase.RELEASING or self._index(signer) != partial.member or sha256(result) != partial.evaluation:
             return []
         if not self._quorum.give(MemberAnswer(partial, signed, result)):
@@ -221,7 +223,7 @@ class Round:
         return self._ask_the_busy() + self._consider()
 
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
-        """The reservations of a node for what is with it; a late answer to an earlier offer just expires."""
+        """Takes a node's reservations for its open offer; a late answer to an earlier offer just expires."""
         decided = self._answering(signer, accept.offered)
         if decided is None or not set(accept.replicas) <= set(accept.offered) or len(accept.salts) != len(accept.replicas):
             return []
@@ -257,7 +259,7 @@ class Round:
     # the decision
 
     def _look_for_commits(self) -> Effects:
-        """Have those who will check see for themselves who is silent: they may also hear what was lost on its way here."""
+        """Has the members see for themselves which candidates are silent: they may also hear what was lost on its way here."""
         self._look_s = float("inf")
         peers = tuple(peer for peer in self.open.candidates if peer not in self._commits)
         missing = MissingContents(open=self._signed_open, what="commitments", peers=peers)
@@ -293,12 +295,12 @@ class Round:
         return [self.local.send(self._peer(member), request) for member in members]
 
     def _ask_the_busy(self) -> Effects:
-        """Once more, as soon as another has evaluated."""
+        """Asks the busy members once more, as soon as another has evaluated."""
         again = sorted(self._quorum.ask_twice())
         return self._request(again, next(iter(self._quorum.agreeing.values())).partial.evaluation) if again else []
 
     def _let_go(self) -> Effects:
-        """Those that were asked for their part and have not answered."""
+        """Tells the members that were asked and have not answered that the round is over."""
         waited_for = sorted(self._quorum.missing) if self.phase is Phase.RELEASING else []
         return [self.local.send(self._peer(member), Over(round=self.open.round)) for member in waited_for]
 
@@ -321,7 +323,7 @@ class Round:
         return self._fail(self._finding or self._unanswered())
 
     def _could_be_checked(self) -> bool:
-        """Whether nobody has checked the decision although a member that is alive could: then no member gives out keys for it."""
+        """True if nobody has checked the decision although a member that is alive could: then no member gives out keys for it."""
         agreeing = self._quorum.agreeing
         return len(agreeing) == self._quorum.threshold and bool(
             possible_checkers(self.parts.key_epoch, agreeing, self.local.cannot_check)
@@ -379,7 +381,7 @@ class Round:
         return kept + self._make_offers(self._decided)
 
     def _transcript_kept(self, given: Mapping[int, MemberAnswer], result: bytes) -> Keep:
-        """The decision and how it came about, wrong partials included, for whoever checks it later."""
+        """Keeps the decision and how it came about, wrong partials included, for a later audit."""
         assert self._signed_inputs is not None
         transcript = Transcript(
             open=self._signed_open,
@@ -416,7 +418,7 @@ class Round:
         return [self.local.send(self._peer(member), request) for member in proof.members]
 
     def _answering(self, signer: PeerId, offered: Sequence[int]) -> Decided | None:
-        """The decision, when ``signer`` answers the offer that is with it."""
+        """Returns the decision, when ``signer`` answers the offer that is with it."""
         decided = self._decided
         if self.phase is not Phase.OFFERING or decided is None or not offered:
             return None
@@ -482,6 +484,6 @@ class Round:
         return PeerId(self.parts.key_epoch.committee[member - 1])
 
     def _index(self, peer: PeerId) -> int:
-        """The 1-based Shamir index of a committee member, 0 for anybody else."""
+        """Returns the 1-based Shamir index of a committee member, 0 for anybody else."""
         committee = self.parts.key_epoch.committee
         return committee.index(peer) + 1 if peer in committee else 0

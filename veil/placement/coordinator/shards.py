@@ -1,12 +1,12 @@
-"""Which shards this node coordinates right now, and whether it may trust what it does not know.
+"""Tracks which shards this node coordinates right now, and whether it may trust what it does not know.
 
-Rank 0 acts; a stand-in acts once all ranks above it have been gone for a while, longer for each rank. Whoever begins to act
+Rank 0 acts; a stand-in acts once all ranks above it have been gone for a while, longer for each rank. A node that begins to act
 knows nothing of the bindings that others made. It takes silence for an answer once every node has said what it holds
 (:mod:`veil.placement.coordinator.roll_call`), or after it has listened for one lease. It need not wait when the log shows that
 nobody else can have bound the replica: no append by another since the replica's template exists. With a state channel the log
 does not show that.
 
-Whoever is cut off begins anew when it is back: the committee may have decided without it.
+A node that is cut off begins anew when it is back: the committee may have decided without it.
 """
 
 from collections.abc import Collection, Iterable
@@ -23,20 +23,23 @@ from veil.wire.placement.holdings import ShardEnd
 
 @dataclass(slots=True)
 class ShardWatch:
-    """One shard as its coordinator sees it."""
+    """Holds the state of one shard as its coordinator sees it."""
 
     acting_since_s: float | None = None
     listen_until_s: float = 0.0
     heard_since_s: float = float("inf")
-    """Since when this node, being among the first ranks, has heard of every holder; begins anew when another appends."""
+    """Says since when this node, being among the first ranks, has heard of every holder; begins anew when another appends."""
     hindered_since_s: float = float("inf")
-    """Since when appends by others have made this node listen anew before it had listened to the end."""
+    """Says since when appends by others have made this node listen anew before it had listened to the end."""
     news: int = 0
-    """How many appends by others were seen: what was decided at another count was decided on less."""
+    """Says how many appends by others were seen: what was decided at another count was decided on less."""
 
 
 class Shards:
-    """All shards. ``own`` names this process's appends by shard and sequence: their leaves are known, so they are no news."""
+    """Watches all shards.
+
+    ``own`` names this process's appends by shard and sequence: their leaves are known, so they are no news.
+    """
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -56,14 +59,14 @@ class Shards:
         return [shard for shard in self._watches if self.is_acting(shard)]
 
     def last_sequence(self, shard: Shard) -> int:
-        """The end of the log as of :meth:`view_changed`: everything up to it has been taken into account."""
+        """Returns the end of the log as of :meth:`view_changed`: everything up to it has been taken into account."""
         return self._tails[shard].sequence
 
     def news(self, shard: Shard) -> int:
         return self._watches[shard].news
 
     def may_place(self, shard: Shard, since_block: int) -> bool:
-        """Whether silence about a replica whose template exists since that block means that nobody holds it."""
+        """True if silence about a replica whose template exists since that block means that nobody holds it."""
         watch = self._watches[shard]
         if watch.acting_since_s is None:
             return False
@@ -75,22 +78,22 @@ class Shards:
 
     @property
     def listening(self) -> list[Shard]:
-        """Shards that this node coordinates without knowing yet what others hold of them."""
+        """Returns shards that this node coordinates without knowing yet what others hold of them."""
         now = self.local.now()
         return [shard for shard in self.acting() if now < self._watches[shard].listen_until_s]
 
     def call_roll(self, shards: Collection[Shard]) -> Effects:
-        """Ask others what they hold of ``shards``, some of those in :attr:`listening`."""
+        """Asks other nodes what they hold of ``shards``, some of those in :attr:`listening`."""
         return self._roll.ask({shard: self.last_sequence(shard) for shard in shards})
 
     def heard_all_of(self, peer: PeerId, ends: Iterable[ShardEnd]) -> None:
-        """``peer`` has told all that it holds of these shards, as of these appends."""
+        """Notes that ``peer`` has reported all that it holds of these shards, as of these appends."""
         shards = [Shard(end.shard) for end in ends if end.sequence == self.last_sequence(Shard(end.shard))]
         self._roll.answered(peer, shards)
         self._end_listening(shards)
 
     def _end_listening(self, shards: Iterable[Shard]) -> None:
-        """Where everybody has answered. Not while this node is cut off: then it hears of nobody."""
+        """Stops listening where all nodes have answered. It does not while this node is cut off: then it hears of no node."""
         if self.local.cut_off():
             return
         for shard in set(self.listening).intersection(shards):
@@ -98,13 +101,13 @@ class Shards:
                 self._watches[shard].listen_until_s = self.local.now()
 
     def knows_for(self, shard: Shard, peer: PeerId) -> bool:
-        """Whether this stand-in has heard every holder while ``peer``, whose turn it is, has not: it was away until now."""
+        """True if this stand-in has heard every holder while ``peer``, whose turn it is, has not: it was away until now."""
         above = self._above.get(shard, ())
         next_up = peer in above and all(other == peer or other in self._gone_since_s for other in above)
         return next_up and self.local.now() - self._watches[shard].heard_since_s >= self.local.settings.lease_s
 
     def view_changed(self) -> list[Shard]:
-        """Rank again and read the logs on; gives back the shards in which another has appended."""
+        """Ranks again and reads the logs on; returns the shards in which another node has appended."""
         self._looked_s = float("-inf")
         term = self.local.ranking.term()
         news = []
@@ -125,7 +128,7 @@ class Shards:
         return news
 
     def tick(self) -> None:
-        """Begin and cease to act. Asked for more often than anything can have changed."""
+        """Begins and ceases to act for shards. It is called more often than anything can have changed."""
         now = self.local.now()
         if now - self._looked_s < self.local.settings.stand_in_s / 10:
             return
@@ -148,7 +151,7 @@ class Shards:
         self._end_listening(self._watches)
 
     def listen(self, shard: Shard) -> None:
-        """Until every holder was heard: for a lease at most, and not at all where no other node could hold anything."""
+        """Listens until every holder was heard: for a lease at most, and not at all where no other node could hold anything."""
         self._roll.begin(shard)
         lease_s = self.local.settings.lease_s if self._roll.others() else 0.0
         watch, now = self._watches[shard], self.local.now()
@@ -157,7 +160,7 @@ class Shards:
         watch.listen_until_s = now + lease_s
 
     def is_hindered(self, shard: Shard) -> bool:
-        """Whether somebody appends so often that this node, which coordinates the shard, only ever listens."""
+        """True if another node appends so often that this node, which coordinates the shard, only ever listens."""
         watch, now = self._watches[shard], self.local.now()
         return self.is_acting(shard) and now < watch.listen_until_s and now - watch.hindered_since_s > self.local.settings.lease_s
 

@@ -1,4 +1,4 @@
-"""Leaves that wait for a second coordinator's signature, where the cluster has a state channel.
+"""Holds leaves that wait for a second coordinator's signature, where the cluster has a state channel.
 
 Both other coordinators of the shard are asked, the first answer does. One that does not come in time leaves the leaves to their
 append, as does a replica that was given to another node in this term already.
@@ -31,27 +31,30 @@ class _Asked:
 
 @dataclass(frozen=True, slots=True)
 class SignedLeaf:
-    """Two coordinators have signed it: tell the winner."""
+    """Holds a leaf that two coordinators have signed, and whose winner is to be told."""
 
     bound: Countersigned
     waiting: WaitingLeaf
 
 
 class Countersignatures:
-    """Of all shards."""
+    """Collects the second signatures for all shards."""
 
     def __init__(self, local: Local, countersigner: Countersigner) -> None:
         self.local = local
         self._countersigner = countersigner
         self._asked: dict[Digest, _Asked] = {}
-        """By root."""
+        """The open requests, by the root of their leaves."""
 
     @property
     def keys(self) -> set[ReplicaKey]:
         return {waiting.key for asked in self._asked.values() for waiting in asked.waiting.values()}
 
     def ask(self, shard: Shard, after: int, group: Sequence[WaitingLeaf]) -> Effects:
-        """For leaves of one winner and round. Nothing when they have to be appended."""
+        """Asks the other coordinators to sign the leaves of one winner and round.
+
+        Returns nothing when they have to be appended.
+        """
         proof, term = group[0].accepted.proof, self.local.ranking.term()
         ranks = self.local.ranking.coordinators(shard, term)
         others = [peer for peer in ranks if peer != self.local.peer and not self.local.liveness.gone(peer)]
@@ -76,7 +79,7 @@ class Countersignatures:
         return [self.local.send(peer, request) for peer in others]
 
     def on_countersignature(self, signer: PeerId, said: Countersignature, signed: Signed) -> list[SignedLeaf]:
-        """The first one of another coordinator makes bindings of the leaves."""
+        """Makes bindings of the leaves with the first signature of another coordinator."""
         asked = self._asked.get(Digest(said.root))
         ranks = self.local.ranking.coordinators(Shard(said.shard), Term(said.term))
         if asked is None or asked.said != said or signer == self.local.peer or signer not in ranks:
@@ -85,12 +88,12 @@ class Countersignatures:
         return [SignedLeaf(_countersigned(asked, signed, index), waiting) for index, waiting in asked.waiting.items()]
 
     def overdue(self) -> list[WaitingLeaf]:
-        """Those that nobody signed in time: they are to be appended."""
+        """Returns the leaves that no other coordinator signed in time: they are to be appended."""
         over = [root for root, asked in self._asked.items() if self.local.now() >= asked.until_s]
         return [waiting for root in over for waiting in self._asked.pop(root).waiting.values()]
 
     def take_back(self, key: ReplicaKey, *, but_held: bool = False) -> None:
-        """As :meth:`ShardAppends.take_back`."""
+        """Takes a replica's leaf back, as :meth:`ShardAppends.take_back` does."""
         for asked in self._asked.values():
             asked.waiting = {i: one for i, one in asked.waiting.items() if one.key != key or (but_held and one.held)}
 

@@ -1,4 +1,4 @@
-"""What only signatures bind, on its way into the log: whoever coordinates a shard appends it, whoever signed it.
+"""Brings leaves that only signatures bind into the log: the shard's coordinator appends them, whichever nodes signed.
 
 An append costs the same for one leaf and for a thousand. So these leaves wait for one that has to be appended anyway, or until
 half of the time is over in which signatures stand in for an append. Not those of replicas whose last holder has fallen silent: it
@@ -17,7 +17,7 @@ from veil.placement.log.leaves import key_of
 from veil.types import ReplicaKey, Shard
 
 APPEND_S = 60
-"""For one attempt: nobody waits for it, and it is five slow blocks."""
+"""How long one attempt to append may take: no winner waits for it, and it is five slow blocks."""
 
 
 class Unappended:
@@ -27,7 +27,7 @@ class Unappended:
         self._shards = shards
 
     def overdue(self) -> set[Shard]:
-        """Shards with leaves that wait for no other; all that have any, where the cluster gives its channel up."""
+        """Returns shards with leaves that wait for no other; all that have any, where the cluster gives its channel up."""
         ends, given_up = not self.local.view.policy().has_channel, self._leases.given_up
         return {
             Shard(bound.shard)
@@ -36,7 +36,10 @@ class Unappended:
         }
 
     def of(self, shard: Shard, under_way: Collection[ReplicaKey]) -> list[WaitingLeaf]:
-        """To be appended with the next ones of ``shard``. None while this node does not know what others hold of it."""
+        """Returns the signed leaves to append with the next ones of ``shard``.
+
+        There are none while this node does not know what others hold of it.
+        """
         if not self._shards.is_acting(shard) or not self._shards.may_place(shard, 0):
             return []
         expires_s, news = self.local.wall_s() + APPEND_S, self._shards.news(shard)

@@ -1,4 +1,4 @@
-"""Telling winners that their leaf counts, until they are heard; and having the committee give them their template's key."""
+"""Tells winners that their leaf counts, until they are heard, and has the committee give them their template's key."""
 
 from collections.abc import Callable
 
@@ -14,7 +14,7 @@ from veil.wire.placement.rounds import AnyBound
 
 
 class Winners:
-    """Of the leaves that this coordinator has appended, or signed with another one, since it started."""
+    """Informs the winners of the leaves that this coordinator has appended, or signed with another one, since it started."""
 
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
@@ -28,11 +28,11 @@ class Winners:
         return self._tell(bound, accepted.proof)
 
     def forget(self, key: ReplicaKey) -> None:
-        """It has what it needs, or does not hold the replica."""
+        """Forgets a winner that has what it needs, or does not hold the replica."""
         self._proofs.pop(key, None)
 
     def tell_again(self, is_acting: Callable[[Shard], bool]) -> Effects:
-        """Those that were not heard yet, or wait for a key or for this node's word that they are alone."""
+        """Tells winners again that were not heard yet, or wait for a key or for this node's word that they are alone."""
         now = self.local.now()
         if now < self._due_s:
             return []
@@ -46,7 +46,7 @@ class Winners:
         return effects
 
     def _tell(self, bound: AnyBound, proof: DecisionProof | None) -> Effects:
-        """The proof to the winner; for a confidential workload also its template's key."""
+        """Sends the proof to the winner; for a confidential workload also its template's key."""
         winner = PeerId(bound.leaf.peer)
         effects: Effects = [self.local.send(winner, bound)]
         found = anchored(self.local.view, ObjectId(bound.leaf.object_id))

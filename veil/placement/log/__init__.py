@@ -1,1 +1,1 @@
-"""The placement log: its leaves, where each shard's log ends, and what binds a replica to a node."""
+"""Reads the placement log: its leaves, where each shard's log ends, and what binds a replica to a node."""

@@ -1,4 +1,4 @@
-"""What binds a replica to a node: its leaf in the shard's log, or the signatures of two of the shard's coordinators under it.
+"""A replica is bound to a node by its leaf in the shard's log, or by two of the shard's coordinators signing that leaf.
 
 The second is for clusters with a state channel, on a chain whose blocks are slow. There a container starts as soon as a second
 coordinator has signed, and its leaf is appended later, together with others. The log stays the judge: an append that the signers
@@ -22,14 +22,14 @@ together, the other half for a chain that takes nothing."""
 
 
 def is_bound(local: Local, bound: AnyBound, *, final: bool = False) -> bool:
-    """Whether the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys."""
+    """True if the leaf counts, by this node's own view. ``final``: surely enough to start its replica and to give out keys."""
     if isinstance(bound, Bound):
         return leaf_is_appended(local, bound, final=final)
     return (local.view.policy().has_channel or not final) and _terms_left(local, bound) >= 0 and is_signed(local, bound)
 
 
 def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
-    """Of two leaves for one replica the greater one counts: that of the later append.
+    """Returns a leaf's rank: of two leaves for one replica the greater counts, which is that of the later append.
 
     What is only signed comes right after the last append that its signers knew; of two such leaves that of the later term. Two of
     one term are a lie, or the first one's holder was given up: coordinators remember that until the second is appended.
@@ -40,7 +40,7 @@ def rank_of(bound: AnyBound) -> tuple[int, int, bytes]:
 
 
 def is_overdue(local: Local, signed: Countersigned) -> bool:
-    """Whether half of the time is over in which the signatures stand in for an append."""
+    """True if half of the time is over in which the signatures stand in for an append."""
     return 2 * _terms_left(local, signed) <= _terms(local, signed)
 
 
@@ -54,7 +54,7 @@ def _terms(local: Local, signed: Countersigned) -> int:
 
 
 def is_signed(local: Local, signed: Countersigned) -> bool:
-    """Whether two of the shard's coordinators in that term have signed it, however long ago."""
+    """True if two of the shard's coordinators in that term have signed it, however long ago."""
     shard, term = Shard(signed.shard), Term(signed.term)
     return (
         shard == shard_of(ObjectId(signed.leaf.object_id))
@@ -65,7 +65,7 @@ def is_signed(local: Local, signed: Countersigned) -> bool:
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
 def _is_sound(signed: Countersigned, cluster: ClusterId) -> bool:
-    """Two different signers, both signatures, and a proof that leads from the leaf to what they are of."""
+    """True if two different nodes signed, both signatures hold, and the proof leads from the leaf to the signed root."""
     said = Countersignature(shard=signed.shard, term=signed.term, after=signed.after, root=signed.root)
     if signed.signers[0] == signed.signers[1] or not is_in(hash_of(signed.leaf), signed.proof, signed.root):
         return False

@@ -1,4 +1,4 @@
-"""Who else is given the leaves of an append: any member may ask others for them, and whoever has them need not have won."""
+"""Picks further nodes to be given the leaves of an append: any member may ask for them, and a holder need not have won."""
 
 from collections.abc import Collection
 
@@ -6,11 +6,11 @@ from veil.mesh.ports import Mesh, PeerState
 from veil.types import PeerId, Random
 
 BYSTANDERS = 16
-"""Beside the winners: everybody in a small cluster."""
+"""How many nodes get the leaves beside the winners: all, in a small cluster."""
 
 
 def bystanders(mesh: Mesh, random: Random, winners: Collection[PeerId]) -> list[PeerId]:
-    """Living members that have won nothing, by lot."""
+    """Draws living members that have won nothing, by lot."""
     alive = [member.peer for member in mesh.members() if member.state is PeerState.ALIVE and member.peer not in winners]
     lots = {peer: random.bytes(8) for peer in alive}
     return sorted(alive, key=lambda peer: lots[peer])[:BYSTANDERS]

@@ -1,4 +1,4 @@
-"""Leaves of the placement log: the replica that one is about, its proof, and whether this node's view of the log has it."""
+"""Reads leaves of the log: the replica that one is about, its proof, and whether this node's view of the log has it."""
 
 from functools import lru_cache
 
@@ -12,30 +12,30 @@ PROOFS_REMEMBERED = 8192
 
 
 def key_of(said: Leaf | PendingReason) -> ReplicaKey:
-    """The replica that a message is about."""
+    """Returns the replica that a message is about."""
     return ReplicaKey(ObjectId(said.object_id), Generation(said.generation), said.replica)
 
 
 def make_bound(shard: Shard, sequence: int, leaves: list[Leaf], index: int) -> Bound:
-    """The proof of the leaf at ``index``."""
+    """Returns the proof of the leaf at ``index``."""
     hashes = [leaf_hash(leaf) for leaf in leaves]
     return Bound(leaf=leaves[index], shard=shard, sequence=sequence, root=root_of(hashes), proof=proof_of(hashes, index))
 
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
 def hash_of(leaf: Leaf) -> Digest:
-    """:func:`veil.wire.merkle.leaf_hash`, remembered: a binding's leaf comes with each of its renewals."""
+    """Returns :func:`veil.wire.merkle.leaf_hash`, and remembers it: a binding's leaf comes with each of its renewals."""
     return leaf_hash(leaf)
 
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
 def proves(bound: Bound) -> bool:
-    """Whether the proof leads from the leaf to the root. Says nothing about the log."""
+    """True if the proof leads from the leaf to the root. Says nothing about the log."""
     return is_in(hash_of(bound.leaf), bound.proof, bound.root)
 
 
 def leaf_is_appended(local: Local, bound: Bound, *, final: bool = False) -> bool:
-    """Whether this node's own view of the log has the leaf in an append that counts (``final``: deep enough to act on)."""
+    """True if this node's own view of the log has the leaf in an append that counts (``final``: deep enough to act on)."""
     row = local.view.log_at(bound.shard, bound.sequence)
     if row is None or row.root != bound.root or not proves(bound):
         return False

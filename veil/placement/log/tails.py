@@ -1,4 +1,4 @@
-"""Where the placement logs end, as this node's view has them, without reading them anew each time."""
+"""Tracks where the placement logs end, as this node's view has them, without reading them anew each time."""
 
 from collections.abc import Callable
 
@@ -8,7 +8,7 @@ from veil.types import Shard
 
 
 class LogTail:
-    """One shard's log, followed row by row. A reorg takes it back to the last row that is still there."""
+    """Follows one shard's log row by row. A reorg takes it back to the last row that is still there."""
 
     def __init__(self, view: ClusterView, shard: Shard) -> None:
         self._view = view
@@ -17,11 +17,11 @@ class LogTail:
 
     @property
     def sequence(self) -> int:
-        """The log's last sequence as of :meth:`advance`; 0 for none."""
+        """Returns the log's last sequence as of :meth:`advance`; 0 for none."""
         return self._rows[-1].sequence if self._rows else 0
 
     def since(self, block: int) -> list[LogRow]:
-        """Rows in blocks from ``block`` on, newest first."""
+        """Returns rows in blocks from ``block`` on, newest first."""
         found = []
         for row in reversed(self._rows):
             if row.block < block:
@@ -30,11 +30,11 @@ class LogTail:
         return found
 
     def after(self, sequence: int) -> list[LogRow]:
-        """Rows with a higher sequence, oldest first."""
+        """Returns rows with a higher sequence, oldest first."""
         return self._rows[sequence:] if sequence >= 0 else list(self._rows)
 
     def advance(self) -> list[LogRow]:
-        """Rows that are new since the last call, oldest first (after a reorg: also those that took a sequence anew)."""
+        """Returns rows that are new since the last call, oldest first (after a reorg: also those that took a sequence anew)."""
         if not self._rows:
             self._rows = list(self._view.log(self._shard))
             return list(self._rows)
@@ -48,7 +48,7 @@ class LogTail:
 
 
 class LogTails:
-    """The tails of all shards that somebody asked for. ``counts``: whether an append is one of the log's coordinators."""
+    """Follows the tails of all shards that were asked for. ``counts``: whether an append is one of the log's coordinators."""
 
     def __init__(self, view: ClusterView, counts: Callable[[LogRow], bool]) -> None:
         self._view = view
@@ -57,7 +57,7 @@ class LogTails:
         self._news: dict[Shard, int] = {}
 
     def of(self, shard: Shard) -> LogTail:
-        """Advanced to the view's end."""
+        """Returns the shard's tail, advanced to the view's end."""
         if shard not in self._tails:
             self._tails[shard], self._news[shard] = LogTail(self._view, shard), 0
             self._tails[shard].advance()
@@ -66,5 +66,5 @@ class LogTails:
         return self._tails[shard]
 
     def news(self, shard: Shard) -> int:
-        """Appends that count, since the shard was first asked for, as of the last :meth:`of`."""
+        """Counts the appends that count, from when the shard was first asked for to the last :meth:`of`."""
         return self._news.get(shard, 0)

@@ -1,1 +1,1 @@
-"""The rules that every node computes alike: who coordinates, who is asked, how nodes score, what a decision means."""
+"""Holds the rules that every node computes alike: who coordinates, who is asked, how nodes score, what a decision means."""

@@ -1,4 +1,4 @@
-"""Who is asked together: a round about few nodes of other organisations is a question to one of them.
+"""Decides which nodes are asked together: a round about few nodes of other organisations is a question to one of them.
 
 Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are.
 So a workload that selects a few nodes of strangers needs leave: the operators of such nodes give it by a label, or the registry
@@ -18,7 +18,7 @@ from veil.wire.offers import LEAVE_LABEL
 
 
 def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> bool:
-    """Whether the workload selects no strangers, or the cluster's number of them; all that there are, in a smaller cluster.
+    """True if the workload selects no strangers, or the cluster's number of them; all that there are, in a smaller cluster.
 
     How many there are is a matter of taints as well: no workload can put them on others' nodes.
     """
@@ -31,10 +31,10 @@ def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> b
 
 
 def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], certain: Collection[PeerId], *, most: int) -> bool:
-    """Whether the round still asks strangers together, whoever is left out of it: none, or the cluster's number of them.
+    """True if the round still asks strangers together, whichever are left out: none, or the cluster's number of them.
 
     Or all that can be asked, up to ``most``: those that the workload selects but for the ``certain`` ones, which are left out by
-    their own doing. Who asks knows already what these would say.
+    their own doing. The asker knows already what these would say.
     """
     strangers = strangers_of(view, found.object_id)
     chosen = strangers.intersection(asked)
@@ -43,18 +43,18 @@ def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], c
 
 
 def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
-    """Nodes of other organisations than the workload's, which have given it no leave."""
+    """Returns the nodes of other organisations than the workload's that have given it no permission."""
     asker = view.asker(object_id)
     return set() if asker.free else {row.peer for row in view.nodes() if not _is_open_to(row, asker)}
 
 
 def may_be_asked_alone(view: ClusterView, object_id: ObjectId, peer: PeerId) -> bool:
-    """Whether ``peer`` is the own organisation's, or has given leave."""
+    """True if ``peer`` belongs to the workload's organisation, or has given permission."""
     return peer not in strangers_of(view, object_id)
 
 
 def _is_open_to(row: NodeRow, asker: Asker) -> bool:
-    """Whether it belongs to the asker, or says that it may be asked."""
+    """True if it belongs to the asker, or says that it may be asked."""
     said = row.info.all_labels if row.info is not None else {}
     leave = (LEAVE_LABEL, *(f"{LEAVE_LABEL}.{account}" for account in asker.accounts))
     return row.confirmed_operator in asker.accounts or any(said.get(label) == GIVEN for label in leave)

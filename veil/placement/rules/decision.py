@@ -1,4 +1,4 @@
-"""What a round's decision says: in which order its candidates are asked, how many of them, and how others can be shown that."""
+"""Reads a round's decision: in which order its candidates are asked, how many of them, and how others can be shown that."""
 
 from collections.abc import Callable, Collection, Sequence
 from typing import Protocol
@@ -17,7 +17,7 @@ from veil.wire.signed import Signed, open_signed
 
 
 class Choice(Protocol):
-    """A message that shows whom a round chose, to somebody who need not have taken part."""
+    """Describes a message that shows which node a round chose, to a node that need not have taken part."""
 
     @property
     def open(self) -> Signed: ...
@@ -39,21 +39,21 @@ class Choice(Protocol):
 
 
 def candidates_in_order(epoch: KeyEpoch, opened: Open, places: Places, bits: Sequence[int]) -> list[PeerId]:
-    """The candidates in the order in which the decision has the replicas offered; empty when none fits."""
+    """Returns the candidates in the order in which the decision has the replicas offered; empty when none fits."""
     circuit = circuit_of(epoch, opened.circuit)
     chosen = order_of(circuit.shape, bits, len(places.order)) if circuit is not None else []
     return [places.order[place] for place in chosen if place < len(places.order)]
 
 
 def shown_max(replicas: int) -> int:
-    """How many nodes of a round's order may see the exact resources: one for each replica, and those that refuse first."""
+    """Returns how many nodes of a round's order may see the exact resources: one per replica, and those that refuse first."""
     return replicas - 1 + OFFERS_MAX
 
 
 def possible_checkers(
     epoch: KeyEpoch, members: Collection[int], cannot: Callable[[PeerId, int], bool] = lambda peer, epoch: False
 ) -> list[PeerId]:
-    """The committee members that could check what ``members`` (1-based) decrypt: all others but those that ``cannot``.
+    """Returns the committee members that could check what ``members`` (1-based) decrypt: all others but those that ``cannot``.
 
     As many members as decrypt open to whatever one of them likes. Only one member more shows a wrong partial.
     """
@@ -68,8 +68,10 @@ def check_choice(
     said: Choice,
     cannot: Callable[[PeerId, int], bool] = lambda peer, epoch: False,
 ) -> None:
-    """The partials are those of enough committee members, for exactly this opening and these inputs, and open to a decision that
-    names ``said.winner`` at ``said.place``. Raises Untrusted, or FheUnavailable.
+    """Checks that the partials open to a decision that names ``said.winner`` at ``said.place``.
+
+    They must be those of enough committee members, for exactly this opening and these inputs. Raises Untrusted, or
+    FheUnavailable.
 
     The coordinator chooses whose partials it shows. So an unchecked decision counts only if no other member can check it as the
     node that is asked sees it, too.

@@ -1,10 +1,10 @@
-"""What nobody chooses in a round: whom it asks where there are more nodes than places, and who is first where several tie.
+"""Draws what no node may choose: whom a round asks where there are more nodes than places, and who is first in a tie.
 
 *Whom it asks* is drawn by a hash of the term's seed, the workload's last template and the number of the draw. A coordinator goes
 on to the next draw after a decision that left replicas; members know from their journals how many there were.
 
 *Who is first* follows from the telemetry itself. Candidates commit to it before anybody sees it, so nobody knows the order while
-it can still be changed. Members put it before the result that they sign: whoever is shown a decision reads it there.
+it can still be changed. Members put it before the result that they sign: a node that is shown a decision reads it there.
 """
 
 import hashlib
@@ -31,14 +31,14 @@ LOT_BYTES = 32
 
 
 def are_due(view: ClusterView) -> bool:
-    """Whether rounds have to be opened with a :class:`veil.wire.placement.rounds.DrawnOpen`, by the cluster's policy."""
+    """True if rounds have to be opened with a :class:`veil.wire.placement.rounds.DrawnOpen`, by the cluster's policy."""
     return view.policy().least_version >= STRICT_SINCE
 
 
 def drawn(
     view: ClusterView, found: Anchored, term: Term, number: int, able: Collection[PeerId], circuit: CircuitInfo
 ) -> tuple[PeerId, ...]:
-    """The candidates of draw ``number``: all of ``able``, or as many as the circuit takes.
+    """Returns the candidates of draw ``number``: all of ``able``, or as many as the circuit takes.
 
     Nodes of other organisations come first until there are as many as the policy wants to be asked together.
     """
@@ -53,14 +53,14 @@ def drawn(
 
 @dataclass(frozen=True, slots=True)
 class Places:
-    """The candidates as they stand in the circuit, and what goes before its result to say so."""
+    """Holds the candidates as they stand in the circuit, and what goes before its result to say so."""
 
     order: tuple[PeerId, ...]
     lot: bytes = b""
 
 
 def places_of(opened: Open, telemetry: Mapping[PeerId, bytes]) -> Places:
-    """``telemetry``: the vectors that the round's candidates committed to, all of them."""
+    """Returns the candidates' places; ``telemetry`` has all vectors that the round's candidates committed to."""
     if not isinstance(opened, DrawnOpen):
         return Places(tuple(map(PeerId, opened.candidates)))
     revealed = b"".join(telemetry[PeerId(peer)] for peer in opened.candidates if peer in telemetry)
@@ -69,7 +69,7 @@ def places_of(opened: Open, telemetry: Mapping[PeerId, bytes]) -> Places:
 
 
 def read_result(opened: Open, result: bytes) -> tuple[Places, bytes]:
-    """The places, and the ciphertexts, in what members sign as the result. Raises CiphertextInvalid."""
+    """Returns the places, and the ciphertexts, in what members sign as the result. Raises CiphertextInvalid."""
     if not isinstance(opened, DrawnOpen):
         return Places(tuple(map(PeerId, opened.candidates))), result
     lot, ciphertexts = result[:LOT_BYTES], result[LOT_BYTES:]

@@ -1,7 +1,7 @@
-"""Which nodes a round is about, in which order, and by which circuit: computed by everybody from what the chain says.
+"""Every node computes from the chain which nodes a round is about, in which order, and by which circuit.
 
 The order is a beacon's: the hash of the block in which the workload's template last changed, and the round. A tie falls to
-whoever comes first in it, so no coordinator can choose whom a tie favours once the round is named.
+the node that comes first in it, so no coordinator can choose whom a tie favours once the round is named.
 
 Everywhere in placement a replica's generation is the template's (:class:`veil.store.rows.ObjectRow`): scaling makes a new
 generation of the workload and leaves its replicas, their rounds, leaves and leases alone.
@@ -28,7 +28,7 @@ DEMAND = KINDS["Demand"]
 
 @dataclass(frozen=True, slots=True)
 class Anchored:
-    """A workload as the chain has it now.
+    """Holds a workload as the chain has it now.
 
     ``envelope`` is the newest, with the replicas that are wanted now. ``generation`` is the one in which its template last
     changed, ``block`` and ``seed`` the number and the hash of that generation's block.
@@ -43,7 +43,7 @@ class Anchored:
 
 
 def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
-    """None when there is no such workload, or it is being deleted, or its envelope cannot be read."""
+    """Returns the workload as the chain has it; None if there is none, it is being deleted, or its envelope cannot be read."""
     row = view.object(WORKLOAD, object_id)
     if row is None or row.deleting:
         return None
@@ -55,7 +55,7 @@ def anchored(view: ClusterView, object_id: ObjectId) -> Anchored | None:
 
 
 def anchored_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> DemandEnvelope | None:
-    """The demand that the chain holds of a workload in ``epoch``; None when there is none."""
+    """Returns the demand that the chain holds of a workload in ``epoch``; None when there is none."""
     row = view.object(DEMAND, demand_id(object_id, epoch))
     if row is None or row.deleting:
         return None
@@ -67,7 +67,7 @@ def anchored_demand(view: ClusterView, object_id: ObjectId, epoch: int) -> Deman
 
 
 def anchored_in(view: ClusterView, object_id: ObjectId, epoch: int) -> Anchored | None:
-    """As :func:`anchored`; the sealed parts that its envelope names are those for the committee of ``epoch``."""
+    """Returns what :func:`anchored` does, with an envelope that names the sealed parts for the committee of ``epoch``."""
     found, demand = anchored(view, object_id), anchored_demand(view, object_id, epoch)
     if found is None or demand is None or demand.resources != found.envelope.resources:
         return found
@@ -77,7 +77,7 @@ def anchored_in(view: ClusterView, object_id: ObjectId, epoch: int) -> Anchored 
 
 
 def eligible(view: ClusterView, envelope: Envelope) -> set[PeerId]:
-    """Proven, Active (not cordoned, not marked down), with every label that is selected by and only tolerated taints.
+    """Returns the proven, Active nodes (not cordoned or marked down) with every selected label and only tolerated taints.
 
     Where the workload asks for vouched labels, an administrator's word is needed for all labels that the node has.
     """
@@ -88,7 +88,7 @@ def eligible(view: ClusterView, envelope: Envelope) -> set[PeerId]:
 
 
 def is_vouched(row: NodeRow) -> bool:
-    """Whether somebody else than its operator, so an administrator, vouches for exactly the labels that the node says it has."""
+    """True if an administrator, not the node's own operator, vouches for exactly the labels that the node says it has."""
     by_another = bool(row.vouched) and row.vouched_by != row.operator
     return by_another and row.info is not None and labels_digest(row.info.all_labels) == row.vouched
 
@@ -99,12 +99,12 @@ def beacon_order(seed: bytes, round: RoundId, peers: Collection[PeerId]) -> tupl
 
 
 def circuit_of(epoch: KeyEpoch, name: str) -> CircuitInfo | None:
-    """The circuit that the epoch registers under ``name``."""
+    """Returns the circuit that the epoch registers under ``name``."""
     return next((circuit for circuit in epoch.circuits if circuit.name == name), None)
 
 
 def choose_circuit(epoch: KeyEpoch, profile: Profile, *, candidates: int, replicas: int) -> CircuitInfo | None:
-    """The circuit for a round: of the profile, and the smallest that takes all candidates, else the largest; None for none.
+    """Returns the profile's smallest circuit that takes all candidates, else its largest; None if there is none.
 
     Several replicas take one that puts the candidates in an order, where there is one. For a single replica that would tell
     more than is needed.
@@ -117,5 +117,5 @@ def choose_circuit(epoch: KeyEpoch, profile: Profile, *, candidates: int, replic
 
 
 def candidates_of(seed: bytes, round: RoundId, peers: Collection[PeerId], circuit: CircuitInfo) -> tuple[PeerId, ...]:
-    """The candidates of a round: all of ``peers``, or as many as the circuit takes, in the order of the beacon."""
+    """Returns the candidates of a round: all of ``peers``, or as many as the circuit takes, in the order of the beacon."""
     return beacon_order(seed, round, peers)[: circuit.candidates]

@@ -1,4 +1,4 @@
-"""Placement policies: what a node says about itself in a round, and how replicas are handed out down the decided order.
+"""Placement policies decide what a node says about itself in a round, and how replicas are handed out down the decided order.
 
 A policy needs no circuit of its own. Every node computes one score from what it alone knows, in clear and at full precision,
 and sends it encrypted; the circuit compares scores of nodes that have room. So a new policy is a few lines here. A score stays
@@ -15,12 +15,12 @@ from veil.wire.needs import MachineNeeds
 from veil.wire.objects import Envelope
 
 NEVER = 1.0
-"""A score of this or more: not this node, whatever is asked."""
+"""A node that scores this or more gets no replica, whatever is asked."""
 
 _LAST = math.nextafter(NEVER, 0.0)
 
 PRIORITIES = 3
-"""0 is asked before 1, 1 before 2."""
+"""How many priorities there are: 0 is asked before 1, 1 before 2."""
 
 TURN_HALF_LIFE_S = 600.0
 """After this long a node that was given a replica is half as far back in its priority's queue, for that replica's owner."""
@@ -34,12 +34,12 @@ LATENCY_MAX_MS = 500.0
 
 @dataclass(frozen=True, slots=True)
 class Manner:
-    """How a policy hands out replicas."""
+    """Says how a policy hands out replicas."""
 
     spread: bool
-    """One to each node, else all to the first that takes them."""
+    """True if each node gets one replica; else all go to the first node that accepts them."""
     again: bool = True
-    """Whether a node may get a second one of the same workload."""
+    """True if a node may get a second one of the same workload."""
 
 
 FILL = Manner(spread=False)
@@ -58,49 +58,49 @@ POLICIES = tuple(_MANNERS)
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Traits:
-    """What a node's operator says of it. It never leaves the node in clear."""
+    """Holds what a node's operator says of it. It never leaves the node in clear."""
 
     priority: int = 1
-    """0 to PRIORITIES - 1."""
+    """The node's priority, from 0 to PRIORITIES - 1."""
     cost: int = COST_MAX
-    """0 to COST_MAX."""
+    """The node's cost, from 0 to COST_MAX."""
     latencies_ms: Mapping[str, float] = field(default_factory=dict)
-    """By region; a region that is not here is the farthest."""
+    """The node's latency to each region; a region that is not here is the farthest."""
     quota: int = 0
     """Replicas of one owner that this node takes; 0 for any number."""
     owners: frozenset[str] = frozenset()
-    """Whose workloads it takes: accounts as the chain has them. Empty for everybody's."""
+    """The accounts whose workloads the node accepts, as the chain has them; empty for all. Empty for everybody's."""
     gives: Callable[[ObjectId, MachineNeeds], bool] = lambda workload, needs: True
-    """Whether a workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
+    """True if a workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
     overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0
     """What each container of a workload with that node selector takes of memory here, beside what it asks for."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class CandidateState:
-    """What a node knows of itself at the moment of a round."""
+    """Holds what a node knows of itself at the moment of a round."""
 
     left_over: float
-    """0 (nearly full) to below 1 (nearly empty), as :meth:`veil.fhe.ports.Encryptor.left_over` gives it."""
+    """How empty the node is: 0 (nearly full) to below 1, as :meth:`veil.fhe.ports.Encryptor.left_over` gives it."""
     since_last_s: float
     """Seconds since it was last given a replica of the workload's owner; infinite for never."""
     holds_same: bool
-    """Whether it holds a replica of this generation of the workload already."""
+    """True if it holds a replica of this generation of the workload already."""
     held_of_owner: int
     """Replicas of the workload's owner that it holds."""
     owner: str = ""
-    """The workload's."""
+    """The account that owns the workload."""
     closed: bool = False
-    """Whether the node takes nothing new for now, or nothing of that workload."""
+    """True if the node takes nothing new for now, or nothing of that workload."""
 
 
 def manner_of(envelope: Envelope) -> Manner:
-    """How the coordinator hands out this workload's replicas."""
+    """Returns how the coordinator hands out this workload's replicas."""
     return APART if envelope.anti_affinity else _MANNERS.get(envelope.policy, FILL)
 
 
 def forbids(envelope: Envelope, traits: Traits, standing: CandidateState) -> bool:
-    """Whether this node may not take one more replica of that workload, whatever room it has. Asked again at each offer."""
+    """True if this node may not take one more replica of that workload, whatever room it has. Asked again at each offer."""
     if standing.closed or (envelope.anti_affinity and standing.holds_same):
         return True
     if traits.owners and standing.owner not in traits.owners:
@@ -109,7 +109,7 @@ def forbids(envelope: Envelope, traits: Traits, standing: CandidateState) -> boo
 
 
 def score(envelope: Envelope, traits: Traits, standing: CandidateState) -> float | None:
-    """0 (wanted most) to below NEVER, or NEVER; None for best-fit, which depends on what is asked, and nobody here knows that.
+    """Returns 0 (wanted most) up to NEVER; None for best-fit, which depends on what is asked, and no candidate knows that.
 
     An unknown policy is NEVER: this node cannot say what it would mean.
     """

@@ -1,4 +1,4 @@
-"""Who coordinates a shard in a term: rendezvous hashing over the term's members, the same for every reader of the chain.
+"""Ranks a shard's coordinators in a term, by rendezvous hashing over the term's members: alike for every reader of the chain.
 
 The seed and the members are those of the last block before the term, so that nobody can choose them once the term runs and
 no view of who is alive comes in: liveness only lets the next rank act. In a cluster that is younger than a term there is no
@@ -22,46 +22,48 @@ REMEMBERED = 4096
 
 @lru_cache(maxsize=REMEMBERED)
 def shard_of(object_id: ObjectId) -> Shard:
-    """The shard whose log an object's replicas are in."""
+    """Returns the shard whose log an object's replicas are in."""
     return Shard(int.from_bytes(hashlib.sha256(b"veil/shard.1" + object_id).digest()[:8], "big") % SHARDS)
 
 
 @lru_cache(maxsize=REMEMBERED)
 def order(shard: Shard, term: Term, members: tuple[PeerId, ...], seed: bytes) -> tuple[PeerId, ...]:
-    """All members, highest weight first."""
+    """Returns all members, highest weight first."""
     prefix = b"veil/rank.1" + term.to_bytes(8, "big") + shard.to_bytes(1, "big") + hashlib.sha256(seed).digest()
     return tuple(sorted(members, key=lambda peer: hashlib.sha256(prefix + peer).digest(), reverse=True))
 
 
 class Ranking:
-    """The ranks as ``view`` shows them now. Nothing is remembered: a reorg of a term's last block changes them."""
+    """Computes the ranks as ``view`` shows them now. Nothing is remembered: a reorg of a term's last block changes them."""
 
     def __init__(self, view: ClusterView, cluster: ClusterId) -> None:
         self._view = view
         self._cluster = cluster
 
     def term(self) -> Term:
-        """The term of the newest block here."""
+        """Returns the term of the newest block here."""
         return self._view.term()
 
     def ranks(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
-        """All of the term's members, coordinator first."""
+        """Returns all of the term's members, coordinator first."""
         members = self._view.term_members(term)
         if not members:
             return order(shard, term, tuple(row.peer for row in self._active()), self._cluster)
         return order(shard, term, members, self._view.term_seed(term))
 
     def coordinators(self, shard: Shard, term: Term) -> tuple[PeerId, ...]:
-        """Those whose messages and appends count, in the order in which they act."""
+        """Returns the nodes whose messages and appends count, in the order in which they act."""
         return self.ranks(shard, term)[:COORDINATORS]
 
     def may_coordinate(self, peer: PeerId, shard: Shard, term: Term) -> bool:
-        """Whether ``peer`` may open rounds of ``shard`` in ``term``, which is this node's own or one beside it."""
+        """True if ``peer`` may open rounds of ``shard`` in ``term``, which is this node's own or one beside it."""
         return abs(term - self.term()) <= 1 and peer in self.coordinators(shard, term)
 
     def has_coordinated(self, peer: PeerId, shard: Shard, term: Term) -> bool:
-        """Whether ``peer`` was among the first ranks in a term that has begun; in one without members of its own any proven node
-        was, as for :meth:`counts`."""
+        """True if ``peer`` was among the first ranks in a term that has begun.
+
+        In one without members of its own any proven node was, as for :meth:`counts`.
+        """
         if term > self.term():
             return False
         if not self._view.term_members(term):
@@ -69,11 +71,11 @@ class Ranking:
         return peer in self.coordinators(shard, term)
 
     def is_coordinator_of(self, peer: PeerId, object_id: ObjectId) -> bool:
-        """Whether ``peer`` may coordinate the object's shard in the present term."""
+        """True if ``peer`` may coordinate the object's shard in the present term."""
         return peer in self.coordinators(shard_of(object_id), self.term())
 
     def counts(self, row: LogRow) -> bool:
-        """Whether an append counts: its sender operated one of the coordinators of the shard in the term of its block then."""
+        """True if an append counts: its sender operated one of the coordinators of the shard in the term of its block then."""
         peers = self.coordinators(Shard(row.shard), row.term) if self._view.term_members(row.term) else None
         nodes = [node for node in self._view.nodes() if node.proven and (peers is None or node.peer in peers)]
         return any(node.is_of(row.sender, row.block) for node in nodes)

@@ -1,4 +1,4 @@
-"""A node as candidate of rounds: it says what is free, in a ciphertext made for one round, and answers offers.
+"""A candidate of rounds says what is free, in a ciphertext made for one round, and answers offers.
 
 The digest goes to the coordinator first; the ciphertext goes to the committee only once the coordinator has fixed all
 digests, so that nobody can copy what is not yet out. An offer is answered after the exact resources were opened and the
@@ -37,15 +37,17 @@ from veil.wire.steering import is_at
 log = logging.getLogger(__name__)
 
 TAKEN = "last-taken-s-"
-"""Before an owner's account: the counter with the Unix second at which this node last took a replica of that owner. Whose turn it
-is goes by that, not by others' replicas: nobody is to learn from the order how busy a node is."""
+"""With an owner's account, this names the counter with the Unix second at which this node last took a replica of that owner.
+
+Whose turn it is goes by that, not by others' replicas: nobody is to learn from the order how busy a node is.
+"""
 
 
 EVICTED = "evicted-until-s-"
-"""Before a workload's id: the counter with the Unix second until which none of its replicas is taken."""
+"""With a workload's id, this names the counter with the Unix second until which none of its replicas is taken."""
 
 EVICTED_FOR_S = 3600
-"""Long enough for others to have taken what was evicted, and to have it back where no other node can."""
+"""How long an evicted workload is kept off: enough for others to have taken it, and it comes back where no other node can."""
 
 
 @dataclass(slots=True)
@@ -83,7 +85,7 @@ class Candidate:
         self._counters = counters
         self._rounds: OrderedDict[RoundId, _Answered] = OrderedDict()
         self._offers: OrderedDict[tuple[RoundId, tuple[int, ...]], _Offered] = OrderedDict()
-        """By round and the replicas offered: a second offer in one round is one of others that somebody refused."""
+        """Offers by round and replicas: a second offer in one round is of replicas that another node refused."""
         self._early: OrderedDict[RoundId, dict[int, ContentKeyShare]] = OrderedDict()
         """Key shares that came before their offer."""
         self._unseen: OrderedDict[RoundId, tuple[PeerId, Open, Signed]] = OrderedDict()
@@ -93,7 +95,7 @@ class Candidate:
     # telemetry
 
     def on_open(self, sender: PeerId, opened: Open, signed: Signed) -> Effects:
-        """A commitment to fresh telemetry; the same one again for the same opening.
+        """Answers an opening with a commitment to fresh telemetry; the same opening gets the same one again.
 
         What it says depends on the workload's policy: an opening whose workload is not in this view yet waits for it.
         """
@@ -123,12 +125,12 @@ class Candidate:
         return [commit]
 
     def on_passed_open(self, by: PeerId, opened: Open, signed: Signed) -> Effects:
-        """An opening by way of a committee member, whom the coordinator told that it has no commitment: to both of them."""
+        """Answers an opening that a member passed on because the coordinator lacks the commitment; both get the answer."""
         answer = self.on_open(PeerId(signed.signer), opened, signed)
         return answer + [Send(by, effect.message) for effect in answer if isinstance(effect, Send)]
 
     def on_inputs(self, sender: PeerId, inputs: Inputs) -> Effects:
-        """The telemetry to every committee member, once the inputs have its commitment."""
+        """Sends the telemetry to every committee member, once the inputs have its commitment."""
         answered = self._rounds.get(RoundId(inputs.round))
         if answered is None or answered.coordinator != sender:
             return []
@@ -143,7 +145,7 @@ class Candidate:
         return self._to_committee(parts, RoundId(inputs.round), answered.told.sent)
 
     def cover(self) -> Effects:
-        """Now and then the same bytes on the wire without a round, so that being a candidate does not show."""
+        """Sends now and then the same bytes on the wire without a round, so that being a candidate does not show."""
         parts, every = self.local.epoch, self.local.settings.cover_tick_s
         if parts is None or every <= 0 or self.local.now() < self._cover_s:
             return []
@@ -155,16 +157,17 @@ class Candidate:
         return self._to_committee(parts, COVER_ROUND, sent)
 
     def _score(self, parts: EpochParts, found: Anchored, replicas: Sequence[int]) -> float | None:
-        """How much this node is to get one of these replicas of that workload, by the workload's policy."""
+        """Returns how much this node is to get one of these replicas of that workload, by the workload's policy."""
         if self._capacity.full or not any(self._may_have_data_of(found, replica) for replica in replicas):
             return NEVER
         left_over = parts.encryptor.left_over(self._capacity.free(), self._capacity.total())
         return score(found.envelope, self.local.traits, self._standing(found, left_over))
 
     def _may_have_data_of(self, found: Anchored, replica: int) -> bool:
-        """Whether the replica can run here as far as its data goes: that is here, or nowhere yet.
+        """True if the replica can run here as far as its data goes: that is here, or nowhere yet.
 
-        Who has data is asked alone, in effect, whenever its replica is placed again. So data comes only to nodes that may be.
+        A node that has data is asked alone, in effect, whenever its replica is placed again. So data comes only to nodes that may
+        be.
         """
         if not found.envelope.steering.leaves_data:
             return True
@@ -188,7 +191,10 @@ class Candidate:
         return self._counters.value(EVICTED + object_id.hex()) > self.local.wall_s()
 
     def keep_off(self, object_id: ObjectId) -> None:
-        """Take no replica of a workload for EVICTED_FOR_S, also after a restart. One that is deleted may come back as another."""
+        """Takes no replica of a workload for EVICTED_FOR_S, also after a restart.
+
+        One that is deleted may come back as another.
+        """
         if anchored(self.local.view, object_id) is not None:
             self._counters.raise_to(EVICTED + object_id.hex(), self.local.wall_s() + EVICTED_FOR_S)
 
@@ -212,7 +218,7 @@ class Candidate:
     # offers
 
     def on_offer(self, sender: PeerId, offer: Offer) -> Effects:
-        """Wait for the key shares, unless there is a reason to decline at once; a repeated offer gets the same answer."""
+        """Waits for the key shares, unless there is a reason to decline at once; a repeated offer gets the same answer."""
         try:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
         except (SignatureInvalid, WireInvalid):
@@ -237,7 +243,7 @@ class Candidate:
         return [FetchContent(Digest(found.envelope.resources)), *again]
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        """The sealed part of an offer."""
+        """Takes the sealed part of an offer."""
         effects: Effects = []
         for offered in list(self._offers.values()):
             if content is None or offered.answer or offered.found.envelope.resources != wanted:
@@ -251,7 +257,7 @@ class Candidate:
         return effects
 
     def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
-        """One share of the key, from the committee member whose index it names."""
+        """Takes one share of the key, from the committee member whose index it names."""
         round = RoundId(share.round)
         if share.piece != "resources" or not is_member(self.local, sender, share.member):
             return []
@@ -267,7 +273,7 @@ class Candidate:
         return effects
 
     def tick(self) -> Effects:
-        """Look again at what waits for the view; ask again for missing parts; decline what never became complete."""
+        """Looks again at what waits for the view, asks again for missing parts, and declines what never became complete."""
         unseen, self._unseen = self._unseen, OrderedDict()
         effects: Effects = [effect for waiting in unseen.values() for effect in self.on_open(*waiting)]
         for offered in self._offers.values():
@@ -293,7 +299,7 @@ class Candidate:
         return [self._answer(offered, self._reserve(offered, resources))]
 
     def _reserve(self, offered: _Offered, resources: Resources) -> Send:
-        """As many of the replicas as there is exactly room for: capacity, then the journal, then the promise.
+        """Reserves as many of the replicas as there is exactly room for: capacity, then the journal, then the promise.
 
         What a quota or anti-affinity forbids by now is refused in the same words as what does not fit.
         """
@@ -330,7 +336,7 @@ class Candidate:
         return self.local.send(offered.coordinator, accept)
 
     def _has_needs(self, key: ReplicaKey, resources: Resources) -> bool:
-        """Whether the replica would have here what it asks of the machine, and no other one has its ports."""
+        """True if the replica would have here what it asks of the machine, and no other one has its ports."""
         needs = resources.needs
         given = self.local.traits.gives(key.object_id, needs)
         return given and (not needs.ports or self._holdings.ports_besides(key).isdisjoint(needs.ports))

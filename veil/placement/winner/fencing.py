@@ -1,9 +1,9 @@
-"""How long a node runs a replica that it cannot ask about.
+"""Decides how long a node runs a replica that it cannot ask about.
 
-A coordinator may give a replica away once its holder was silent for a lease. So whoever had a coordinator's word less than a
-lease ago is alone, and so is whoever reads a chain whose placement log has no later append: nobody starts anything that is not
-in the log. A holder that knows neither any more goes on for FENCE_LEASES, in which any coordinator that can be reached speaks
-up, and then ends the replica. It keeps the binding: the next word lets it go on, or says who took over.
+A coordinator may give a replica away once its holder was silent for a lease. So a holder that had a coordinator's word less than
+a lease ago is alone, and so is one that reads a chain whose placement log has no later append: nobody starts anything that is not
+in the log. A holder that knows neither any more goes on for FENCE_LEASES, in which any coordinator that can be reached speaks up,
+and then ends the replica. It keeps the binding: the next word lets it go on, or says who took over.
 
 Only times that never go back are compared, and only with others of the same process.
 """
@@ -24,11 +24,11 @@ START_LEASES = 3
 keys and meet, and the second to listen."""
 
 Permit = Literal["start", "go on", "end"]
-"""What a node may do with a replica that is bound to it: run and start it; leave running what runs; neither."""
+"""Says what a node may do with a replica that is bound to it: run and start it; leave running what runs; neither."""
 
 
 def is_fenced(template: bytes) -> bool:
-    """Whether what an encoded body runs is to be ended where another node may run it too; unless it says otherwise, it is."""
+    """True if the body's replicas are to be ended where another node may run them too, which is the default."""
     try:
         spec = decode(template, Body, max_bytes=BODY_MAX_BYTES).spec.get("template")
     except WireInvalid:
@@ -37,7 +37,10 @@ def is_fenced(template: bytes) -> bool:
 
 
 class ChainSight:
-    """Until when the chain was read. After a gap its first blocks are old ones: they count once they have come for a while."""
+    """Tracks until when the chain was read.
+
+    After a gap its first blocks are old ones: they count once they have come for a while.
+    """
 
     def __init__(self, now_s: float, *, gap_s: float, settle_s: float) -> None:
         self._gap_s = gap_s
@@ -46,7 +49,7 @@ class ChainSight:
         self._since_s = self._moved_s = now_s
 
     def look(self, block: int, now_s: float) -> None:
-        """``block`` is the newest one here."""
+        """Notes that ``block`` is the newest one here."""
         if block != self._block:
             if now_s - self._moved_s > self._gap_s:
                 self._since_s = now_s
@@ -54,23 +57,23 @@ class ChainSight:
 
     @property
     def read_s(self) -> float:
-        """When the newest block came; long ago while it may be one of those that were missed."""
+        """Returns when the newest block came; long ago while it may be one of those that were missed."""
         return self._moved_s if self._moved_s - self._since_s >= self._settle_s else float("-inf")
 
 
 @dataclass(slots=True)
 class Tenure:
-    """One bound replica on its node. All times are monotonic."""
+    """Tracks how long this node may run one bound replica. All times are monotonic."""
 
     fenced: bool
     cleared: int
-    """How many of the shard's new appends are known not to give the replica away."""
+    """Says how many of the shard's new appends are known not to give the replica away."""
     alone_s: float
     """Until when nobody else can have been given it."""
     not_before_s: float = float("-inf")
-    """Not ended before then."""
+    """The replica is not ended before this time."""
     word: bool = False
-    """Whether a coordinator has spoken for it since this process began, or since it was ended."""
+    """True if a coordinator has spoken for it since this process began, or since it was ended."""
     ended: bool = False
 
     @property
@@ -82,20 +85,25 @@ class Tenure:
         return "start" if self.word else "go on"
 
     def confirm(self, news: int, sent_s: float, lease_s: float) -> None:
-        """A coordinator has answered the renewal of ``sent_s``: nobody else holds it. ``news``: new appends seen by now."""
+        """Notes a coordinator's answer to the renewal of ``sent_s``: no other node holds the replica.
+
+        ``news``: new appends seen by now.
+        """
         self.alone_s = max(self.alone_s, sent_s + lease_s)
         self.cleared = news
         self.word, self.ended = True, False
 
     def allow(self, news: int, now_s: float, read_s: float, lease_s: float) -> None:
-        """A coordinator lets it run, and has not listened long enough to know of every holder (all members were away at once).
-        That is leave where the log, read until now, has nothing new."""
+        """Notes that a coordinator lets the replica run without knowing of every holder yet (all members were away at once).
+
+        That is permission where the log, read until now, has nothing new.
+        """
         if news == self.cleared and now_s - read_s < lease_s:
             self.alone_s = max(self.alone_s, read_s)
             self.word, self.ended = True, False
 
     def look(self, news: int, now_s: float, read_s: float, lease_s: float) -> None:
-        """Time has passed, or the log is read until ``read_s`` and has had ``news`` new appends."""
+        """Ends or extends the tenure, now that the log is read until ``read_s`` and has had ``news`` new appends."""
         if now_s < self.alone_s:
             self.cleared = news
         elif news == self.cleared:

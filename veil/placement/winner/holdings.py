@@ -1,4 +1,4 @@
-"""What this node holds: from a reservation to a binding that its agent runs, and to its end.
+"""Tracks what this node holds: from a reservation to a binding that its agent runs, and to its end.
 
 A reservation becomes a binding by the log alone: when this node's own view shows the append with its leaf. A Bound message
 only brings the proof sooner; without it the node finds its leaf in the LeafBatch of each new append of the shard, so that a
@@ -43,7 +43,7 @@ from veil.wire.signed import Signed
 log = logging.getLogger(__name__)
 
 FENCE_LOOK_S = 1.0
-"""Between two looks whether something is to be ended, while the chain says nothing new."""
+"""How long to wait between two looks for replicas to end, while the chain says nothing new."""
 
 SEARCHED_AFTER_RESTART = 32
 """Appends of a shard that are searched for a reservation's leaf after a restart."""
@@ -51,12 +51,12 @@ SEARCHED_AFTER_RESTART = 32
 
 @dataclass(slots=True)
 class _Progress:
-    """What is known of one binding beside its journal entry."""
+    """Holds what is known of one binding beside its journal entry."""
 
     searched: int
     """The last sequence whose leaves were looked at."""
     proof: AnyBound | None = None
-    """Of what is reserved, or is bound by signatures and is to have a place in the log yet."""
+    """The proof for a replica that is reserved, or is bound by signatures and is to have a place in the log yet."""
     signed: Countersigned | None = None
     """What bound it before it was appended: counts again if the chain takes the append back."""
     denied: bool = False
@@ -66,13 +66,13 @@ class _Progress:
     sealed: SealedPart | None = None
     shares: dict[int, bytes] = field(default_factory=dict)
     seen_s: float = 0.0
-    """When the log was last seen to have the leaf (monotonic)."""
+    """Says when the log was last seen to have the leaf (monotonic)."""
     sole_s: float | None = None
-    """When this node last knew that nobody else holds the replica (monotonic): at its append, or by a coordinator's word."""
+    """Says when this node last knew that nobody else holds the replica (monotonic): at its append, or by a coordinator's word."""
     held: bool = False
-    """Whether another node may hold it yet when it is appended, so that only a coordinator's word counts."""
+    """True if another node may hold it yet when it is appended, so that only a coordinator's word counts."""
     hindrance: str = ""
-    """Why nobody has taken it over yet, as a coordinator last said."""
+    """Says why nobody has taken it over yet, as a coordinator last said."""
     keyless_since_s: float | None = None
     """Since when only the key of a confidential template is missing."""
     tenure: Tenure | None = None
@@ -80,7 +80,7 @@ class _Progress:
 
 
 class Holdings:
-    """This node's bindings. ``changed`` is called whenever :meth:`bindings` gives something else."""
+    """Holds this node's bindings. ``changed`` is called whenever :meth:`bindings` gives something else."""
 
     def __init__(
         self,
@@ -100,7 +100,7 @@ class Holdings:
         self._sight = ChainSight(local.now(), gap_s=settings.lease_s, settle_s=2 * settings.renew_s)
         self._fence_due_s = 0.0
         self.at_once: frozenset[ReplicaKey] = frozenset()
-        """Those that are to end without a grace period."""
+        """The replicas that are to end without a grace period."""
         self._held = {binding.key: binding for binding in table.all()}
         self._progress: dict[ReplicaKey, _Progress] = {}
         for key, binding in self._held.items():
@@ -123,17 +123,19 @@ class Holdings:
     # what is held
 
     def bindings(self) -> list[Binding]:
-        """Reserved, bound (run them) and superseded (stop them, then :meth:`release`)."""
+        """Returns all bindings: reserved, bound (run them) and superseded (stop them, then :meth:`release`)."""
         return list(self._held.values())
 
     def holds(self, key: ReplicaKey) -> bool:
-        """Whether the replica is bound here, or its leaf is appended."""
+        """True if the replica is bound here, or its leaf is appended."""
         binding = self._held.get(key)
         return binding is not None and bool(binding.bound)
 
     def ports_besides(self, key: ReplicaKey) -> frozenset[HostPort]:
-        """Those of this machine that others publish, or are about to. An earlier template's replica lets go of them for it, and
-        who has ended or is ending does so anyway."""
+        """Returns the ports of this machine that other replicas publish, or are about to.
+
+        An earlier template's replica lets go of them for this one, and a replica that has ended or is ending does so anyway.
+        """
         held = [
             binding
             for other, binding in self._held.items()
@@ -143,18 +145,21 @@ class Holdings:
         return frozenset(port for one in going_on for port in decode(one.resources, Resources).needs.ports)
 
     def permit(self, key: ReplicaKey) -> Permit:
-        """What may be done here with a replica that is bound."""
+        """Returns what may be done here with a replica that is bound."""
         progress = self._progress.get(key)
         return progress.tenure.permit if progress is not None and progress.tenure is not None else "end"
 
     def reserved(self, binding: Binding, *, held: bool = False) -> None:
-        """A new reservation, durable when this returns; one of an earlier round is replaced. ``held``: another node runs it."""
+        """Stores a new reservation, durable when this returns; one of an earlier round is replaced.
+
+        ``held``: another node runs it.
+        """
         key = binding.key
         self._put(key, binding)
         self._progress[key] = _Progress(self._tails.of(shard_of(key.object_id)).sequence, held=held)
 
     def release(self, key: ReplicaKey) -> Effects:
-        """Nothing of the replica runs here any more: forget it, and say so until it is heard."""
+        """Forgets a replica of which nothing runs here any more, and says so until it is heard."""
         binding = self._held.get(key)
         if binding is None:
             return []
@@ -163,27 +168,30 @@ class Holdings:
         return effects
 
     def stopped(self, key: ReplicaKey) -> Effects:
-        """The agent has nothing of the replica any more. One that is only reserved had not begun: it stays promised."""
+        """Releases a replica of which the agent has nothing any more.
+
+        One that is only reserved had not begun: it stays promised.
+        """
         binding = self._held.get(key)
         return [] if binding is None or binding.state == "reserved" else self.release(key)
 
     def has_ended(self, key: ReplicaKey) -> None:
-        """Nothing of it runs again. It stays for its log, and others can have its room."""
+        """Frees the room of a replica of which nothing runs again. Its binding stays for its log."""
         if self.holds(key):
             self._capacity.release(key)
 
     def give_up(self) -> Effects:
-        """This node is no member any more: others place what it holds anew, so nothing of it is to go on here."""
+        """Ends all that this node holds, because it is no member any more: other nodes place it anew."""
         going_on = [key for key, binding in self._held.items() if binding.state != "superseded"]
         return [effect for key in going_on for effect in self._end(key, reasons.NOT_MEMBER)]
 
     def is_ending(self, key: ReplicaKey, *, at_once: bool) -> bool:
-        """Whether an eviction would change nothing."""
+        """True if an eviction would change nothing."""
         binding = self._held.get(key)
         return binding is None or (binding.state == "superseded" and (key in self.at_once or not at_once))
 
     def evict(self, key: ReplicaKey, *, at_once: bool) -> Effects:
-        """The operator wants a replica gone from here; also one that ends already, which ``at_once`` cuts short."""
+        """Ends a replica that the operator wants gone from here; also one that ends already, which ``at_once`` cuts short."""
         self.at_once |= {key} if at_once else set()
         effects = self._end(key, reasons.EVICTED)
         self.changed()
@@ -192,7 +200,7 @@ class Holdings:
     # what is heard
 
     def on_bound(self, sender: PeerId, bound: AnyBound) -> Effects:
-        """A proof. Taken once this node's view confirms it; refused when the reservation is over."""
+        """Takes the proof of a binding once this node's view confirms it; refuses it when the reservation is over."""
         key = key_of(bound.leaf)
         binding = self._held.get(key)
         if bound.leaf.peer != self.local.peer:
@@ -212,7 +220,7 @@ class Holdings:
         return self.local.send(to, Decline(round=bound.leaf.round, replicas=replicas, reason=reasons.RELEASED))
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
-        """Leaves of an append, or what is to be run."""
+        """Takes the leaves of an append, or the template that is to be run."""
         if content is None:
             return []
         effects: Effects = []
@@ -225,7 +233,7 @@ class Holdings:
         return effects
 
     def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
-        """A share of the key of a confidential template."""
+        """Takes a share of the key of a confidential template."""
         effects: Effects = []
         for key, binding in list(self._held.items()):
             mine = decode(binding.leaf, Leaf).round == share.round and self._progress[key].content == share.part
@@ -262,7 +270,7 @@ class Holdings:
             self.changed()
 
     def hindrance(self, key: ReplicaKey) -> str:
-        """Why a replica that is to move has not moved: a condition's reason, or empty."""
+        """Returns why a replica that is to move has not moved: a condition's reason, or empty."""
         return self._progress[key].hindrance if key in self._progress else ""
 
     def renew_now(self, key: ReplicaKey) -> Effects:
@@ -270,7 +278,7 @@ class Holdings:
         return self._renewals.renew(binding) if binding and binding.bound else []
 
     def look_again(self, *, view_changed: bool = True) -> Effects:
-        """The view or the clock has moved; the clock alone does nothing to what is bound."""
+        """Advances the bindings after the view or the clock has moved; the clock alone does nothing to what is bound."""
         due = [key for key, binding in self._held.items() if view_changed or binding.state != "bound"]
         effects = [effect for key in due for effect in self._look_at(key)]
         self._fence(view_changed=view_changed)
@@ -297,7 +305,7 @@ class Holdings:
                 self.changed()
 
     def told(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer:
-        """What this node holds of shards that ``asker`` coordinates. Those of which it cannot tell yet are left out."""
+        """Returns what this node holds of shards that ``asker`` coordinates. Those of which it cannot tell yet are left out."""
         term, told = self.local.ranking.term(), list[ShardEnd]()
         renewals: list[Signed] = []
         for end in ends:
@@ -316,7 +324,7 @@ class Holdings:
         return HoldingsAnswer(shards=tuple(told), renewals=tuple(renewals))
 
     def _is_searched_for(self, key: ReplicaKey, shard: Shard) -> bool:
-        """Whether an append that this node has seen may have the leaf of a reservation."""
+        """True if an append that this node has seen may have the leaf of a reservation."""
         return self._progress[key].searched < self._tails.of(shard).sequence
 
     # how a binding goes on
@@ -347,7 +355,7 @@ class Holdings:
         return self._search_log(key) + self._want_template(key, binding)
 
     def _search_log(self, key: ReplicaKey) -> Effects:
-        """The leaves of appends that may have the replica's."""
+        """Fetches the leaves of appends that may have the replica's."""
         tail = self._tails.of(shard_of(key.object_id))
         return [FetchContent(row.data) for row in tail.after(self._progress[key].searched)]
 
@@ -374,7 +382,7 @@ class Holdings:
         return self._search_log(key)
 
     def _look_at_leaf(self, key: ReplicaKey, binding: Binding) -> Effects:
-        """It counts: watch that it stays so; run it once that is sure enough and its template is here."""
+        """Watches that a leaf goes on counting, and runs its replica once that is sure enough and its template is here."""
         progress, bound = self._progress[key], bound_of(binding.bound)
         if is_bound(self.local, bound):
             progress.seen_s = self.local.now()
@@ -396,7 +404,7 @@ class Holdings:
         return self._want_key(key, binding)
 
     def _is_replaced(self, bound: Bound) -> bool:
-        """Whether the log has another append at its place."""
+        """True if the log has another append at its place."""
         row = self.local.view.log_at(bound.shard, bound.sequence)
         return row is not None and row.root != bound.root
 

@@ -1,4 +1,4 @@
-"""Offers that wait until the demand of their round is here: its winner sees whether that is what it is to run.
+"""Offers wait until the demand of their round is here: its winner sees whether that is what it is to run.
 
 Where demands are pads, their contents are needed for it (:mod:`veil.objects.padded`). Committee members have them already.
 """
@@ -18,13 +18,16 @@ Take = Callable[[PeerId, Offer], Effects]
 
 
 class WaitingOffers:
-    """``take`` is the candidate's. One whose demand nobody has goes to it in the end, and is declined."""
+    """Holds offers back until their demand is here, then hands them to the candidate's ``take``.
+
+    An offer whose demand no node has is handed over in the end, and is declined.
+    """
 
     def __init__(self, local: Local, take: Take) -> None:
         self.local = local
         self._take = take
         self._waiting: OrderedDict[tuple[PeerId, Offer], tuple[Digest, float]] = OrderedDict()
-        """With the demand, and how long it is waited for."""
+        """The waiting offers, each with its demand and until when that is waited for."""
 
     def on_offer(self, sender: PeerId, offer: Offer) -> Effects:
         demand = self._needed(sender, offer)
@@ -42,7 +45,7 @@ class WaitingOffers:
         return self._passed_on(lambda demand, _: demand == wanted)
 
     def tick(self) -> Effects:
-        """Ask again for what has not come."""
+        """Asks again for demands that have not come."""
         effects = self._passed_on(lambda _, until_s: self.local.now() > until_s)
         return effects + [FetchContent(demand) for demand, _ in self._waiting.values()]
 
@@ -53,7 +56,7 @@ class WaitingOffers:
         return [effect for sender, offer in going for effect in self._take(sender, offer)]
 
     def _needed(self, sender: PeerId, offer: Offer) -> Digest | None:
-        """The demand that has to come first; None also for an offer that is none."""
+        """Returns the demand that has to come first; None also for an offer that is none."""
         try:
             opened = read_opening(offer.open, self.local.cluster, by=sender)
         except (SignatureInvalid, WireInvalid):

@@ -1,7 +1,8 @@
-"""Opening a sealed part with shares of its content key, as they come in from committee members.
+"""Opens a sealed part with shares of its content key, as they come in from committee members.
 
-Whoever has the key of a workload's figures can make their demand again (:mod:`veil.objects.sealing`). So a winner sees whether
-the round asked for what it is to run. It takes nothing else: who asks other questions than its workloads do gets no answer.
+A node that has the key of a workload's figures can make their demand again (:mod:`veil.objects.sealing`). So a winner sees
+whether the round asked for what it is to run. It takes nothing else: an owner that asks other questions than its workloads do
+gets no answer.
 """
 
 import logging
@@ -25,13 +26,13 @@ log = logging.getLogger(__name__)
 
 
 def is_member(local: Local, peer: PeerId, member: int) -> bool:
-    """Whether ``peer`` is the committee's ``member`` (1-based) in the present epoch or the last. A wrong share opens nothing."""
+    """True if ``peer`` is the committee's ``member`` (1-based) in the present epoch or the last. A wrong share opens nothing."""
     committees = [parts.key_epoch.committee for parts in (local.epoch, local.last_epoch) if parts is not None]
     return any(committee[member - 1 : member] == (peer,) for committee in committees)
 
 
 def is_asked_for(local: Local, opened: Open, figures: Resources, shares: Mapping[int, bytes]) -> bool:
-    """Whether the round's demand is that of ``figures``, which ``shares`` opened. In epochs of earlier versions nobody knows."""
+    """True if the round's demand is that of ``figures``, which ``shares`` opened. In epochs of earlier versions nobody knows."""
     of, parts = ObjectId(opened.object_id), local.parts_of(opened.epoch)
     found = anchored(local.view, of)
     if parts is None or found is None:
@@ -59,7 +60,7 @@ def _is_of(content: bytes, figures: Resources, parts: EpochParts, key: Secret) -
 def open_with(
     part: SealedPart | None, shares: Mapping[int, bytes], piece: Literal["resources", "template"], object_id: ObjectId
 ) -> bytes | None:
-    """The plaintext once there are enough good shares; None until then. Bad shares only make it wait for more."""
+    """Returns the plaintext once there are enough good shares; None until then. Bad shares only make it wait for more."""
     if part is None or len(shares) < part.threshold or (part.piece, part.object_id) != (piece, object_id):
         return None
     try:

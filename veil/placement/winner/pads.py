@@ -1,4 +1,4 @@
-"""A node's own pads: made in the background, held by the committee before they are needed, each given out once.
+"""A node makes its own pads in the background, has the committee hold them before they are needed, and uses each once.
 
 Their tables are in this process's memory and nowhere else. Two differences under one pad tell the difference of two tables, so a
 journal that is lost, or rolled back, must not bring a pad back: a node that restarts makes new ones.
@@ -27,26 +27,28 @@ from veil.wire.signed import verify_signature
 log = logging.getLogger(__name__)
 
 ASKED_AGAIN_S = 1.0
-"""Between two questions to a member that does not hold a batch yet: 80 bytes, and a check takes a quarter of a second."""
+"""How long to wait before a member that lacks a batch is asked again: 80 bytes, and a check takes a quarter of a second."""
 
 PATIENCE_S = 10.0
-"""For members that do not hold a batch. Who has not been heard since this process began is not held dead either, so that waiting
-for everybody could be for ever."""
+"""How long to wait until all committee members hold a new batch.
+
+SWIM does not declare a member dead that it never heard, so without this limit one absent member would block the node.
+"""
 
 FAILED_S = 30.0
-"""After a batch that did not come about."""
+"""How long to wait after a batch could not be made."""
 
 
 def maker(cluster: bytes, peer: PeerId) -> bytes:
-    """Whose pads a proof is about: those of a node in one cluster."""
+    """Returns the name of the maker that a proof of pads is about: a node in one cluster."""
     return b"veil/pads-maker/1" + cluster + peer
 
 
 class RoundTelemetry(NamedTuple):
-    """What a node says in one round about what it has free."""
+    """Holds what a node says in one round about what it has free."""
 
     digest: Digest
-    """Of the vector that members evaluate: the node commits to it before anything is sent."""
+    """The digest of the vector that members evaluate: the node commits to it before anything is sent."""
     sent: bytes
     """What the committee gets."""
 
@@ -56,7 +58,7 @@ class OwnPad(NamedTuple):
     place: int
     table: Table
     pad: bytes
-    """As members have it."""
+    """The pad's ciphertext, as members have it."""
 
 
 @dataclass(slots=True)
@@ -67,7 +69,7 @@ class _Batch:
     made_s: float
     used: int = 0
     holders: dict[PeerId, bytes] = field(default_factory=dict)
-    """With what each signed: nothing in epochs whose demands are no pads."""
+    """The members that hold the batch, each with what it signed: nothing in epochs whose demands are no pads."""
     asked_s: float = float("-inf")
 
     @property
@@ -76,18 +78,18 @@ class _Batch:
 
 
 class OwnPads:
-    """Of this node, in the epochs that it works with."""
+    """Makes and gives out this node's pads, in the epochs that it works with."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
         self._batches: list[_Batch] = []
-        """Oldest first."""
+        """The batches, oldest first."""
         self._making = False
         self._again_s = float("-inf")
 
     @property
     def problem(self) -> str:
-        """What keeps this node from answering in rounds of the present epoch; empty also while members are away, who do that."""
+        """Returns what keeps this node from answering in rounds of this epoch; empty also if absent members are the cause."""
         parts = self.local.epoch
         if parts is None or not parts.encryptor.uses_pads:
             return ""
@@ -97,7 +99,10 @@ class OwnPads:
         return "too few members of the committee hold this node's pads" if own else "this node's first pads are being made"
 
     def tell(self, parts: EpochParts, free: Figures, score: float | None, *, optimistic: bool = False) -> RoundTelemetry | None:
-        """As :meth:`Encryptor.telemetry`; None while an epoch with pads has none for this node. Raises FheUnavailable."""
+        """Returns telemetry as :meth:`Encryptor.telemetry` does; None while an epoch with pads has none for this node.
+
+        Raises FheUnavailable.
+        """
         if not parts.encryptor.uses_pads:
             vector = parts.encryptor.telemetry(free, score, optimistic=optimistic)
             return RoundTelemetry(sha256(vector), vector)
@@ -109,7 +114,7 @@ class OwnPads:
         return RoundTelemetry(sha256(parts.encryptor.add(pad.pad, difference)), sent)
 
     def cover(self, parts: EpochParts, free: Figures) -> bytes:
-        """What looks like that on the wire and says nothing. It uses up no pad."""
+        """Returns bytes that look like telemetry on the wire and say nothing. It uses up no pad."""
         if not parts.encryptor.uses_pads:
             return parts.encryptor.telemetry(free, NEVER)
         noise = np.frombuffer(self.local.random.bytes(SLOTS), np.uint8)
@@ -120,14 +125,14 @@ class OwnPads:
         )
 
     def take(self, epoch: int) -> OwnPad | None:
-        """One that nobody was ever given, and that enough members hold; None while there is none."""
+        """Returns a pad that was never given out, and that enough members hold; None while there is none."""
         if (found := self._next(self.local.parts_of(epoch))) is None:
             return None
         batch, place = found
         return OwnPad(batch.digest, place, batch.made.tables[place], batch.made.pads[place])
 
     def take_proven(self, epoch: int) -> ProvenPad | None:
-        """The same for a demand, also of the next epoch, with what convinces members that have lost the batch by then."""
+        """Returns an unused pad for a demand, also of the next epoch, with proof for members that have lost the batch by then."""
         parts = self.local.prepared(epoch)
         if parts is None or (found := self._next(parts)) is None:
             return None
@@ -149,7 +154,7 @@ class OwnPads:
         return None
 
     def tick(self) -> Effects:
-        """Make the next batch when half of the last is used; ask members until they hold it."""
+        """Makes the next batch when half of the last is used; asks members until they hold it."""
         epochs = (self.local.epoch, self.local.next_epoch())
         return self._forget() + [effect for parts in epochs if parts is not None for effect in self._prepare(parts)]
 
@@ -164,7 +169,7 @@ class OwnPads:
         return effects + [effect for batch in own for effect in self._ask(batch, parts)]
 
     def on_made(self, epoch: int, digest: Digest, made: Made | None) -> Effects:
-        """None when it did not come about."""
+        """Takes a new batch; ``made`` is None when it could not be made."""
         self._making = False
         if made is None:
             self._again_s = self.local.now() + FAILED_S
@@ -173,7 +178,7 @@ class OwnPads:
         return self.tick()
 
     def on_held(self, peer: PeerId, digest: Digest, voucher: bytes = b"") -> None:
-        """A committee member holds a batch, and has found its proof sound. Where demands are pads it signs that."""
+        """Notes that a committee member holds a batch, and has found its proof sound. Where demands are pads it signs that."""
         for batch in self._batches:
             if batch.digest == digest and self._is_vouched(batch, peer, voucher):
                 batch.holders[peer] = voucher
@@ -191,16 +196,16 @@ class OwnPads:
         return True
 
     def _is_held(self, batch: _Batch, parts: EpochParts) -> bool:
-        """By as many members as can check each other; or, if the others do not answer, by as many as can decrypt."""
+        """True once threshold + 1 committee members hold it, or exactly the threshold if the rest do not answer in time."""
         threshold, holders = parts.key_epoch.threshold, len(batch.holders.keys() & set(parts.key_epoch.committee))
         return holders > threshold or (holders == threshold and not self._is_waited_for(batch, parts))
 
     def _is_waited_for(self, batch: _Batch, parts: EpochParts) -> bool:
-        """Whether members that do not hold it may yet."""
+        """True if members that do not hold it may yet."""
         return bool(self._lacking(batch, parts)) and self.local.now() < batch.made_s + PATIENCE_S
 
     def _lacking(self, batch: _Batch, parts: EpochParts) -> list[PeerId]:
-        """Members that are there and do not hold it."""
+        """Returns members that are there and do not hold it."""
         committee = {PeerId(peer) for peer in parts.key_epoch.committee}
         return [peer for peer in sorted(committee - batch.holders.keys()) if not self.local.liveness.gone(peer)]
 
@@ -212,7 +217,7 @@ class OwnPads:
         return [AskPads(peer, PadsQuestion(epoch=batch.epoch, batch=batch.digest)) for peer in lacking]
 
     def _forget(self) -> Effects:
-        """Batches that are used up, and those of epochs that are over."""
+        """Drops batches that are used up, and those of epochs that are over."""
         over = [batch for batch in self._batches if not batch.left or self.local.prepared(batch.epoch) is None]
         self._batches = [batch for batch in self._batches if batch not in over]
         return [DropContent(batch.digest) for batch in over]

@@ -1,6 +1,6 @@
-"""The winner's side of leases: it tells the coordinators and home nodes, at a constant cadence, what it holds and how it is.
+"""A winner tells the coordinators and home nodes, at a constant cadence, what it holds and how it is.
 
-Renewals go to all ranks that may act for the shard, so that whoever takes over has heard of the binding or will within a
+Renewals go to all ranks that may act for the shard, so that the rank that takes over has heard of the binding or will within a
 cadence. Only one of those ranks can end a binding, by its reply. All that a node holds is renewed at the same moment, so that
 one message can carry it (:mod:`veil.placement.letters`); each node has its own moment.
 """
@@ -26,13 +26,13 @@ ANSWER_MAX_S = 2.0
 
 @lru_cache(maxsize=PROOFS_REMEMBERED)
 def bound_of(encoded: bytes) -> AnyBound:
-    """The proof of a binding, read once: it is needed for each renewal."""
+    """Returns the proof of a binding, read once: it is needed for each renewal."""
     return read_bound(encoded)
 
 
 @dataclass(slots=True)
 class _End:
-    """What was said of a replica that does not run here any more, and to whom it still has to be said."""
+    """Holds what was said of a replica that does not run here any more, and to whom it still has to be said."""
 
     message: Signed
     unheard: set[PeerId]
@@ -40,7 +40,7 @@ class _End:
 
 
 class RenewalSchedule:
-    """When to renew what, to whom, and what the replies mean."""
+    """Decides when to renew what, to whom, and what the replies mean."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
@@ -49,13 +49,13 @@ class RenewalSchedule:
         self._status: dict[ReplicaKey, InstanceStatus] = {}
         self._due_s: dict[ReplicaKey, float] = {}
         self._signed: dict[ReplicaKey, tuple[Renew, Signed]] = {}
-        """What was last said of each: most renewals say the same again."""
+        """What was last said of each replica: most renewals say the same again."""
         self._ends: dict[ReplicaKey, _End] = {}
         self._ends_due_s = 0.0
         self._moment_s = local.peer[0] / 256 * local.settings.renew_s
 
     def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
-        """What the agent says; it goes out with the next renewal (at once where the settings say so)."""
+        """Takes what the agent says; it goes out with the next renewal (at once where the settings say so)."""
         before = self._status.get(key)
         self._status[key] = status
         shown = (before.phase, before.ready, before.reason) if before else None
@@ -63,17 +63,17 @@ class RenewalSchedule:
             self._due_s[key] = self.local.now()
 
     def move(self, keys: frozenset[ReplicaKey]) -> None:
-        """Exactly these are to move to other nodes from now on."""
+        """Notes that exactly these replicas are to move to other nodes from now on."""
         for key in keys - self.moving:
             self._due_s[key] = self.local.now()
         self.moving = keys
 
     def status_of(self, key: ReplicaKey) -> InstanceStatus | None:
-        """What the agent last said of it."""
+        """Returns what the agent last said of the replica."""
         return self._status.get(key)
 
     def says_ended(self, key: ReplicaKey) -> bool:
-        """Whether nothing of it runs again, by what the agent last said."""
+        """True if nothing of the replica runs again, by what the agent last said."""
         status = self._status.get(key)
         return status is not None and status.phase in ("Succeeded", "Failed")
 
@@ -83,7 +83,7 @@ class RenewalSchedule:
         self._signed.pop(key, None)
 
     def due(self, bindings: Iterable[Binding]) -> Effects:
-        """Renewals of those whose time has come, and ends that were not heard yet."""
+        """Sends the renewals that are due, and repeats the ends that were not heard yet."""
         now, effects = self.local.now(), Effects()
         for binding in bindings:
             key = binding.key
@@ -92,7 +92,7 @@ class RenewalSchedule:
         return effects + self._repeat_ends(now)
 
     def renew(self, binding: Binding) -> Effects:
-        """One renewal now, to everybody who should hear it."""
+        """Sends one renewal now, to the shard's coordinators and the home nodes."""
         key = binding.key
         self._ends.pop(key, None)  # it is here again
         self._due_s[key] = self._next_s()
@@ -100,7 +100,7 @@ class RenewalSchedule:
         return [AskRenewal(peer, key, message) for peer in self._receivers(shard, key)]
 
     def message(self, binding: Binding) -> Signed:
-        """The signed Renew of a binding as it is now."""
+        """Returns the signed Renew of a binding as it is now."""
         key = binding.key
         moving = key in self.moving and binding.state == "bound"
         renew = Renew(bound=bound_of(binding.bound), status=self._status_of(binding), moving=moving)
@@ -109,14 +109,14 @@ class RenewalSchedule:
         return self._signed[key][1]
 
     def _next_s(self) -> float:
-        """This node's next moment, at most a cadence from now."""
+        """Returns this node's next moment, at most a cadence from now."""
         renew_s = self.local.settings.renew_s
         return ((self.local.now() - self._moment_s) // renew_s + 1) * renew_s + self._moment_s
 
     # ends
 
     def end(self, binding: Binding) -> Effects:
-        """Nothing of it runs here any more: said until everybody who should know has answered, or counts its lease as over."""
+        """Reports that a replica runs here no more, until every receiver has answered or counts its lease as over."""
         key, bound, now = binding.key, bound_of(binding.bound), self.local.now()
         stopped = InstanceStatus(phase="Terminating", reason=reasons.STOPPED, observed_s=self.local.wall_s())
         message = self.local.sign(Renew(bound=bound, status=stopped))
@@ -126,7 +126,7 @@ class RenewalSchedule:
         return [AskRenewal(peer, key, message) for peer in receivers]
 
     def end_heard(self, key: ReplicaKey, peer: PeerId) -> None:
-        """``peer`` has answered."""
+        """Notes that ``peer`` has answered the report of an end."""
         if (end := self._ends.get(key)) is not None:
             end.unheard.discard(peer)
             if not end.unheard:
@@ -142,14 +142,14 @@ class RenewalSchedule:
     # who and what
 
     def counts(self, binding: Binding, peer: PeerId) -> bool:
-        """Whether a reply of ``peer`` means anything: it is one of the shard's coordinators."""
+        """True if a reply of ``peer`` means anything: it is one of the shard's coordinators."""
         if not binding.bound:
             return False
         shard = Shard(bound_of(binding.bound).shard)
         return peer in self.local.ranking.coordinators(shard, self.local.ranking.term())
 
     def _status_of(self, binding: Binding) -> InstanceStatus:
-        """Of what is reserved, the reason tells the coordinator whether it could start now."""
+        """Returns the status to report; for a reserved replica, its reason tells the coordinator whether it could start now."""
         if binding.state == "superseded":
             return self._status.get(binding.key) or InstanceStatus(phase="Terminating", reason=reasons.SUPERSEDED)
         if binding.state == "reserved":
