@@ -192,7 +192,7 @@ class Projection:
     def with_annex(self, envelope: Envelope) -> Envelope:
         """Returns ``envelope`` with the lists of its annex; unchanged while this node lacks that."""
         annex = self.annexes.get(envelope.annex)
-        return envelope if annex is None else envelope.with_annex(annex)
+        return envelope if annex is None or annex.object_id != envelope.object_id else envelope.with_annex(annex)
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
         """As it counts now: as the chain has it, or ahead of that."""

@@ -11,9 +11,9 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from veil.errors import InvalidInput, LimitExceeded, WireInvalid
-from veil.wire.codec import ExtensibleMessage, decode, encode, sha256
+from veil.wire.codec import ExtensibleMessage, M, decode, encode, sha256
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, encode_envelope
-from veil.wire.released.envelope import EnvelopeV4
+from veil.wire.released.envelope import STEERING_LABELS, EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
 
 EXTENSIBLE_SINCE = (0, 4, 0)
@@ -42,7 +42,9 @@ def write_envelope(envelope: Envelope, annex: Annex, *, extensible: bool) -> Wri
             return WrittenEnvelope(_released_envelope(envelope))
     for rest, content in _shorter_and_shorter(envelope, replace(annex, labels={}, places=())):
         if len(data := encode(rest)) <= ENVELOPE_MAX_BYTES:
-            _readable(data)
+            _readable(data, Envelope)
+            if content:
+                _readable(content, Annex)
             return WrittenEnvelope(data, content)
     with suppress(LimitExceeded):  # without the names of fields it is some bytes shorter: what fitted once goes on fitting
         return WrittenEnvelope(_released_envelope(envelope))
@@ -69,15 +71,18 @@ def _shorter_and_shorter(envelope: Envelope, annex: Annex) -> Iterator[tuple[Env
 
 
 def _released_envelope(envelope: Envelope) -> bytes:
+    """Returns the released bytes. Kinds other than Workload may have labels that stand for steering, which readers hide."""
     data = encode_envelope(EnvelopeV4.of(envelope))
-    require_carried(envelope, _readable(data), rewritten={"labels", "node_selector", "runtime_class", "places", "annex"})
+    rewritten = {"labels", "node_selector", "runtime_class", "places", "annex"}
+    rewritten |= {field for label, field in STEERING_LABELS.items() if label in envelope.labels}
+    require_carried(envelope, _readable(data, Envelope), rewritten=rewritten)
     return data
 
 
-def _readable(data: bytes) -> Envelope:
-    """Returns the envelope as nodes read it. Raises InvalidInput where they would not: the object would vanish for all."""
+def _readable(data: bytes, kind: type[M]) -> M:
+    """Returns the message as nodes read it. Raises InvalidInput where they would not: the object would vanish for all."""
     try:
-        return decode(data, Envelope)
+        return decode(data, kind)
     except WireInvalid as error:
         raise InvalidInput(f"no node could read this object: {error.message}", hint="correct that field") from error
 

@@ -20,8 +20,8 @@ from veil.wire.needs import ContainerResources, MachineNeeds
 from veil.wire.offers import runtime_labels
 from veil.wire.released.envelope import EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
-from veil.wire.scalars import Bytes16, Bytes32, Labels, OptionalDigest, Taints, UInt
-from veil.wire.steering import Places, Steering
+from veil.wire.scalars import LABELS_MAX, Bytes16, Bytes32, Labels, OptionalDigest, Taints, UInt
+from veil.wire.steering import PLACE_CHARS, Steering
 
 ENVELOPE_MAX_BYTES = 512
 """What the registry takes in an event."""
@@ -133,6 +133,10 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
         return replace(self, labels=annex.labels or self.labels, steering=steering, annex=b"")
 
 
+_AnnexedText = Annotated[str, Meta(max_length=ENVELOPE_MAX_BYTES)]
+"""The name or the value of a label: each Instance gets a copy."""
+
+
 class Annex(ExtensibleMessage, frozen=True, tag="veil/annex.1"):
     """The lists of an envelope for which the registry has no room: a public content that the envelope names by digest."""
 
@@ -140,8 +144,9 @@ class Annex(ExtensibleMessage, frozen=True, tag="veil/annex.1"):
     """Says whose it is, so that a member drops it only when that object names it no longer."""
     salt: Annotated[bytes, Meta(max_length=16)] = b""
     """Is new with each change: a content that members are about to drop is never named again."""
-    labels: Labels = {}
-    places: Places = ()
+    labels: Annotated[dict[_AnnexedText, _AnnexedText], Meta(max_length=LABELS_MAX)] = {}
+    places: Annotated[tuple[Annotated[str, Meta(max_length=PLACE_CHARS)], ...], Meta(max_length=REPLICAS_MAX)] = ()
+    """Every node makes a claim for each."""
 
 
 @lru_cache(maxsize=ENVELOPES_REMEMBERED)

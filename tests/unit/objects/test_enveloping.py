@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.doubles.api import a_workload
 from tests.unit.objects.world import EPOCH, HELLO, Node, World, cluster, envelope_of, valid
-from veil.errors import LimitExceeded, MeshUnavailable, WireInvalid
+from veil.errors import InvalidInput, LimitExceeded, MeshUnavailable, WireInvalid
 from veil.identity import Identity
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
@@ -23,7 +23,7 @@ from veil.wire.codec import canonical, encode
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import KINDS, Annex
 from veil.wire.policy import NEW_CLUSTER, write_policy
-from veil.wire.steering import place_of
+from veil.wire.steering import NOT_FETCHED, place_of
 
 SIXTEEN = {f"example.org/label-{number}": "v" * 63 for number in range(16)}
 
@@ -183,7 +183,7 @@ async def test_an_object_whose_annex_is_missing_says_so_and_is_not_changed_witho
         with pytest.raises(MeshUnavailable, match="lack a part"):
             await shown_by(node)
         live = node.store.get("Workload", "default", "hello")
-        assert "labels" in withheld_from(live)
+        assert {"labels", "template"} <= withheld_from(live)  # NetworkPolicies shut what has no template, whatever they select
         await world.nodes[1].mesh.put(content)
         with pytest.raises(MeshUnavailable, match="a change would lose them"):
             await node.writer.apply(valid(database()), live)
@@ -220,3 +220,42 @@ async def test_an_object_with_a_field_that_must_be_understood_is_not_overwritten
         await written_by_a_later_version(world, **{"!group": "shop"})
         with pytest.raises(WireInvalid, match="'group': update Veil here"):
             await world.first.writer.apply(valid(a_workload()), None)
+
+
+async def test_other_kinds_take_labels_that_stand_for_fields_of_a_workload_in_a_cluster_with_older_nodes() -> None:
+    async with cluster() as world:
+        cronjob = a_cronjob()
+        cronjob["spec"]["workload"]["metadata"]["labels"] = {"app": "hello"}
+        cronjob["metadata"]["labels"] = {"app": "hello", "veil.dev/paused": "true", "veil.dev/ttl": "30"}
+        live = await world.first.writer.apply(valid(cronjob), None)
+        assert live["metadata"]["labels"] == {"app": "hello"}
+
+
+@pytest.mark.parametrize("places", [["a"] * 1001, ["a" * 1000]], ids=["too many", "too long"])
+async def test_a_status_with_more_places_than_replicas_can_have_is_refused(places: list[str]) -> None:
+    async with cluster() as world:
+        await raise_least_version(world)
+        with pytest.raises(InvalidInput, match="no node could read"):
+            await world.first.writer.apply(Admitted.of({**database(), "status": {"data": places}}), None)
+
+
+@pytest.mark.parametrize("lists", [{"places": ("a",) * 1001}, {"labels": {"a": "v" * 1000}}], ids=["places", "labels"])
+async def test_an_annex_with_more_than_a_manifest_can_say_is_not_shown(lists: dict[str, Any]) -> None:
+    """A node makes a claim for each place, and copies the labels into each Instance."""
+    async with cluster() as world:
+        await raise_least_version(world)
+        await world.first.writer.apply(valid(database()), None)
+        annex = await world.first.mesh.put(encode(Annex(object_id=HELLO, **lists)))
+        await written_by_a_later_version(world, annex=annex, steering={"places_in_annex": True})
+        assert "labels" in withheld_from(await shown_by(world.first))
+        assert world.first.store.list("PersistentVolumeClaim") == []
+
+
+async def test_placement_takes_no_places_from_the_annex_of_another_object() -> None:
+    async with cluster() as world:
+        await raise_least_version(world)
+        node = world.first
+        await node.writer.apply(Admitted.of({**database(replicas=40), "status": {"data": ["f" * 32] * 40}}), None)
+        await shown_by(node)
+        assert node.projection.with_annex(envelope_of(node)).steering.place(0) == "f" * 32
+        assert node.projection.with_annex(replace(envelope_of(node), name="another")).steering.place(0) == NOT_FETCHED
