@@ -37,7 +37,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.names import is_node_name
 from veil.wire.nodes import NodeInfo, labels_digest
 from veil.wire.offers import HOSTNAME_LABEL
-from veil.wire.policy import has_hourly_terms, names_channel
+from veil.wire.policy import has_hourly_terms, names_channel, reads_extensible
 
 ACTIVE = "Active"
 
@@ -235,6 +235,12 @@ class Writer:
     def epochs(self) -> list[EpochRow]:
         """Oldest first."""
         return [EpochRow(epoch=e, digest=d, active=bool(a)) for e, d, a in self._tables.scan(EPOCHS)]
+
+    @property
+    def is_extensible(self) -> bool:
+        """True if the policy at this point of the chain allows only nodes that read the extensible forms."""
+        row = self._tables.read(POLICY, 1)
+        return row is not None and reads_extensible(row[1])
 
     def put_policy(self, policy: bytes) -> None:
         self._tables.write(POLICY, (1, policy), block=self._block)

@@ -23,6 +23,7 @@ from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
 from veil.wire.policy import ClusterPolicy, changed
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 pytestmark = pytest.mark.chain
@@ -67,7 +68,7 @@ async def nodes(deployed: Any, tmp_path: Path) -> AsyncIterator[list[Node]]:
         await client.register_node_with_proof(identity.peer_id, client.operator, proof)
         await admin.approve_node(identity.peer_id)
         info = NodeInfo(peer=identity.peer_id, sequence=1, name=identity.peer_id.hex()[:8], addresses=())
-        await client.publish_node_info(identity.peer_id, encode(sign(identity, client.cluster, info)))
+        await client.publish_node_info(identity.peer_id, encode(sign(identity, client.cluster, NodeInfoV3.of(info))))
         if client is not admin:
             await admin.set_access(SPACE[:16], client.operator, Right.WRITE)
     await admin.set_home_peers(SPACE[:16], [identity.peer_id for identity in identities])

@@ -16,6 +16,7 @@ from veil.types import Generation
 from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, object_id
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 pytestmark = pytest.mark.chain
@@ -25,7 +26,7 @@ HALF = SPACE[:16]
 
 async def publish(client: RegistryChain, identity: Identity) -> None:
     info = NodeInfo(peer=identity.peer_id, sequence=1, name=identity.peer_id.hex()[:8], addresses=())
-    await client.publish_node_info(identity.peer_id, encode(sign(identity, client.cluster, info)))
+    await client.publish_node_info(identity.peer_id, encode(sign(identity, client.cluster, NodeInfoV3.of(info))))
 
 
 async def joined(deployed: Deployed, index: int, identity: Identity) -> RegistryChain:

@@ -14,6 +14,7 @@ from veil.store.journal import Journal
 from veil.types import Address, Digest, Epoch
 from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 pytestmark = pytest.mark.chain
@@ -91,7 +92,7 @@ async def test_a_journal_that_was_lost_does_not_get_the_key_share_back(place: Pl
     identity = Identity.load(place.home / "peer.key")
     info = NodeInfo(peer=identity.peer_id, sequence=1, name="node-1", addresses=(), journals=((1, journal.id),))
     async with place.chain_of_operator() as chain:
-        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, info)))
+        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, NodeInfoV3.of(info))))
     admin = RegistryChain([place.chain.rpc_url], chain.registry, place.admin_signer())
     await admin.start()
     await admin.publish_epoch(Epoch(1), Digest(b"e" * 32), FAKE_PARTS)

@@ -25,6 +25,7 @@ from veil.wire.nodes import NodeInfo, labels_digest
 from veil.wire.objects import object_id
 from veil.wire.offers import HOSTNAME_LABEL
 from veil.wire.placement.rounds import LeafBatch
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 pytestmark = pytest.mark.chain
@@ -72,7 +73,7 @@ async def test_an_administrator_vouches_for_labels(place: Place) -> None:
     async with place.chain_of_operator() as chain:
         labels = {HOSTNAME_LABEL: "node-1", "zone": "eu"}
         info = NodeInfo(peer=identity.peer_id, sequence=1, name="node-1", addresses=("/ip4/192.0.2.1/tcp/4001",), labels=labels)
-        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, info)))
+        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, NodeInfoV3.of(info))))
         vouched = await place.as_admin("node", "vouch", place.peer)
         assert (vouched["labels"], vouched["vouched"]) == (["zone=eu"], True)
         assert await chain.node_labels(identity.peer_id) == labels_digest({"zone": "eu"})

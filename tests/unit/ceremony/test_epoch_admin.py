@@ -18,6 +18,7 @@ from veil.types import Address, Digest, Epoch, Generation
 from veil.wire.codec import digest, encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, DemandEnvelope, Envelope, demand_id, object_id
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 OPERATOR = Address("0x" + "11" * 20)
@@ -107,7 +108,7 @@ async def test_an_epoch_whose_members_have_not_taken_their_shares_is_not_activat
         assert [one.taken for one in states(projection)] == [count, count]
         with pytest.raises(ConfigInvalid, match=f"{count} members have taken their share of epoch 2, 2 decrypt"):
             await activate(chain, projection, Epoch(2), threshold=2)
-        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, info)))
+        await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, NodeInfoV3.of(info))))
     assert await activate(chain, await read_registry(chain), Epoch(2), threshold=2) == [1]
 
 

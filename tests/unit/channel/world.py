@@ -27,6 +27,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
 from veil.wire.policy import ClusterPolicy, changed
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 CONTRACT = Address(to_checksum_address("0x" + "C4" * 20))
@@ -81,7 +82,7 @@ class Node:
     async def publish(self) -> None:
         """What a node says of itself, as each does at its start."""
         info = NodeInfo(peer=self.peer, sequence=1, name=self.directory.name, addresses=())
-        await self.chain.publish_node_info(self.peer, encode(sign(self.identity, self.chain.cluster, info)))
+        await self.chain.publish_node_info(self.peer, encode(sign(self.identity, self.chain.cluster, NodeInfoV3.of(info))))
 
     def open(self) -> None:
         """As when the process starts: everything but its files is gone."""

@@ -33,6 +33,7 @@ from veil.types import Address, Digest, Epoch, Generation, PeerId
 from veil.wire.codec import digest, encode
 from veil.wire.nodes import KeyEpoch, NodeInfo
 from veil.wire.objects import object_id
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 MONTH_S = 30 * 24 * 3600
@@ -158,7 +159,7 @@ def _nodes(place: _Place) -> None:
     place.told("node", "payee", place.operator)
     place.told("node", "operator", place.operator)
     info = NodeInfo(peer=peer, sequence=1, name="node-1", addresses=("/ip4/192.0.2.1/tcp/1",), labels={"zone": "eu"})
-    asyncio.run(chain.publish_node_info(peer, encode(sign(place.identity, chain.cluster, info))))
+    asyncio.run(chain.publish_node_info(peer, encode(sign(place.identity, chain.cluster, NodeInfoV3.of(info)))))
     place.told("node", "vouch", place.peer)
     place.told("node", "slash", place.peer, "1", "--reason", str(place.home / "node.env"))
     squatted = Identity.generate().peer_id

@@ -57,6 +57,7 @@ from veil.types import Address, ClusterId, Digest, Epoch, ObjectId, PeerId
 from veil.wire.codec import decode
 from veil.wire.nodes import NodeInfo, check_possession
 from veil.wire.objects import KINDS, same_template
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import Signed, open_signed
 
 BATCH_MAX = 1024
@@ -161,7 +162,7 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
         case (
             NodeRegistered() | NodeInfoPublished() | NodeStatusChanged() | NodeMarkedDown() | NodeMarkedUp() | NodeLabelsChanged()
         ):
-            row = _node_after(event, writer.node(event.peer), cluster, block.number)
+            row = _node_after(event, writer.node(event.peer), cluster, block.number, extensible=writer.is_extensible)
             if row is not None:
                 writer.put_node(row)
         case PlacementsAppended():
@@ -238,7 +239,7 @@ def _apply_object(event: ObjectApplied, block: Block, writer: Writer) -> None:
 NodeEvent = NodeRegistered | NodeInfoPublished | NodeStatusChanged | NodeMarkedDown | NodeMarkedUp | NodeLabelsChanged
 
 
-def _node_after(event: NodeEvent, before: NodeRow | None, cluster: ClusterId, block: int) -> NodeRow | None:
+def _node_after(event: NodeEvent, before: NodeRow | None, cluster: ClusterId, block: int, *, extensible: bool) -> NodeRow | None:
     """The node's row after ``event``; None when nothing is to be written."""
     if isinstance(event, NodeRegistered):
         return _registered(event, before, cluster, block)
@@ -247,7 +248,7 @@ def _node_after(event: NodeEvent, before: NodeRow | None, cluster: ClusterId, bl
         return None
     match event:
         case NodeInfoPublished(info=data):
-            info = _checked_info(data, event.peer, before, cluster)
+            info = _checked_info(data, event.peer, before, cluster, extensible=extensible)
             return replace(before, info=info) if info else None
         case NodeStatusChanged(status=status):
             if status is NodeStatus.GONE:
@@ -297,9 +298,12 @@ def _is_proof(event: NodeRegistered, cluster: ClusterId) -> bool:
     return True
 
 
-def _checked_info(data: bytes, peer: PeerId, before: NodeRow, cluster: ClusterId) -> NodeInfo | None:
+def _checked_info(data: bytes, peer: PeerId, before: NodeRow, cluster: ClusterId, *, extensible: bool) -> NodeInfo | None:
+    """Returns the info if it counts. A form that some members cannot read counts for none: all must find the same candidates."""
     try:
-        info = open_signed(decode(data, Signed), cluster, NodeInfo, by=peer)
+        info = open_signed(signed := decode(data, Signed), cluster, NodeInfo, by=peer)
+        if not extensible:
+            decode(signed.body, NodeInfoV3)
     except Untrusted as error:
         logger.warning("the node info of %s is ignored: %s", peer_id_text(peer), error)
         return None

@@ -19,6 +19,7 @@ from veil.types import Address, Digest, Epoch, Generation, ObjectId, PeerId, Sec
 from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 WORKLOAD = KINDS["Workload"]
@@ -85,7 +86,7 @@ def node_info(chain: FakeChain, index: int, *, name: str, sequence: int = 1, pee
     info = NodeInfo(
         peer=peer or me.peer_id, sequence=sequence, name=name, addresses=("/ip4/127.0.0.1/tcp/1",), labels={"zone": "a"}
     )
-    return encode(sign(me, chain.cluster, info))
+    return encode(sign(me, chain.cluster, NodeInfoV3.of(info)))
 
 
 def envelope(replicas: int = 1, *, body: int = 0, **fields: Any) -> bytes:

@@ -38,6 +38,8 @@ from veil.wire.codec import encode
 from veil.wire.nodes import NodeInfo, labels_digest, prove_possession
 from veil.wire.objects import object_id
 from veil.wire.offers import HOSTNAME_LABEL
+from veil.wire.policy import NEW_CLUSTER, ClusterPolicy, Release, write_policy
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 
@@ -75,13 +77,31 @@ async def test_a_new_registration_begins_anew(chains: list[FakeChain]) -> None:
     projection.close()
 
 
+@pytest.mark.parametrize(("least", "taints"), [(None, {}), ((0, 3, 0), {}), ((0, 4, 0), {"gpu": "yes"})])
+async def test_an_extensible_node_info_counts_only_where_all_nodes_read_it(
+    chains: list[FakeChain], least: Release | None, taints: dict[str, str]
+) -> None:
+    """Older nodes keep the info of before: with another one, a committee would not agree on any round's candidates."""
+    chain = chains[0]
+    peer = await register(chain, 0, name="node-a")
+    if least is not None:
+        await chain.set_policy(write_policy(ClusterPolicy(least_version=least)))
+    info = NodeInfo(peer=peer, sequence=2, name="node-a", addresses=(), taints={"gpu": "yes"})
+    await chain.publish_node_info(peer, encode(sign(identity(0), chain.cluster, info)))
+    await chain.set_policy(write_policy(NEW_CLUSTER))
+    projection = await replayed(chain)
+    row = projection.node(peer)
+    assert row is not None
+    assert row.taints == taints
+    projection.close()
+
+
 async def test_node_infos_are_the_peers_own_and_the_newest(chains: list[FakeChain], caplog: pytest.LogCaptureFixture) -> None:
     chain = chains[0]
     peer = await register(chain, 0, name="node-a")
-    by_another = encode(sign(identity(1), chain.cluster, NodeInfo(peer=peer, sequence=9, name="evil", addresses=())))
-    other_cluster = encode(
-        sign(identity(0), type(chain.cluster)(bytes(32)), NodeInfo(peer=peer, sequence=9, name="evil", addresses=()))
-    )
+    evil = NodeInfoV3(peer=peer, sequence=9, name="evil", addresses=())
+    by_another = encode(sign(identity(1), chain.cluster, evil))
+    other_cluster = encode(sign(identity(0), type(chain.cluster)(bytes(32)), evil))
     about_another = node_info(chain, 0, name="evil", sequence=9, peer=identity(1).peer_id)
     older = node_info(chain, 0, name="evil", sequence=1)
     for info in (by_another, other_cluster, about_another, older, b"junk", b""):
@@ -215,7 +235,7 @@ async def test_labels_that_somebody_vouches_for_count_while_they_are_those(chain
             addresses=("/ip4/192.0.2.1/tcp/4001",),
             labels={HOSTNAME_LABEL: "node-1", **labels},
         )
-        await other.publish_node_info(me.peer_id, encode(sign(me, other.cluster, info)))
+        await other.publish_node_info(me.peer_id, encode(sign(me, other.cluster, NodeInfoV3.of(info))))
 
     async def labels() -> dict[str, str]:
         projection = await replayed(admin)

@@ -12,6 +12,7 @@ from veil.types import Generation
 from veil.wire.codec import decode, encode
 from veil.wire.nodes import NodeInfo
 from veil.wire.objects import KINDS, Envelope, encode_envelope, object_id
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
 pytestmark = pytest.mark.looptime
@@ -32,7 +33,9 @@ async def pinned(cluster, number):
     await owner.apply_object(KINDS["Namespace"], object_id("team", ""), Generation(0), b"space")
     for member in cluster.members:
         info = NodeInfo(peer=member.peer, sequence=2, name=f"n{member.number}", addresses=(), labels={"zone": f"{member.number}"})
-        await member.chain.publish_node_info(member.peer, encode(sign(member.identity, member.chain.cluster, info)))
+        await member.chain.publish_node_info(
+            member.peer, encode(sign(member.identity, member.chain.cluster, NodeInfoV3.of(info)))
+        )
     workload = await cluster.apply("web", 1)
     await cluster.all_bound(workload)
     row = cluster.members[0].projection.object(2, workload.id)

@@ -30,6 +30,7 @@ from veil.wire.codec import decode, encode
 from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.objects import DemandEnvelope, Envelope, demand_id, encode_envelope
 from veil.wire.policy import ClusterPolicy
+from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 from veil.wire.steering import Steering
 
@@ -196,7 +197,9 @@ class Cluster:
             await member.chain.register_node_with_proof(member.peer, member.operator, proof)
             await admin.approve_node(member.peer)
             info = NodeInfo(peer=member.peer, sequence=1, name=f"node-{member.number}", addresses=())
-            await member.chain.publish_node_info(member.peer, encode(sign(member.identity, member.chain.cluster, info)))
+            await member.chain.publish_node_info(
+                member.peer, encode(sign(member.identity, member.chain.cluster, NodeInfoV3.of(info)))
+            )
         for member in self.members:
             await member.start()
         for member in self.members:
