@@ -1,4 +1,4 @@
-"""The manifests and key plans that Veil brings: inside the installed package, or beside it in a checkout."""
+"""Finds the manifests and key plans that Veil brings: inside the installed package, or beside it in a checkout."""
 
 from pathlib import Path
 
@@ -7,7 +7,7 @@ PLANS = Path(FOLDER, "keys")
 
 
 def look_up(path: Path) -> Path:
-    """``path`` if something is there, or else what Veil brings under it: ``manifests/hello.yaml`` is found from anywhere."""
+    """Returns ``path`` if it exists, else what Veil brings under that name: ``manifests/hello.yaml`` is found from anywhere."""
     if path.exists() or path.parts[:1] != (FOLDER,):
         return path
     brought = _home() / path
@@ -15,12 +15,12 @@ def look_up(path: Path) -> Path:
 
 
 def look_up_plan(path: Path) -> Path:
-    """The same, and a single word is the name of a key plan: ``small``."""
+    """Looks a path up as :func:`look_up` does, and takes a single word as the name of a key plan: ``small``."""
     named = _home() / PLANS / f"{path}.yaml"
     return named if len(path.parts) == 1 and named.exists() and not path.exists() else look_up(path)
 
 
 def _home() -> Path:
-    """Where the folder is."""
+    """Returns the directory that has the folder of manifests."""
     package = Path(__file__).resolve().parents[1]
     return package if (package / FOLDER).is_dir() else package.parent

@@ -1,4 +1,4 @@
-"""Where kubectl reads another value than Veil does: it goes by YAML 1.1, in which ``no`` is false and 0644 is 420.
+"""Finds where kubectl reads another value than Veil does: it goes by YAML 1.1, in which ``no`` is false and 0644 is 420.
 
 Source: YAML 1.1, as go-yaml reads it for kubectl.
 """
@@ -18,7 +18,7 @@ _NUMBER = re.compile(r"[-+]?(?:0[0-9_]+|0b[01_]+|[0-9][0-9_]*_[0-9_]*)\Z", re.AS
 
 
 def read_otherwise(text: str | bytes, file: str) -> Iterator[str]:
-    """A sentence for each such value of a manifest that can be read. Numbers may be secrets, and are not repeated.
+    """Yields a sentence for each such value of a manifest that can be read. Numbers may be secrets, and are not repeated.
 
     Where the field is a number, or true or false, both read the same (:mod:`veil.manifest.typed_fields`).
     """
@@ -41,7 +41,7 @@ def read_otherwise(text: str | bytes, file: str) -> Iterator[str]:
 
 
 def _typed_by_field(text: str | bytes) -> Iterator[tuple[int, str]]:
-    """Line and text of each value that is no text."""
+    """Yields the line and text of each value that is no text."""
     for located in documents(text):
         for path, typed in located.typed.items():
             if not isinstance(_at(located.value, path), str):

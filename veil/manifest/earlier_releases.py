@@ -1,4 +1,4 @@
-"""What nodes of an earlier release do not know of a Workload, and which nodes those are. Pure.
+"""Says what nodes of an earlier release do not know of a Workload, and which nodes those are. Pure.
 
 They take part in placement as all others do: whom a round asks follows from the chain alone, where no node's version stands.
 """
@@ -13,18 +13,18 @@ _WITHOUT = {
     "ordered": "replace its replicas without an order",
     "parallelism": "begin all of its replicas at once, without their numbers, and again when their node leaves",
 }
-"""Fields of a spec that they do not know, and what they do."""
+"""The fields of a spec that nodes of an earlier release do not know, and what those nodes do instead."""
 
 
 def misread(spec: Obj) -> Iterator[str]:
-    """What they would do with a Workload."""
+    """Yields what nodes of an earlier release would do wrong with a Workload."""
     yield from (why for name, why in _WITHOUT.items() if spec.get(name))
     if has_data(spec):
         yield "do not find its data"
 
 
 def earlier(nodes: Iterable[Obj]) -> list[str]:
-    """The names of members that are there and say no version of their own: only the first release does not."""
+    """Returns the names of members that are there and report no version: only the first release reports none."""
     found = []
     for node in nodes:
         status = node.get("status") or {}
@@ -35,7 +35,7 @@ def earlier(nodes: Iterable[Obj]) -> list[str]:
 
 
 def warning(spec: Obj, nodes: Iterable[Obj]) -> str:
-    """For who writes such a Workload beside such nodes; empty otherwise."""
+    """Returns a warning for a Workload that some of ``nodes`` would misread; empty otherwise."""
     wrong, names = list(misread(spec)), earlier(nodes)
     if not wrong or not names:
         return ""

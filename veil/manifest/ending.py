@@ -1,6 +1,6 @@
-"""Work that is to end, as a Kubernetes Job: which workloads are such, and what is kept of how one ended.
+"""Says which workloads are to end, as a Kubernetes Job does, and what is kept of how one ended.
 
-The record is in the workload's public part on the chain. Without it nobody would know after the node that did the work has left,
+The record is in the workload's public part on the chain. Without it no node would know after the node that did the work has left,
 and the next coordinator would have it done again.
 """
 
@@ -10,11 +10,11 @@ from typing import Any, NamedTuple
 from veil.types import Obj, rfc3339
 
 RECORD = "ended"
-"""The field of a Workload's status that has it."""
+"""The field of a Workload's status that has the record."""
 
 
 class WorkOutcome(NamedTuple):
-    """``generation`` is that of the template; ``reason`` a condition's."""
+    """Records how work ended; ``generation`` is that of the template, ``reason`` a condition's."""
 
     generation: int
     replicas: int
@@ -22,27 +22,29 @@ class WorkOutcome(NamedTuple):
     at_s: int
 
     def shown(self) -> Obj:
-        """As a status has it."""
+        """Returns the record as a status has it."""
         return {"generation": self.generation, "replicas": self.replicas, "reason": self.reason, "at": rfc3339(self.at_s)}
 
     def covers(self, generation: int, replicas: int) -> bool:
-        """Whether nothing is left to do for so many replicas of that template."""
+        """True if nothing is left to do for so many replicas of that template."""
         return self.generation == generation and replicas <= self.replicas
 
 
 def ends(template: Obj) -> bool:
-    """Whether its containers are to end by themselves."""
+    """True if the template's containers are to end by themselves."""
     return bool(template.get("restartPolicy", "Always") != "Always")
 
 
 def is_to_end(spec: Obj) -> bool:
-    """Whether a Workload's instances are to end by themselves. Where this node cannot read the template, a Job's parallelism
-    tells."""
+    """True if a Workload's instances are to end by themselves.
+
+    Where this node cannot read the template, a Job's parallelism tells.
+    """
     return ends(spec["template"]) if spec.get("template") else "parallelism" in spec
 
 
 def ended(workload: Obj) -> WorkOutcome | None:
-    """What its status says of how it ended."""
+    """Returns what the workload's status says of how it ended."""
     record: Any = (workload.get("status") or {}).get(RECORD)
     try:
         at_s = int(datetime.fromisoformat(record["at"]).timestamp())

@@ -1,4 +1,4 @@
-"""Whether an object's public part fits on the chain, whatever its digests and its status turn out to be. Pure."""
+"""Checks whether an object's public part fits on the chain, whatever its digests and its status turn out to be. Pure."""
 
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import cronjobs
@@ -11,7 +11,7 @@ from veil.wire.objects import NAME_MAX_CHARS, Annex, Envelope
 from veil.wire.steering import PLACE_CHARS, Steering
 
 WIDEST_RECORD = WorkOutcome(2**32, 1000, "BackoffLimitExceeded", 2**33)
-"""Room is kept for it: the end of a Job has to be written without its owner's help."""
+"""Room is kept for this record: the end of a Job has to be written without its owner's help."""
 
 WIDEST_RUN_NAME = "x" * NAME_MAX_CHARS
 """No name of a CronJob's run is longer."""

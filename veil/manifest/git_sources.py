@@ -1,4 +1,4 @@
-"""What a GitSource must keep to beyond its schema, and what of it is never shown.
+"""Checks what a GitSource must keep to beyond its schema, and hides what of it is never shown.
 
 A URL can hold a password, and so can anything below ``credentials``: no message repeats either.
 """
@@ -32,7 +32,7 @@ _BELONGS = {
 
 
 def check_url(value: str | float) -> None:
-    """Raises InvalidInput, without a word of ``value``."""
+    """Raises InvalidInput for a URL that a GitSource may not have, without a word of ``value``."""
     text = str(value)
     try:
         url = urlsplit(text)
@@ -56,7 +56,7 @@ def _leads_somewhere(url: SplitResult) -> bool:
 
 
 def broken_source(spec: dict[str, Any]) -> Iterator[tuple[Path, str]]:
-    """Every rule that the spec of a GitSource breaks."""
+    """Yields every rule that the spec of a GitSource breaks."""
     if sum(name in spec["ref"] for name in REFS) != 1:
         yield ("spec", "ref"), f"needs exactly one of {', '.join(REFS)}"
     for name in ("branch", "tag"):
@@ -90,7 +90,7 @@ def _credentials(given: dict[str, str], scheme: str) -> Iterator[tuple[Path, str
 
 
 def masked(obj: Obj) -> Obj:
-    """``obj`` as people may see it: a GitSource without its credentials, which is ``obj`` itself where there are none."""
+    """Returns ``obj`` as users may see it: a GitSource with masked credentials, or ``obj`` itself where there are none."""
     credentials = _credentials_of(obj)
     if not credentials:
         return obj
@@ -98,7 +98,7 @@ def masked(obj: Obj) -> Obj:
 
 
 def masked_beside(before: Obj | None, after: Obj | None) -> tuple[Obj | None, Obj | None]:
-    """Both as people may see them: a credential that differs says on which side it is."""
+    """Returns both objects as users may see them: a credential that differs says on which side it is."""
     old, new = _credentials_of(before or {}), _credentials_of(after or {})
     return _marked(before, old, new, "before"), _marked(after, new, old, "after")
 
@@ -111,7 +111,10 @@ def _marked(obj: Obj | None, own: Obj, other: Obj, side: str) -> Obj | None:
 
 
 def unmasked(obj: Obj, live: Obj | None) -> Obj:
-    """``obj`` with the credentials of ``live`` where it has the mask. Raises InvalidInput where there is nothing behind it."""
+    """Returns ``obj`` with the credentials of ``live`` where it has the mask.
+
+    Raises InvalidInput where there is nothing behind it.
+    """
     credentials, known = _credentials_of(obj), _credentials_of(live or {})
     hidden = [name for name, value in credentials.items() if value == MASK]
     if missing := [name for name in hidden if name not in known]:

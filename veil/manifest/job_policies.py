@@ -1,4 +1,4 @@
-"""Which failures of a Job's pods count, and when its work is done before all of them are. Pure.
+"""Says which failures of a Job's pods count, and when its work is done before all of them are. Pure.
 
 Both policies have Kubernetes' own form. https://kubernetes.io/docs/concepts/workloads/controllers/job/
 """
@@ -9,7 +9,7 @@ from typing import Any, NamedTuple
 
 
 class Says(StrEnum):
-    """What a rule says of a failure."""
+    """Names what a rule makes of a failure."""
 
     FAIL = "FailJob"
     IGNORE = "Ignore"
@@ -17,21 +17,24 @@ class Says(StrEnum):
 
 
 class Rule(NamedTuple):
-    """Of a podFailurePolicy. Without ``codes`` it is about pods that their node has ended."""
+    """Holds one rule of a podFailurePolicy. Without ``codes`` it is about pods that their node has ended."""
 
     says: Says
     container: str = ""
-    """Empty for any."""
+    """The container that the rule is about; empty for any."""
     codes: frozenset[int] = frozenset()
     others: bool = False
-    """Whether all codes but these are meant."""
+    """True if all codes but these are meant."""
 
     def meets(self, container: str, exit_code: int) -> bool:
         return bool(self.codes) and self.container in ("", container) and (exit_code in self.codes) != self.others
 
 
 def rules_of(template: Mapping[str, Any]) -> tuple[Rule, ...]:
-    """Raises KeyError, TypeError, ValueError for what has another form than it should."""
+    """Returns the rules of the template's podFailurePolicy.
+
+    Raises KeyError, TypeError, ValueError for what has another form than it should.
+    """
     found = []
     for rule in (template.get("podFailurePolicy") or {}).get("rules") or ():
         codes = rule.get("onExitCodes") or {}
@@ -41,17 +44,17 @@ def rules_of(template: Mapping[str, Any]) -> tuple[Rule, ...]:
 
 
 def verdict(rules: Collection[Rule], container: str, exit_code: int) -> Says:
-    """The first rule that is about it decides."""
+    """Returns what the first rule says that is about this container and exit code."""
     return next((rule.says for rule in rules if rule.meets(container, exit_code)), Says.COUNT)
 
 
 def forgives_nodes(rules: Collection[Rule]) -> bool:
-    """Whether it is no failure of a pod that its node has ended it."""
+    """True if a pod that its node has ended does not count as failed."""
     return next((rule.says for rule in rules if not rule.codes), Says.COUNT) is Says.IGNORE
 
 
 def is_met(policy: Any, succeeded: Collection[int]) -> bool:
-    """Whether a successPolicy is content with the pods of these numbers."""
+    """True if a successPolicy is content with the pods of these numbers."""
     for rule in (policy or {}).get("rules") or ():
         meant = set(_numbers(rule["succeededIndexes"])) if "succeededIndexes" in rule else None
         done = len(set(succeeded) if meant is None else meant & set(succeeded))
@@ -61,7 +64,7 @@ def is_met(policy: Any, succeeded: Collection[int]) -> bool:
 
 
 def _numbers(text: str) -> Iterator[int]:
-    """Of such as ``0,2-4``."""
+    """Yields the numbers in a text such as ``0,2-4``."""
     for part in text.split(","):
         first, _, last = part.partition("-")
         yield from range(int(first), min(int(last or first), int(first) + NUMBERS_MAX) + 1)

@@ -1,4 +1,4 @@
-"""What a template asks of its node's machine: ports, directories, its network.
+"""Says what a template asks of its node's machine: ports, directories, its network.
 
 It is sealed with the exact figures, which only a node that is offered the replica reads: so that node can leave the replica to
 others that have, or give, what it does not.

@@ -1,4 +1,4 @@
-"""YAML to plain values that know their lines.
+"""Parses YAML into plain values that know their lines.
 
 Built from parser events and not from PyYAML's constructors: nothing but JSON's types can come out, keys are unique, size,
 depth and expansion are bounded, and every field remembers the line that it stands on. What plain scalars stand for is in
@@ -31,10 +31,10 @@ SUFFIXES = (".yaml", ".yml", ".json")
 
 MANIFEST_MAX_BYTES = 1024 * 1024
 DOCUMENTS_MAX = 1000
-"""Objects in one file."""
+"""How many objects one file may have."""
 DEPTH_MAX = 64
 NODES_MAX = 100_000
-"""Values in one file, each alias counted as all that it stands for: what stops an alias bomb."""
+"""How many values one file may have, each alias counted as all that it stands for: this stops an alias bomb."""
 KEY_SHOWN_MAX_CHARS = 100
 """How much of a key a message repeats."""
 
@@ -46,13 +46,13 @@ _PLAIN_KEY = re.compile(r"[A-Za-z_][A-Za-z0-9_-]*\Z", re.ASCII)
 
 
 def as_is(path: Path) -> Path:
-    """Where a path stands in what its author wrote: at the same place."""
+    """Returns where a path stands in what its author wrote: at the same place."""
     return path
 
 
 @dataclass(frozen=True, slots=True)
 class Located:
-    """One document: its value, and where each part of it stands. ``lines`` begin at 1."""
+    """Holds one document: its value, and where each part of it stands. ``lines`` begin at 1."""
 
     value: Any
     file: str = ""
@@ -65,7 +65,7 @@ class Located:
     """The schema of what its author wrote, where that is another one than the value's."""
 
     def around(self, path: Path) -> dict[str, Any] | None:
-        """The part of :attr:`fields` that should have ``path``, empty where it has no such part; None without fields."""
+        """Returns the part of :attr:`fields` that should have ``path``, empty where it has no such part; None without fields."""
         if self.fields is None:
             return None
         part = self.fields()
@@ -74,13 +74,13 @@ class Located:
         return part
 
     def line_of(self, path: Path) -> int:
-        """The line of ``path``, or of the nearest thing around it; 0 when lines are not known."""
+        """Returns the line of ``path``, or of the nearest thing around it; 0 when lines are not known."""
         while path and path not in self.lines:
             path = path[:-1]
         return self.lines.get(path, 0)
 
     def listed(self) -> "list[Located]":
-        """The items of a list, as tools write several objects into one; anything else is one object.
+        """Returns the items of a list, as tools write several objects into one; anything else is one object.
 
         ``kind: List`` has any; those of a ``ConfigMapList`` are ConfigMaps, whether they say so or not.
         """
@@ -103,7 +103,7 @@ class Located:
 
 
 def path_text(path: Path) -> str:
-    """As people write it: ``spec.template.containers[0].image``, ``metadata.labels["example.org/x"]``."""
+    """Returns a path as users write it: ``spec.template.containers[0].image``, ``metadata.labels["example.org/x"]``."""
     text = ""
     for part in path:
         if isinstance(part, int):
@@ -118,7 +118,7 @@ def path_text(path: Path) -> str:
 
 
 def load(text: str | bytes, file: str = "") -> list[Located]:
-    """Every document of ``text``. Raises what :func:`documents` does, and ManifestInvalid when there is none."""
+    """Returns every document of ``text``. Raises what :func:`documents` does, and ManifestInvalid when there is none."""
     found = documents(text, file)
     if not found:
         _fail("there is no object in it", file, 0)
@@ -126,7 +126,7 @@ def load(text: str | bytes, file: str = "") -> list[Located]:
 
 
 def documents(text: str | bytes, file: str = "") -> list[Located]:
-    """Every document of ``text`` that is not empty.
+    """Returns every document of ``text`` that is not empty.
 
     Raises ManifestInvalid (with file and line) for what is not YAML, passes a limit or repeats a key.
     """
@@ -171,7 +171,7 @@ class _Builder:
         self._typed: dict[Path, str] = {}
         self._anchors: dict[str, tuple[Any, int, int]] = {}
         self._is_unsettled = False
-        """Whether a value's type depends on its field."""
+        """True if a value's type depends on its field."""
 
     def documents(self) -> Iterator[Located]:
         count = 0
@@ -228,7 +228,7 @@ class _Builder:
         return value
 
     def _tag(self, event: Any, *allowed: str) -> str:
-        """The short name of an explicit tag, empty for none."""
+        """Returns the short name of an explicit tag, empty for none."""
         if event.tag in (None, "!", "?"):
             return ""
         name = _TAGS.get(event.tag, "")
@@ -255,7 +255,7 @@ class _Builder:
         return {**merged, **value}
 
     def _merged(self, event: Event, path: Path) -> dict[str, Any]:
-        """What a merge key (``<<``) stands for: the fields of one mapping or of several, of which earlier ones count more."""
+        """Returns what a merge key (``<<``) stands for: the fields of one mapping or several, of which earlier ones win."""
         found = self._value(next(self._events), (*path, "<<"))
         merged: dict[str, Any] = {}
         for one in found if isinstance(found, list) else [found]:
@@ -304,7 +304,7 @@ def _line(event: Event) -> int:
 
 
 def _height(value: Any) -> int:
-    """How many levels are below ``value``."""
+    """Returns how many levels are below ``value``."""
     if isinstance(value, dict):
         value = list(value.values())
     return 1 + max(map(_height, value), default=0) if isinstance(value, list) else 0

@@ -1,4 +1,4 @@
-"""Labels that Kubernetes gives each pod besides those of its template. Programs read them, and people select by them."""
+"""Adds the labels that Kubernetes gives each pod besides those of its template. Programs read them, and people select by them."""
 
 from veil.manifest.ending import ends
 from veil.manifest.kubernetes.pods import NUMBER, OWN_NAME
@@ -12,7 +12,7 @@ POD_INDEX = "apps.kubernetes.io/pod-index"
 
 
 def given_labels(template: Obj, workload: str, replica: int) -> dict[str, str]:
-    """Those of one replica of ``workload``."""
+    """Returns the labels that Kubernetes gives one replica of ``workload``."""
     identity = template.get("identity")
     if identity == NUMBER:
         return {POD_NAME: f"{workload}-{replica}", POD_INDEX: str(replica)}
@@ -22,7 +22,7 @@ def given_labels(template: Obj, workload: str, replica: int) -> dict[str, str]:
 
 
 def with_given_labels(template: Obj, workload: str, replica: int) -> Obj:
-    """``template`` as the programs of that replica know it."""
+    """Returns ``template`` as the programs of that replica know it."""
     given = given_labels(template, workload, replica)
     metadata = template.get("metadata") or {}
     return {**template, "metadata": {**metadata, "labels": {**(metadata.get("labels") or {}), **given}}} if given else template

@@ -1,4 +1,4 @@
-"""What of an object's status is anchored with it, for the node that acts next."""
+"""Says what of an object's status is anchored with it, for the node that acts next."""
 
 from veil.manifest import git_sources, steering
 from veil.manifest.ending import RECORD
@@ -10,7 +10,7 @@ RECORDED = {"GitSource": git_sources.RECORDED, "Workload": (RECORD, PLACES), "Pe
 
 
 def record_of(obj: Obj) -> Obj:
-    """Empty for other kinds, and as long as there is nothing to record."""
+    """Returns the anchored part of an object's status; empty for other kinds, and while there is nothing to record."""
     if obj.get("kind") in ("Workload", "PersistentVolumeClaim"):
         return steering.record_of(obj)
     status = obj.get("status") if obj.get("kind") in RECORDED else None

@@ -1,4 +1,4 @@
-"""ConfigMaps, Secrets and PersistentVolumeClaims that a template names, and what of them travels with it. Pure.
+"""Finds the ConfigMaps, Secrets and PersistentVolumeClaims that a template names, and what of them travels with it. Pure.
 
 A template is sealed together with the contents that it names, so a node that runs a replica needs to ask nobody for them, also
 after a restart without a network. Another content reaches a replica with the next template: `rollout restart` makes one.
@@ -13,11 +13,11 @@ from veil.manifest.kubernetes.volume_claims import begins_with_image, size_of
 from veil.types import Obj
 
 LOGIN_KEY = ".dockerconfigjson"
-"""Of a Secret that imagePullSecrets names: what docker login writes."""
+"""The key under which a Secret that imagePullSecrets names has what docker login writes."""
 
 
 class ObjectReference(NamedTuple):
-    """An object of the workload's namespace, by kind and name."""
+    """Names an object of the workload's namespace, by kind and name."""
 
     kind: str
     name: str
@@ -28,11 +28,11 @@ class ObjectReference(NamedTuple):
 
 
 Objects = dict[str, dict[str, Obj]]
-"""By kind and name: ``texts``, and ``binary`` in base64; of a PersistentVolumeClaim its ``size`` and ``uid``."""
+"""Contents by kind and name: ``texts``, and ``binary`` in base64; for a PersistentVolumeClaim its ``size`` and ``uid``."""
 
 
 def references(template: Obj) -> Iterator[ObjectReference]:
-    """Everything that a valid template names, maybe twice."""
+    """Yields everything that a valid template names, maybe twice."""
     for volume in template.get("volumes") or ():
         yield from _of_volume(volume)
         for source in (volume.get("projected") or {}).get("sources") or ():
@@ -63,7 +63,10 @@ def _of_volume(source: Obj) -> Iterator[ObjectReference]:
 
 
 def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
-    """The contents that ``template`` names, as far as they are there. ``find`` gives an object by kind and name, or None."""
+    """Returns the contents that ``template`` names, as far as they are there.
+
+    ``find`` gives an object by kind and name, or None.
+    """
     objects: Objects = {}
     for reference in references(template):
         found = find(reference.kind, reference.name)
@@ -73,13 +76,13 @@ def gathered(template: Obj, find: Callable[[str, str], Obj | None]) -> Objects:
 
 
 def missing(template: Obj, objects: Objects) -> list[ObjectReference]:
-    """What has to be there and is not."""
+    """Returns the references that are not optional and that ``objects`` lacks."""
     wanted = dict.fromkeys(one for one in references(template) if not one.optional)
     return [one for one in wanted if one.name not in objects.get(one.kind, {})]
 
 
 def replaced(template: Obj, objects: Objects, find: Callable[[str, str], Obj | None]) -> list[ObjectReference]:
-    """The claims that were deleted and made anew since ``objects`` were gathered."""
+    """Returns the claims that were deleted and made anew since ``objects`` were gathered."""
     then, now = objects.get(CLAIM, {}), gathered(template, find).get(CLAIM, {})
     return [ObjectReference(CLAIM, name) for name in then.keys() & now.keys() if then[name]["uid"] != now[name]["uid"]]
 
@@ -101,7 +104,7 @@ def _contents(kind: str, obj: Obj) -> Obj:
 
 
 def text_of(objects: Objects, kind: str, named: Any) -> str | None:
-    """The text under a key of an object; None when it is not there."""
+    """Returns the text under a key of an object; None when it is not there."""
     found = objects.get(kind, {}).get(str(named["name"]), {})
     value = (found.get("texts") or {}).get(str(named["key"]))
     return None if value is None else str(value)

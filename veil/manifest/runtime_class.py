@@ -1,4 +1,4 @@
-"""The runtime class that a template asks for, and the label by which nodes that offer it are selected."""
+"""Reads the runtime class that a template asks for, and the label by which nodes that offer it are selected."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -7,7 +7,7 @@ from veil.wire.offers import runtime_labels
 
 
 def class_of(template: Mapping[str, Any]) -> str:
-    """Under Veil's name or Kubernetes'; empty for none."""
+    """Returns the template's runtime class, under Veil's field name or Kubernetes'; empty for none."""
     return str(template.get("runtimeClass") or template.get("runtimeClassName") or "")
 
 

@@ -1,4 +1,4 @@
-"""The JSON Schemas of every kind: the one source of validation, defaults, OpenAPI and ``veil explain``."""
+"""Holds the JSON Schemas of every kind: the one source of validation, defaults, OpenAPI and ``veil explain``."""
 
 import json
 from functools import cache
@@ -36,13 +36,13 @@ APPLIED_TOGETHER = (
 """Kinds of which none needs another's objects, in the order in which they are applied."""
 
 ANCHORED_KINDS = tuple(kind for together in APPLIED_TOGETHER for kind in together)
-"""Those that users write and the chain holds, in the same order."""
+"""The kinds that users write and the chain holds, in the order in which they are applied."""
 
 HOMES_KINDS = ("ConfigMap", "Secret", "PersistentVolumeClaim", "Service", "Ingress", "NetworkPolicy", "CronJob", "GitSource")
-"""Those whose whole spec is sealed to the namespace's home nodes."""
+"""The kinds whose whole spec is sealed to the namespace's home nodes."""
 
 DEFAULT_STRATEGY = {"type": "RollingUpdate", "maxUnavailable": 0, "maxSurge": 1}
-"""Of a Workload, by its schema."""
+"""The strategy that a Workload has by its schema's defaults."""
 
 _FILES |= {"Committee": "committee.json", "KeyPlan": "keyplan.json", "Kustomization": "kustomization.json"}
 
@@ -53,7 +53,7 @@ Schema = dict[str, Any]
 
 
 def schema_dir() -> Path:
-    """Where the schemas are: inside the installed package, or beside it in a checkout."""
+    """Returns where the schemas are: inside the installed package, or beside it in a checkout."""
     package = Path(__file__).resolve().parents[1]
     inside = package / "schemas"
     return inside if inside.is_dir() else package.parent / "schemas"
@@ -61,7 +61,7 @@ def schema_dir() -> Path:
 
 @cache
 def schema(kind: str) -> Schema:
-    """The schema of ``kind`` with every ``$ref`` resolved. Shared: not to be changed. Raises NotFound."""
+    """Returns the schema of ``kind`` with every ``$ref`` resolved. Shared: not to be changed. Raises NotFound."""
     if kind not in _FILES:
         raise NotFound(f"there is no kind {kind}", hint=f"known kinds are {', '.join(KINDS)}")
     resolved: Schema = _resolve(_file(_FILES[kind]))
@@ -70,7 +70,7 @@ def schema(kind: str) -> Schema:
 
 
 def is_namespaced(kind: str) -> bool:
-    """Whether objects of ``kind`` live in a namespace. Raises NotFound."""
+    """True if objects of ``kind`` live in a namespace. Raises NotFound."""
     return bool(schema(kind)["x-veil-scope"] == "Namespaced")
 
 
@@ -96,7 +96,7 @@ def _resolve(part: Any) -> Any:
 
 
 def _merge(base: Schema, over: Schema) -> Schema:
-    """``over``'s keywords beside ``base``'s, deeply; ``over`` wins."""
+    """Returns ``over``'s keywords beside ``base``'s, deeply; ``over`` wins."""
     merged = dict(base)
     for key, value in over.items():
         both = isinstance(value, dict) and isinstance(merged.get(key), dict)

@@ -1,4 +1,4 @@
-"""Containers that run beside the others: ``initContainers`` with ``restartPolicy: Always``, as in Kubernetes. Pure."""
+"""Finds containers that run beside the others: ``initContainers`` with ``restartPolicy: Always``, as in Kubernetes. Pure."""
 
 from collections.abc import Callable, Mapping
 from typing import Any
@@ -9,18 +9,18 @@ _PARSERS: Mapping[str, Callable[[Any], int]] = {"cpu": parse_cpu, "memory": pars
 
 
 def is_sidecar(init: Mapping[str, Any]) -> bool:
-    """Whether one of the ``initContainers`` stays."""
+    """True if this one of the ``initContainers`` stays."""
     return init.get("restartPolicy") == "Always"
 
 
 def lasting(template: Mapping[str, Any]) -> list[Any]:
-    """All that run together for as long as the Instance does: those that share what it asks for, and that are reached."""
+    """Returns the containers that run for as long as the Instance does: they share what it asks for, and can be reached."""
     inits = template.get("initContainers") or ()
     return [*(template.get("containers") or ()), *(one for one in inits if isinstance(one, Mapping) and is_sidecar(one))]
 
 
 def larger(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
-    """Of which resources an init container asks for more than it gets: than all that stay do together."""
+    """Returns the resources of which an init container asks for more than it gets, which is what all lasting ones ask for."""
 
     def asked(container: Mapping[str, Any]) -> dict[str, Any]:
         resources = container.get("resources") or {}

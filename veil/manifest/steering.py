@@ -1,4 +1,4 @@
-"""Which fields of a Workload's spec and status are its :class:`veil.wire.steering.Steering`, in both directions. Pure.
+"""Maps fields of a Workload's spec and status to its :class:`veil.wire.steering.Steering`, and back. Pure.
 
 A change of anything else that is public makes another template, whose replicas replace those that run
 (:func:`veil.wire.objects.same_template`).
@@ -47,17 +47,17 @@ def steered_status(steering: Steering) -> Obj:
 
 
 def has_data(spec: Obj) -> bool:
-    """Whether its replicas leave data on their nodes."""
+    """True if the workload's replicas leave data on their nodes."""
     return names_claims(spec) or any("claim" in volume for volume in (spec.get("template") or {}).get("volumes") or ())
 
 
 def names_claims(spec: Obj) -> bool:
-    """Whether it names PersistentVolumeClaims. All of its replicas are where these are."""
+    """True if the workload names PersistentVolumeClaims. All of its replicas are where these are."""
     return any("persistentVolumeClaim" in volume for volume in (spec.get("template") or {}).get("volumes") or ())
 
 
 def common_place(places: Iterable[str]) -> str:
-    """Where a workload has to be whose claims are at ``places``; empty where nothing is said yet."""
+    """Returns where a workload has to be whose claims are at ``places``; empty where nothing is said yet."""
     found = set(places) - {""}
     longest = max(found, key=len, default="")
     return longest if all(same_place(place, longest) for place in found) else APART
@@ -69,12 +69,12 @@ def same_places(one: Places, other: Places) -> bool:
 
 
 def record_of(workload: Obj) -> Obj:
-    """What of a Workload's status is anchored."""
+    """Returns what of a Workload's status is anchored."""
     found, places = ended(workload), places_of(workload)
     return ({RECORD: found.shown()} if found else {}) | ({PLACES: list(places)} if places else {})
 
 
 def places_of(workload: Obj) -> Places:
-    """What its status says of where data is."""
+    """Returns what the workload's status says of where data is."""
     said = (workload.get("status") or {}).get(PLACES)
     return tuple(said) if isinstance(said, list) and all(isinstance(place, str) for place in said) else ()

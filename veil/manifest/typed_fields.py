@@ -1,4 +1,4 @@
-"""Numbers, and true and false, as the fields of an object want them, however YAML writes them.
+"""Reads numbers, and true and false, as the fields of an object want them, however YAML writes them.
 
 ``defaultMode: 0755`` is 493, ``replicas: 2.0`` is 2 and ``hostNetwork: yes`` is true, as for kubectl. Where a field is text, what
 was typed stays.
@@ -13,7 +13,10 @@ from veil.types import Obj
 
 
 def settled(value: Any) -> Any:
-    """An object, or a list of such (``kind: List``), made of JSON's types alone. What is unknown stays as it was typed."""
+    """Returns an object, or a list of such (``kind: List``), made of JSON's types alone.
+
+    What is unknown stays as it was typed.
+    """
     if not isinstance(value, dict):
         return _settled(value, {})
     kind, items = value.get("kind"), value.get("items")

@@ -1,4 +1,4 @@
-"""The parts of an object that this node cannot read, and an object without them."""
+"""Names the parts of an object that this node cannot read, and gives an object without them."""
 
 from copy import deepcopy
 
@@ -12,13 +12,13 @@ WITHHELD = "veil.dev/withheld"
 
 
 def withheld_from(obj: Obj | None) -> frozenset[str]:
-    """The parts of an object that this node cannot read."""
+    """Returns the parts of an object that this node cannot read."""
     annotations = (obj or {"metadata": {}})["metadata"].get("annotations") or {}
     return frozenset(str(annotations.get(WITHHELD, "")).split(",")) - {""}
 
 
 def spec_without(parts: frozenset[str], obj: Obj) -> Obj:
-    """The spec as a node shows it that cannot read these parts. The strategy is kept with the template."""
+    """Returns the spec as a node shows it that cannot read these parts. The strategy is kept with the template."""
     if "spec" in parts:
         return {}
     spec: Obj = deepcopy(obj.get("spec") or {})

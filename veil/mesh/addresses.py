@@ -163,9 +163,9 @@ def published(
 
 
 def leads_away(text: str) -> bool:
-    """Whether somebody on another machine may have written it of itself: not for loopback, a wildcard, a link's own addresses.
+    """True if other machines could reach the author at this address: false for loopback, wildcard, link-local and multicast.
 
-    Whoever dialled those would knock at a door of its own machine, or of its cloud.
+    A node that dialled those would reach its own machine, or a service of its cloud.
     """
     try:
         ip = parse_place(text).ip

@@ -1,4 +1,4 @@
-"""Who may be in the mesh, and what this node says of itself: in the registry, and to members."""
+"""Decides which nodes may be in the mesh, and publishes what this node says of itself: in the registry, and to members."""
 
 import asyncio
 import logging
@@ -39,12 +39,12 @@ REPUBLISH_S = 30.0
 
 
 def is_dev_chain(cluster: ClusterId, registry: Address) -> bool:
-    """Whether the chain is one that lives on a developer's machine (anvil, Hardhat, geth --dev), and the cluster with it."""
+    """True if the chain is one that lives on a developer's machine (anvil, Hardhat, geth --dev), and the cluster with it."""
     return cluster in [cluster_id(chain, registry) for chain in DEV_CHAINS]
 
 
 def members_of(projection: Projection) -> dict[PeerId, NodeRow]:
-    """Who may be in the mesh: proven, and Active or Cordoned."""
+    """Returns the nodes that may be in the mesh: proven, and Active or Cordoned."""
     return {row.peer: row for row in projection.nodes() if row.is_member}
 
 
@@ -74,7 +74,7 @@ class MeshAddresses:
 
 
 class Membership:
-    """Level-triggered: the mesh's gate follows the registry, and others have this node's newest word."""
+    """Makes the mesh's gate follow the registry, and gives other nodes this node's newest word; it is level-triggered."""
 
     def __init__(
         self,
@@ -114,7 +114,7 @@ class Membership:
         self._published: tuple[NodeInfo | None, float] = (None, -math.inf)
 
     async def sync(self) -> None:
-        """Open the gate for exactly the registered; publish a changed NodeInfo."""
+        """Opens the gate for exactly the registered members, and publishes a changed NodeInfo."""
         allowed = {peer: self._addresses_of(row) for peer, row in members_of(self._projection).items()}
         if allowed != self._allowed:
             self._mesh.allow(dict(allowed))
@@ -136,7 +136,7 @@ class Membership:
         return tuple(dict.fromkeys((*said, *self._bootstrap.get(row.peer, ()))))
 
     async def _publish(self) -> None:
-        """Not before the registry's newest word is known: what it says of this node's journals must not be lost."""
+        """Publishes a changed NodeInfo, once the registry's newest is known: what it says of journals must not be lost."""
         row = self._projection.node(self._identity.peer_id)
         if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable:
             return
@@ -165,7 +165,7 @@ class Membership:
             raise ConfigInvalid(f"this node cannot publish its addresses: {error.message}: {remedy}") from error
 
     def _info(self, last_sequence: int) -> NodeInfo:
-        """What the registry should say now."""
+        """Returns what the registry should say now."""
         return NodeInfo(
             peer=self._identity.peer_id,
             sequence=last_sequence + 1,
@@ -180,5 +180,5 @@ class Membership:
 
 
 def _content(info: NodeInfo) -> NodeInfo:
-    """All but what changes with each publication."""
+    """Returns all but what changes with each publication."""
     return structs.replace(info, sequence=0, gateway="")

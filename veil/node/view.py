@@ -1,4 +1,4 @@
-"""What placement sees of the cluster: the projection, with the key epoch and the home nodes that only the node knows."""
+"""Shows placement the cluster: the projection, with the key epoch and the home nodes that only the node knows."""
 
 import logging
 from collections.abc import Callable
@@ -48,7 +48,7 @@ class NodeView:
         self.access = Access(projection)
 
     def object(self, kind: int, object_id: ObjectId) -> ObjectRow | None:
-        """A Workload whose envelope is not that of this object is none."""
+        """Returns the object's row; None also for a Workload whose envelope is unreadable or was copied from another object."""
         row = self._projection.object(kind, object_id)
         unreadable = row is not None and kind == KINDS["Workload"] and not row.deleting and envelope_of(row) is None
         return None if unreadable else row
@@ -100,7 +100,7 @@ class NodeView:
         return Asker(accounts, free=not accounts.isdisjoint(self._projection.roles().get(role_id(ASK_FREELY), ())))
 
     def names(self, workload: ObjectId) -> tuple[str, str]:
-        """Of its namespace, and its own; empty while the registry does not have it."""
+        """Returns the names of the workload's namespace and of the workload; empty while the registry does not have it."""
         row = self._projection.object(KINDS["Workload"], workload)
         envelope = envelope_of(row) if row is not None else None
         return (envelope.namespace, envelope.name) if envelope is not None else ("", "")
@@ -109,13 +109,13 @@ class NodeView:
         return self._named_homes(object_id) or ()
 
     def may_be_home(self, object_id: ObjectId, peer: PeerId) -> bool:
-        """Whether ``peer`` is a home node of a workload that exists, or would be for all that is known here."""
+        """True if ``peer`` is a home node of a workload that exists, or would be for all that is known here."""
         row = self._projection.object(KINDS["Workload"], object_id)
         homes = self._named_homes(object_id)
         return row is not None and (homes is None or peer in homes)
 
     def _named_homes(self, object_id: ObjectId) -> tuple[PeerId, ...] | None:
-        """None while the registry names none: whoever made the namespace is about to."""
+        """Returns the home nodes; None while the registry names none, which the namespace's creator is about to do."""
         row = self._projection.object(KINDS["Workload"], object_id)
         known = row is not None and envelope_of(row) is not None
         return (self._projection.namespace(object_id[:16]).homes or None) if known else None

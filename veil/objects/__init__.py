@@ -1,4 +1,4 @@
-"""How an object gets onto the chain and back.
+"""Brings an object onto the chain and back.
 
 :mod:`veil.objects.writer` takes a valid object apart, seals and stores its parts and sends its transactions.
 :mod:`veil.objects.reader` puts objects together again, from the chain and from the parts that this node may open.

@@ -1,4 +1,4 @@
-"""What the cluster has agreed on, as objects: its key epochs and its policy. All of it is public. Pure."""
+"""Shows what the cluster has agreed on as objects: its key epochs and its policy. All of it is public. Pure."""
 
 from contextlib import suppress
 
@@ -15,7 +15,10 @@ POLICY_NAME = "cluster"
 
 
 def key_epoch(number: int, phase: str, content: KeyEpoch | None) -> Obj:
-    """``phase``: Active, Next, Later or Retired. ``content`` None: what was published of it is not here."""
+    """Returns the object of a key epoch.
+
+    ``phase`` is Active, Next, Later or Retired; ``content`` is None when what was published of the epoch is not here.
+    """
     spec: Obj = {"epoch": number}
     if content is not None:
         spec |= {
@@ -34,13 +37,15 @@ def key_epoch(number: int, phase: str, content: KeyEpoch | None) -> Obj:
 
 
 def images_shown(images: ImageList | None, *, restricted: bool) -> Obj:
-    """Which images may run. ``images`` None: the list is not here."""
+    """Returns which images may run. ``images`` is None when the list is not here."""
     shown: Obj = {"allowed": "Listed" if restricted else "Every"}
     return shown | {"manifests": images.names} if restricted and images is not None else shown
 
 
 def cluster_policy(policy: bytes, images: ImageList | None, root: Digest) -> Obj:
-    """``policy``: the registry's bytes; those of a newer version are not shown. ``images`` None: the list is not here.
+    """Returns the ClusterPolicy object.
+
+    ``policy`` is the registry's bytes; those of a newer version are not shown. ``images`` is None when the list is not here.
 
     Nodes whose ``status.policy`` is that of this object apply it.
     """

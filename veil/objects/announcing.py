@@ -1,6 +1,6 @@
-"""Telling other members that something is about to be written, so that they look at the chain in time.
+"""Tells other members that something is about to be written, so that they look at the chain in time.
 
-A node that expects nothing looks at the chain twice a second. Whoever is told looks often for some seconds, and so sees the
+A node that expects nothing looks at the chain twice a second. A node that is told looks often for some seconds, and so sees the
 object as soon as it is there. A word that gets lost, or a member that does not know it, costs half a second.
 """
 
@@ -16,17 +16,17 @@ from veil.types import Clock, ObjectId, PeerId, SystemClock
 SOON = "soon/1"
 
 TOLD_MAX = 16
-"""Members that are told of one write. In a larger cluster it is those first that act on it."""
+"""How many members are told of one write. In a larger cluster those that act on it come first."""
 
 TOLD_EVERY_S = 1.0
 """How soon one member is told again: it looks often for longer than that."""
 
 DEADLINE_S = 1.0
-"""After that the block is there anyway."""
+"""How long an announcement may take: after that the block is there anyway."""
 
 
 class Announcing:
-    """``concerned`` names the members that act on a change of an object: those are told first."""
+    """Announces writes; ``concerned`` names the members that act on a change of an object, which are told first."""
 
     def __init__(
         self,
@@ -45,7 +45,7 @@ class Announcing:
         mesh.serve(SOON, self._hear)
 
     def tell(self, where: ObjectId) -> None:
-        """That object ``where`` is about to change. Returns at once."""
+        """Announces that object ``where`` is about to change. Returns at once."""
         now = self._clock.monotonic_s()
         others = [one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE and one.peer != self._mesh.peer_id]
         first = [peer for peer in self._concerned(where) if peer in others]

@@ -1,4 +1,4 @@
-"""Chain-held objects as the API shows them, put together from their parts. Pure.
+"""Puts chain-held objects together from their parts, as the API shows them. Pure.
 
 What this node may not read (the exact resources away from the home nodes, the template of a confidential workload) is left
 out and named in an annotation, so that nobody takes a gap for a wish. A Workload's template generation is an annotation too:
@@ -26,7 +26,7 @@ _OWN = (WITHHELD, TEMPLATE_GENERATION)
 
 
 def with_own_annotations(metadata: Obj, known: Obj) -> Obj:
-    """``metadata`` with the annotations that only a node sets as they are in ``known`` (the metadata of the object as it is)."""
+    """Returns ``metadata`` with the node's own annotations as they are in ``known``, the metadata of the object as it is."""
     annotations = {key: value for key, value in (metadata.get("annotations") or {}).items() if key not in _OWN}
     annotations |= {key: value for key, value in (known.get("annotations") or {}).items() if key in _OWN}
     rest = {key: value for key, value in metadata.items() if key != "annotations"}
@@ -42,7 +42,9 @@ def assemble(
     template: Body | None = None,
     record: Body | None = None,
 ) -> Obj:
-    """The object of a projection's row. ``template`` is the opened sealed one, ``record`` what was applied from a GitSource.
+    """Returns the object of a projection's row.
+
+    ``template`` is the opened sealed one, ``record`` what was applied from a GitSource.
 
     What is None is not known here. ``envelope`` has the lists of its annex in it, and names an annex only while that is missing.
     """
@@ -55,7 +57,7 @@ def assemble(
 def with_spec(
     row: ObjectRow, envelope: Envelope, spec: Obj, live: Obj | None, *, withheld: Sequence[str], record: Obj | None = None
 ) -> Obj:
-    """The object of a projection's row whose spec is known. ``withheld``: what this node cannot read of it.
+    """Returns the object of a projection's row whose spec is known. ``withheld``: what this node cannot read of it.
 
     What is local (annotations, finalizers, status …) is that of ``live``, unless that is another object of the same name.
     """

@@ -1,4 +1,4 @@
-"""A spec in the one form in which it is shown and compared: what means the same reads the same.
+"""Brings a spec into the one form in which it is shown and compared: what means the same reads the same.
 
 Quantities are in their shortest form and defaults are filled in, but not inside lists: clients compare lists as a whole, so a
 default added to one of its items would look like a change to everybody who applies the same manifest again.
@@ -15,22 +15,22 @@ from veil.wire.objects import Envelope
 
 @dataclass(frozen=True, slots=True)
 class Admitted:
-    """What a write needs of a valid object: taken apart once, and put together again once."""
+    """Holds what a write needs of a valid object: taken apart once, and put together again once."""
 
     parts: ObjectParts
     spec: Obj
-    """As it will be shown once the object is anchored."""
+    """The spec as it will be shown once the object is anchored."""
 
     @classmethod
     def of(cls, obj: Obj) -> "Admitted":
-        """``obj`` is valid."""
+        """Takes ``obj``, which must be valid, apart for a write."""
         parts = split(obj)
         envelope = make_envelope(parts, uid=bytes(16), template=bytes(32) if parts.template is not None else b"")
         return cls(parts, plain_lists(parts.kind, join(envelope, parts.body, parts.resources, parts.template)))
 
 
 def plain_lists(kind: str, spec: Obj) -> Obj:
-    """``spec`` without what items of lists would have by default."""
+    """Returns ``spec`` without what items of lists would have by default."""
     shown: Obj = _plain(spec, schema(kind)["properties"].get("spec", {}), inside=False)
     return shown
 
@@ -52,7 +52,7 @@ def _plain(value: Any, part: Schema, *, inside: bool) -> Any:
 def make_envelope(
     parts: ObjectParts, *, uid: bytes, body: bytes = b"", resources: bytes = b"", template: bytes = b""
 ) -> Envelope:
-    """The public part of an object: its own fields, and the digests of the rest."""
+    """Returns the public part of an object: its own fields, and the digests of the rest."""
     return Envelope(
         kind=parts.kind,
         namespace=parts.namespace,

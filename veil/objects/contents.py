@@ -1,4 +1,4 @@
-"""The parts of a workload that are not on the chain, fetched by the digests of its envelope and opened where this node may."""
+"""Fetches the parts of a workload that are not on the chain by its envelope's digests, and opens them where this node may."""
 
 from collections.abc import Iterable, Mapping
 from typing import Any
@@ -17,7 +17,7 @@ CACHE_MAX = 4096
 
 
 class Contents:
-    """Bodies and sealed parts, verified by digest; opened parts are kept in memory only."""
+    """Fetches bodies and sealed parts, verified by digest; opened parts are kept in memory only."""
 
     def __init__(self, mesh: Mesh, identity: Identity) -> None:
         self._mesh = mesh
@@ -30,7 +30,7 @@ class Contents:
         """How often :meth:`lend` changed what can be opened."""
 
     async def body(self, envelope: Envelope) -> Body | None:
-        """The public part of the spec; None when there is none. Raises MeshUnavailable while nobody reachable has it."""
+        """Returns the public part of the spec; None when there is none. Raises MeshUnavailable while nobody reachable has it."""
         if not envelope.body:
             return None
         digest = Digest(envelope.body)
@@ -40,21 +40,24 @@ class Contents:
         return self._bodies[digest]
 
     async def resources(self, envelope: Envelope) -> Resources | None:
-        """The exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
+        """Returns the exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
         if envelope.kind == "GitSource":
             return None
         opened = await self._opened(Digest(envelope.resources))
         return None if opened is None else decode(opened, Resources)
 
     async def record(self, envelope: Envelope) -> Body | None:
-        """What was applied from a GitSource, where this node may read it; None elsewhere. Raises MeshUnavailable, Untrusted."""
+        """Returns what was applied from a GitSource, where this node may read it; None elsewhere.
+
+        Raises MeshUnavailable, Untrusted.
+        """
         if envelope.kind != "GitSource":
             return None
         opened = await self._opened(Digest(envelope.resources))
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
 
     async def template(self, envelope: Envelope) -> Body | None:
-        """A confidential template or a GitSource's spec, where this node may read it; None elsewhere.
+        """Returns a confidential template or a GitSource's spec, where this node may read it; None elsewhere.
 
         Raises MeshUnavailable, Untrusted.
         """
@@ -62,7 +65,7 @@ class Contents:
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
 
     async def key(self, digest: Digest) -> Secret | None:
-        """The key to a sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
+        """Returns the key to a sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
         if digest not in self._keys:
             part = await self._sealed(digest)
             try:
@@ -73,11 +76,11 @@ class Contents:
         return self._keys[digest]
 
     async def readers(self, digest: Digest) -> frozenset[PeerId]:
-        """The home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
+        """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
         return frozenset(PeerId(home) for home, _ in (await self._sealed(digest)).homes)
 
     def lend(self, keys: Mapping[Digest, Secret], *, instead_of: Iterable[Digest]) -> None:
-        """Open these sealed parts with ``keys``, which home nodes gave away, and those ``instead_of`` no more."""
+        """Opens these sealed parts with ``keys``, which home nodes gave away, and stops opening those in ``instead_of``."""
         for digest in {*instead_of, *keys}:
             self._lent.pop(digest, None)
             self._parts.pop(digest, None)
@@ -85,7 +88,7 @@ class Contents:
         self.lendings += 1
 
     def is_lent(self, envelope: Envelope) -> bool:
-        """Whether a home node gave a key to one of its sealed parts away to this node."""
+        """True if a home node lent this node a key to one of the envelope's sealed parts."""
         return bool({envelope.resources, envelope.template} & self._lent.keys())
 
     async def _opened(self, digest: Digest) -> bytes | None:

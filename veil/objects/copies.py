@@ -1,6 +1,7 @@
-"""Contents put on other members before a transaction names them, so that a lost node does not take them with it.
+"""Puts contents on other members before a transaction names them, so that a lost node does not take them with it.
 
-Who took a copy is remembered, because a content that too few took when they were away is to be completed when they return.
+This node remembers which members took a copy, because a content that too few took when they were away is to be completed when
+they return.
 """
 
 import asyncio
@@ -22,7 +23,7 @@ TRIED_FOR_S = 20.0
 """How long a content is offered when no other member takes it: members that are busy, or begin anew, take it a little later."""
 
 PAUSE_MAX_S = 2.0
-"""Between two of these attempts."""
+"""The longest pause between two attempts to hand a content out."""
 
 KEPT_PROTOCOL = "kept/1"
 ASKED_MAX = 32
@@ -30,7 +31,7 @@ ASKED_MAX = 32
 
 
 class Copies:
-    """The contents of one node, and which members said that they keep them."""
+    """Copies the contents of one node, and remembers which members said that they keep them."""
 
     def __init__(self, mesh: Mesh, random: Random) -> None:
         self._mesh = mesh
@@ -38,15 +39,15 @@ class Copies:
         self._pushes = Pushes(mesh)
         self._holders: dict[Digest, set[PeerId]] = {}
         self._here: set[Digest] = set()
-        """Which were seen here since the node started."""
+        """The contents that were seen here since the node started."""
         mesh.serve(KEPT_PROTOCOL, self._serve)
 
     def is_alive(self, peer: PeerId) -> bool:
-        """Whether ``peer`` is this node, or one that may still answer."""
+        """True if ``peer`` is this node, or one that may still answer."""
         return peer == self._mesh.peer_id or self._others().get(peer) in (PeerState.ALIVE, PeerState.SUSPECT)
 
     def receivers(self, homes: Collection[PeerId]) -> list[PeerId]:
-        """The other members alive, home nodes first, the rest in random order; where none is for sure, those that may be.
+        """Returns the other members alive, home nodes first, the rest in random order; if none surely is, those that may be.
 
         A busy member, and each one for a moment after this node's mesh has begun, is suspected. Raises MeshUnavailable when
         there are others and all of them are dead. Empty: the cluster has one node.
@@ -62,9 +63,10 @@ class Copies:
         return self._in_order(alive, homes)
 
     async def keep(self, contents: Sequence[bytes], homes: Collection[PeerId]) -> list[Digest]:
-        """Keep ``contents`` here, on COPIES other members (as far as there are so many) and on every home node that is reached.
+        """Keeps ``contents`` here, on COPIES other members (if there are so many) and on every home node that is reached.
 
-        Their digests. Raises MeshUnavailable when there are others and none took them, though it was tried for TRIED_FOR_S.
+        Returns their digests. Raises MeshUnavailable when there are others and none took them, though it was tried for
+        TRIED_FOR_S.
         """
         digests = [await self._mesh.put(content) for content in contents]
         now = asyncio.get_running_loop().time
@@ -80,7 +82,7 @@ class Copies:
         return digests
 
     async def _hand_out(self, digests: Sequence[Digest], homes: Collection[PeerId]) -> None:
-        """Once. Raises MeshUnavailable."""
+        """Makes one attempt to hand the contents out. Raises MeshUnavailable."""
         others = self.receivers(homes)
         wanted = max(min(COPIES, len(others)), sum(peer in homes for peer in others))
         taken, failures = await self._spread(digests, others, wanted)
@@ -91,7 +93,7 @@ class Copies:
             raise MeshUnavailable(said, hint="check this node's network, then apply again") from failures[0]
 
     async def learn(self, digests: Collection[Digest]) -> None:
-        """Ask others which of ``digests`` they keep, if too few are known to: a node that has just started knows of none."""
+        """Asks others which of ``digests`` they keep, if too few are known to: a node that has just started knows of none."""
         states = self._others()
         living = [peer for peer, state in states.items() if state is PeerState.ALIVE]
         enough = min(COPIES, len(states))
@@ -114,7 +116,7 @@ class Copies:
         return encode(KeptContents(digests=tuple([digest for digest in asked if await self._mesh.has(Digest(digest))])))
 
     async def complete(self, digests: Collection[Digest], homes: Collection[PeerId]) -> bool:
-        """Push what too few members keep to others that are alive; whether all have their copies now.
+        """Pushes what too few members keep to others that are alive; returns True if all have their copies now.
 
         Members that are dead keep none. What this node lacks itself is fetched first.
         """
@@ -132,7 +134,7 @@ class Copies:
         return complete
 
     def forget(self, but: Collection[Digest]) -> None:
-        """What is not among these is not asked for any more."""
+        """Forgets all contents except ``but``: they are not asked for any more."""
         self._holders = {digest: holders for digest, holders in self._holders.items() if digest in but}
         self._here.intersection_update(but)
 

@@ -1,4 +1,4 @@
-"""Demand objects: the encrypted figures of a workload for one key epoch, anchored beside it and outside its generation.
+"""A Demand object holds the encrypted figures of a workload for one key epoch, anchored beside it and outside its generation.
 
 A demand that is missing (a transaction that failed after the workload's, an epoch that came later) is made by a home node,
 which can read the figures: :meth:`Demands.complete`, level-triggered. For a later epoch it also names the workload's sealed
@@ -33,7 +33,7 @@ log = logging.getLogger(__name__)
 TRIES = 4
 BACKOFF_MAX_S = 1.0
 AT_ONCE = 16
-"""Workloads whose demand is made at a time: parts that nobody has hold up no more than these."""
+"""How many demands are made at a time: parts that no member has hold up no more workloads than these."""
 
 COMPANY_S = 1.0
 """How long a demand that is made waits for the next one, to share its transaction."""
@@ -62,12 +62,12 @@ class Demands:
         """The demands without an object that the last look found."""
 
     def anchored(self, of: ObjectId, epoch: Epoch) -> DemandEnvelope | None:
-        """What the chain holds for ``epoch``."""
+        """Returns what the chain holds for ``epoch``."""
         row = self._projection.object(DEMAND, demand_id(of, epoch))
         return decode(row.envelope, DemandEnvelope) if row else None
 
     async def anchor(self, envelope: DemandEnvelope, *, replace: bool = True) -> None:
-        """Make the chain's demand this one; unless ``replace``, only while the chain has none of the same resources.
+        """Makes the chain's demand this one; unless ``replace``, only while the chain has none of the same resources.
 
         Raises Conflict when another one keeps taking its place, Unavailable.
         """
@@ -86,7 +86,7 @@ class Demands:
                     await self._objects.apply_object(DEMAND, where, row.generation if row else Generation(0), data)
 
     async def create(self, envelope: DemandEnvelope) -> Generation:
-        """Send the demand of an object that is on its way itself, once. The generation that it got, for :meth:`take_back`.
+        """Sends the demand of an object that is on its way itself, once; returns its generation, for :meth:`take_back`.
 
         Raises Refused (also when there is any other, which may belong to whoever was faster), Unavailable: then it is a matter
         of :meth:`anchor`, once the object is there.
@@ -95,7 +95,7 @@ class Demands:
         return await self._objects.apply_object(DEMAND, where, Generation(0), encode_envelope(envelope))
 
     async def take_back(self, envelope: DemandEnvelope, generation: Generation) -> None:
-        """Remove what :meth:`create` made, unless another one has taken its place. What stays is swept later."""
+        """Removes what :meth:`create` made, unless another one has taken its place. What stays is swept later."""
         where = demand_id(ObjectId(envelope.object_id), envelope.epoch)
         try:
             await self._objects.delete_object(DEMAND, where, generation)
@@ -103,7 +103,7 @@ class Demands:
             log.info("the demand of %s, which was refused, is left: %s", envelope.object_id.hex(), error.message)
 
     async def remove(self, of: ObjectId) -> None:
-        """Remove the demands of a deleted workload. One that cannot be removed stays, is of no use and is logged."""
+        """Removes the demands of a deleted workload. One that cannot be removed stays, is of no use and is logged."""
         for epoch in self._projection.epochs():
             where = demand_id(of, epoch.epoch)
             row = self._projection.object(DEMAND, where)
@@ -115,7 +115,9 @@ class Demands:
                 log.warning("the demand of %s stays on the chain: %s", of.hex(), error.message)
 
     async def sweep(self) -> int:
-        """Remove demands whose object is not there: it was refused, or deleted, and whoever sent both ended in between. How many.
+        """Removes demands whose object is not there, and returns how many.
+
+        The object was refused or deleted, and the node that sent both transactions ended in between.
 
         Otherwise their namespace could never be deleted. One counts as left over when two looks in a row find it so, and is
         removed by the namespace's first home node that is alive.
@@ -133,7 +135,7 @@ class Demands:
         return swept
 
     def _is_left_over(self, row: ObjectRow) -> bool:
-        """Whether it is a demand of nothing, and this node's turn to remove it."""
+        """True if the row is the demand of no workload, and it is this node's turn to remove it."""
         try:
             of = ObjectId(decode(row.envelope, DemandEnvelope).object_id)
         except WireInvalid:
@@ -144,7 +146,7 @@ class Demands:
         )
 
     async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:
-        """Make what is missing for ``epochs`` (the active one, the next one), as far as it is this node's turn; how many.
+        """Makes the demands that ``epochs`` (the active and the next) lack, where it is this node's turn; returns how many.
 
         It is the turn of the first home node that is alive. With none alive, the node that runs a replica (``held``) acts, if
         its operator may write in the namespace. What cannot be made for one workload keeps no other one from being completed.
@@ -193,7 +195,7 @@ class Demands:
         return True
 
     async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_Made | None":
-        """None where nothing is missing, or it is another node's turn."""
+        """Makes one demand; returns None where nothing is missing, or it is another node's turn."""
         envelope = decode(row.envelope, Envelope)
         found = self.anchored(row.object_id, keys.epoch)
         if row.deleting or not envelope.resources or (found is not None and found.resources == envelope.resources):
@@ -228,7 +230,7 @@ class Demands:
 
 @dataclass(frozen=True, slots=True)
 class _Made:
-    """``replaces``: also what the chain has of the same resources."""
+    """Holds a new demand; with ``replaces`` it also replaces what the chain has of the same resources."""
 
     demand: DemandEnvelope
     replaces: bool

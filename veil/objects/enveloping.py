@@ -1,4 +1,4 @@
-"""The bytes of an object's next envelope and annex, in the form that the cluster reads."""
+"""Makes the bytes of an object's next envelope and annex, in the form that the cluster reads."""
 
 from collections.abc import Sequence
 

@@ -1,4 +1,4 @@
-"""A Namespace's home nodes and rights in the registry: what nodes go by, and what its manifest is made of.
+"""Writes a Namespace's home nodes and rights to the registry: nodes go by these, and its manifest is made of them.
 
 The Namespace object says what its owner wants; the registry's own functions say what is so. Each is a transaction of its own,
 after the object: one that is refused leaves the earlier word in place, and the next apply sends what is missing.
@@ -20,14 +20,14 @@ _RIGHTS = (("editors", Right.WRITE), ("viewers", Right.VIEW))
 
 
 class Namespaces:
-    """``name``: the Namespace's."""
+    """Reads and writes home nodes and rights; ``name`` is always that of the Namespace."""
 
     def __init__(self, chain: Registry, projection: Projection) -> None:
         self._chain = chain
         self._projection = projection
 
     def homes(self, name: str) -> tuple[PeerId, ...]:
-        """As the registry has them."""
+        """Returns the namespace's home nodes as the registry has them."""
         return self._projection.namespace(object_id(name, "")[:16]).homes
 
     def check(self, spec: Obj) -> None:
@@ -40,7 +40,7 @@ class Namespaces:
             )
 
     async def anchor(self, name: str, spec: Obj, before: Obj) -> None:
-        """Have the registry say what ``spec`` says of home nodes, editors and viewers, as far as it does not yet.
+        """Has the registry say what ``spec`` says of home nodes, editors and viewers, as far as it does not yet.
 
         Rights that were given otherwise stay: only what the spec of ``before`` named is taken back.
         """
@@ -54,7 +54,7 @@ class Namespaces:
                 await self._chain.set_access(half, account, rights)
 
     def anchored(self, name: str, spec: Obj) -> bool:
-        """Whether this node has read its home nodes from the chain."""
+        """True once this node has read the home nodes that ``spec`` names from the chain."""
         return self.homes(name) == _homes(spec)
 
 

@@ -1,4 +1,7 @@
-"""A Node as this node sees it: what the registry says, whether SWIM holds it alive, and what it says of itself. No figures."""
+"""Shows a Node as this node sees it: what the registry says, whether SWIM holds it alive, and what it says of itself.
+
+It shows no figures.
+"""
 
 from veil.identity import peer_id_text
 from veil.mesh.ports import Member, PeerState
@@ -11,13 +14,16 @@ _REACHABLE: dict[PeerState | None, tuple[str, str]] = {
     PeerState.SUSPECT: ("Unknown", "SwimSuspect"),
 }
 SEEN_BY_ALL = frozenset({"Reachable", "Eligible", "Dialled"})
-"""Conditions that a node also shows of others. One with any besides is the node itself."""
+"""Conditions that a node also shows of others. A Node with any other condition is the node itself."""
 
 _DIALLED = {"ByPeers": "True", "BySome": "True", "NotTried": "Unknown"}
 
 
 def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: bool) -> Obj:
-    """``live``: what is shown now. ``own``: it is the node that shows it, and writes most of its conditions elsewhere."""
+    """Returns the Node object of a registry row.
+
+    ``live`` is what is shown now. With ``own`` it is this node, which writes most of its conditions elsewhere.
+    """
     metadata = dict((live or {}).get("metadata", {})) | {"name": row.name, "labels": dict(row.labels)}
     status = dict((live or {}).get("status", {}))
     presence, state = read_presence(member.metadata) if member else None, member.state if member else None
@@ -57,7 +63,7 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
 
 
 def _eligible(row: NodeRow) -> tuple[str, str, str]:
-    """Whether rounds may choose the node, as far as the registry decides: the condition's status, reason, message."""
+    """Returns status, reason and message of the condition that says whether the registry lets rounds choose the node."""
     if row.status not in MEMBER_STATUSES:
         return "False", "NotActive", f"the registry says {row.status}"
     if row.down_incarnation is not None:

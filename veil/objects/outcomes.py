@@ -1,6 +1,7 @@
-"""What a write that failed has left behind, in words that name the object: not stored, perhaps stored, or stored and not seen.
+"""Says what a failed write has left behind, and names the object: not stored, perhaps stored, or stored and not seen.
 
-Errors of parts that are down know what was slow or away. Whoever applied a hundred objects has to know of each what became of it.
+Errors of parts that are down know what was slow or away. A user who applied a hundred objects has to know of each what became of
+it.
 """
 
 from collections.abc import Callable, Iterator
@@ -20,7 +21,7 @@ SEEN_MAX_S = 300.0
 
 @contextmanager
 def unsent(what: str) -> Iterator[None]:
-    """What fails within, because a part is down, fails before anything of ``what`` is on the chain."""
+    """Words a failure within, caused by a part that is down, as one before anything of ``what`` is on the chain."""
     try:
         yield
     except Unavailable as error:
@@ -29,7 +30,10 @@ def unsent(what: str) -> Iterator[None]:
 
 @contextmanager
 def sent(what: str, done: str = "stored") -> Iterator[None]:
-    """Within, transactions for ``what`` are sent and waited for. One that is late may still be mined."""
+    """Words failures within, where transactions for ``what`` are sent and waited for.
+
+    A transaction that is late may still be mined.
+    """
     try:
         yield
     except DeadlineExceeded as error:
@@ -39,7 +43,7 @@ def sent(what: str, done: str = "stored") -> Iterator[None]:
 
 
 class Sight:
-    """How this node sees on the chain what it has written there."""
+    """Waits until this node sees on the chain what it has written there."""
 
     def __init__(self, chain: Chain, projection: Projection, *, silence_s: float = SILENCE_MAX_S) -> None:
         self._chain = chain

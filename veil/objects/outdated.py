@@ -1,4 +1,4 @@
-"""Contents that objects named before: sealed parts that only home nodes read, and annexes. No node reads the old ones.
+"""Drops contents that objects named before: sealed parts that only home nodes read, and annexes. No node reads the old ones.
 
 Each member forgets its own copies. It waits a while, for nodes that are behind the chain and for blocks that are taken back.
 """
@@ -47,7 +47,7 @@ class Outdated:
                 await self._mesh.drop(digest)
 
     async def _is_its_own(self, digest: Digest, of: ObjectId) -> bool:
-        """Whoever writes an envelope chooses what it names, which may be a part of something else."""
+        """True if the content belongs to that object: an envelope's writer chooses what it names, which may be another's part."""
         if not await self._mesh.has(digest):
             return False
         try:

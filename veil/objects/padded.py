@@ -1,7 +1,7 @@
-"""Demands in epochs where they are differences under pads, as telemetry is (docs/internals/pads.md).
+"""Makes and opens demands in epochs where they are differences under pads, as telemetry is (docs/internals/pads.md).
 
 A home node takes one of its own pads, which committee members have checked and vouched for, and says in clear by how much its
-demand differs. So a member knows that whatever is asked, it is asked by somebody who knows what the ciphertext holds, and that no
+demand differs. So a member knows that whatever is asked, it is asked by a node that knows what the ciphertext holds, and that no
 decision can tell anything of the key. The winner of a replica gets the pad's seed with the figures, and sees that they were
 asked for.
 """
@@ -22,7 +22,7 @@ from veil.wire.signed import Signed, open_signed, verify_signature
 
 
 class ProvenPad(NamedTuple):
-    """One of this node's pads, and what shows others that it was proven."""
+    """Holds one of this node's pads, and what shows others that it was proven."""
 
     pad: bytes
     table: Table
@@ -32,17 +32,17 @@ class ProvenPad(NamedTuple):
 
 
 class DemandPads(Protocol):
-    """This node's own pads."""
+    """Gives out this node's own pads."""
 
     async def take(self, epoch: Epoch) -> ProvenPad:
-        """One that nobody was ever given. Raises FheUnavailable when none is ready in time."""
+        """Returns a pad that was never given out. Raises FheUnavailable when none is ready in time."""
         ...
 
     def sign(self, message: Message) -> Signed: ...
 
 
 class LatePads:
-    """Those of one epoch: there is nobody to ask for them until the first are made."""
+    """Gives out the pads of one epoch, whose source is not there until the first are made."""
 
     def __init__(self) -> None:
         self._source: DemandPads | None = None
@@ -65,7 +65,7 @@ class LatePads:
 async def make_padded(
     resources: Resources, of: ObjectId, part: Digest, key: Secret, encryptor: Encryptor, pads: DemandPads
 ) -> bytes:
-    """The vector of a Demand. Raises LimitExceeded, FheUnavailable."""
+    """Returns the vector of a Demand. Raises LimitExceeded, FheUnavailable."""
     taken = await pads.take(encryptor.epoch)
     demand = PaddedDemand(
         object_id=of,
@@ -80,7 +80,7 @@ async def make_padded(
 
 
 def open_padded(demand: Demand, cluster: ClusterId, committee: Sequence[PeerId], threshold: int, encryptor: Encryptor) -> bytes:
-    """The vector that members evaluate.
+    """Returns the vector that members evaluate.
 
     Raises SignatureInvalid, WireInvalid, CiphertextInvalid unless it is this workload's, and under a pad of its maker that as
     many members as decrypt have found proven.
@@ -99,7 +99,10 @@ def open_padded(demand: Demand, cluster: ClusterId, committee: Sequence[PeerId],
 
 
 def is_of(demand: Demand, resources: Resources, encryptor: Encryptor, key: Secret) -> bool:
-    """Whether it asks for exactly ``resources``, whose content ``key`` this node was given. It takes a millisecond or two."""
+    """True if the demand asks for exactly ``resources``, whose content ``key`` this node was given.
+
+    It takes a millisecond or two.
+    """
     asked = decode(decode(demand.vector, Signed).body, PaddedDemand)
     pad, table = encryptor.remake_pad(_masked(asked.seed, asked.pad, key))
     try:

@@ -1,4 +1,7 @@
-"""The placement log as objects: one Placement for each leaf. A leaf says nothing to those who do not know its salt. Pure."""
+"""Shows the placement log as objects: one Placement for each leaf.
+
+A leaf says nothing to those who do not know its salt. Pure.
+"""
 
 from veil.objects.assemble import API_VERSION
 from veil.store.rows import LogRow
@@ -7,7 +10,7 @@ from veil.wire.placement.rounds import LeafBatch
 
 
 def placements(row: LogRow, batch: LeafBatch | None) -> list[Obj]:
-    """The Placements of one append; one without a leaf when nobody reachable has its ``batch`` (the content of ``row.data``)."""
+    """Returns the Placements of one append; one without a leaf if no reachable node has its ``batch`` (content ``row.data``)."""
     leaves: list[bytes] = list(batch.leaves) if batch else [b""]
     return [_placement(row, index, leaf, known=batch is not None) for index, leaf in enumerate(leaves)]
 

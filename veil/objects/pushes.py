@@ -1,4 +1,4 @@
-"""Contents on their way to other members: a few at a time to each, for as long as the member takes any.
+"""Pushes contents to other members: a few at a time to each, for as long as the member takes any.
 
 How long one content takes says little of a member: a busy machine, or a slow line, takes many of them one after the other.
 A member is away when it has taken nothing for a while. So what is to go to one member waits here, where no time runs, and
@@ -15,7 +15,7 @@ from veil.patience import Patience
 from veil.types import Digest, PeerId
 
 AT_ONCE = 8
-"""Contents on their way to one member: half of what two nodes exchange at a time, so that other contents get through."""
+"""How many contents may go to one member at once: half of what two nodes exchange at a time, so that others get through."""
 
 SILENCE_MAX_S = 10.0
 """A member that takes nothing for so long, while something is on its way to it, is given up."""
@@ -25,18 +25,18 @@ PUSH_MAX_S = 60.0
 
 
 class Pushes:
-    """Those of one node. ``mesh`` carries them."""
+    """Pushes the contents of one node. ``mesh`` carries them."""
 
     def __init__(self, mesh: Mesh) -> None:
         self._mesh = mesh
         self._room: defaultdict[PeerId, asyncio.Semaphore] = defaultdict(lambda: asyncio.Semaphore(AT_ONCE))
         self._patience: defaultdict[PeerId, set[Patience]] = defaultdict(set)
-        """Of what is on its way to each member."""
+        """The time limits of the pushes that are on their way to each member."""
         self._given_up_s: dict[PeerId, float] = {}
         """When each member was last given up, by the event loop's clock."""
 
     async def push(self, digest: Digest, peer: PeerId) -> None:
-        """Have ``peer`` keep a content that is here.
+        """Has ``peer`` keep a content that is here.
 
         Raises DeadlineExceeded when ``peer`` takes nothing, neither this one nor any other, and what
         :meth:`veil.mesh.ports.Mesh.push` raises.

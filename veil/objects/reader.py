@@ -1,9 +1,9 @@
-"""From the chain's projection to the objects that the API serves.
+"""Turns the chain's projection into the objects that the API serves.
 
 The projection holds envelopes; the API shows whole objects: envelope, body, and (on a home node) the exact resources. What is
 local to this node (annotations, finalizers, status) stays as it is. Objects that the chain no longer has are removed.
 
-Anybody who may write in some namespace chooses what is in an envelope and behind its digests. So each object is assembled by
+Any account that may write in some namespace chooses what is in an envelope and behind its digests. So each object is assembled by
 itself: one that cannot be read, or whose parts cannot be had, keeps no other waiting.
 """
 
@@ -37,10 +37,10 @@ from veil.wire.placement.rounds import LeafBatch
 log = logging.getLogger(__name__)
 
 PLACEMENTS_SHOWN = 64
-"""Appends of one shard that the API shows; all of them are on the chain."""
+"""How many appends of one shard the API shows; all of them are on the chain."""
 
 FETCHES_AT_ONCE = 64
-"""Objects whose parts are fetched at a time and written together: one that nobody has holds up no more than these."""
+"""For how many objects parts are fetched at a time and written together: a missing part holds up no more than these."""
 
 LOOK_AGAIN_S = 10.0
 """How often all objects are looked at though nothing has changed that is known to change them."""
@@ -48,11 +48,11 @@ LOOK_AGAIN_S = 10.0
 M = TypeVar("M", bound=Message)
 Version = tuple[int | bytes | str, ...]
 Append = tuple[int, int, Digest]
-"""Shard, sequence, root."""
+"""An append is named by shard, sequence and root."""
 
 
 class _Parts(NamedTuple):
-    """What could be had of one object; ``complete`` unless a later attempt may bring more."""
+    """Holds what could be had of one object; ``complete`` unless a later attempt may bring more."""
 
     row: ObjectRow
     envelope: Envelope
@@ -78,16 +78,16 @@ class ChainReader:
         self._placements: dict[Append, bool] = {}
         """The appends shown, and whether with their leaves."""
         self._nodes: dict[str, tuple[NodeRow, Member | None]] = {}
-        """Of what the nodes shown were made."""
+        """The registry rows and mesh members from which the shown Nodes were made."""
         self._agreed: tuple[object, ...] = ()
-        """Of what the key epochs and the policy shown were made, once all of it was here."""
+        """What the shown key epochs and policy were made from, once all of it was here."""
         self._as_of: tuple[object, ...] = ()
         self._look_again_s = 0.0
         self.incomplete = 0
         """How many objects lack a part that could not be fetched yet."""
 
     async def sync(self) -> None:
-        """Make every served object what the chain says. Raises MeshUnavailable, at the end, while parts are missing.
+        """Makes every served object what the chain says. Raises MeshUnavailable, at the end, while parts are missing.
 
         Most blocks have no event, and change nothing but what SWIM says of nodes.
         """
@@ -110,17 +110,17 @@ class ChainReader:
     # objects
 
     def _rows(self) -> list[tuple[ObjectRow, Envelope]]:
-        """Of what is being deleted, GitSources alone are shown: their controllers have something left to do."""
+        """Returns the rows to show; of those being deleted, only GitSources: their controllers have something left to do."""
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
         shown = (row for row in rows if not row.deleting or row.kind == KINDS["GitSource"])
         return [(row, envelope) for row in shown if (envelope := envelope_of(row)) is not None]
 
     def _shown(self) -> list[int]:
-        """How many objects of each kind there are."""
+        """Returns how many objects of each kind there are."""
         return [self._store.count(kind) for kind in ANCHORED_KINDS]
 
     def _remove_foreign(self) -> None:
-        """Objects that the chain does not have (any more)."""
+        """Removes objects that the chain does not have (any more)."""
         rows = self._rows()
         names = {(envelope.kind, *_key(envelope)) for _, envelope in rows}
         for kind in ANCHORED_KINDS:
@@ -139,7 +139,7 @@ class ChainReader:
         self._done = {of: done for of, done in self._done.items() if of in known}
 
     async def _sync_objects(self) -> None:
-        """Those never tried come first: what cannot be had now is asked for after them."""
+        """Fetches and shows objects, those never tried first: what cannot be had now is asked for after them."""
         todo = [(row, envelope) for row, envelope in self._rows() if not self._is_done(row, envelope)]
         todo.sort(key=lambda one: one[0].object_id in self._done)
         self.incomplete = 0
@@ -160,7 +160,7 @@ class ChainReader:
         return (row.generation, row.template_generation, row.envelope, lent, lacked, *self._homes(row))
 
     def _homes(self, row: ObjectRow) -> list[str]:
-        """Of a Namespace, the home nodes that the registry names, which may be others than its object wishes."""
+        """Returns a Namespace's home nodes as the registry names them, which may be others than its object wishes."""
         if row.kind != KINDS["Namespace"]:
             return []
         return [peer_id_text(peer) for peer in self._projection.namespace(row.object_id[:16]).homes]
@@ -183,8 +183,10 @@ class ChainReader:
         return _Parts(row, envelope, body, resources, template, record, complete)
 
     def _put(self, parts: _Parts) -> None:
-        """Unless the chain has moved on meanwhile: then it is done again. What is local is read only now, so that nothing of it
-        that was written while the parts were fetched is lost."""
+        """Stores the object, unless the chain has moved on meanwhile: then it is done again.
+
+        What is local is read only now, so that nothing of it that was written while the parts were fetched is lost.
+        """
         row, envelope = parts.row, parts.envelope
         if self._projection.object(row.kind, row.object_id) != row:
             return
@@ -257,7 +259,7 @@ class ChainReader:
         return {row.epoch: named.get(row.epoch, "Later" if row.active else "Retired") for row in self._projection.epochs()}
 
     async def _kept(self, digest: Digest, kind: type[M]) -> M | None:
-        """None while it is not here, and when what is here is nothing of that kind: its author chose the digest."""
+        """Returns a content; None while it is not here, or is nothing of that kind: its author chose the digest."""
         if not await self._mesh.has(digest):
             return None
         try:
@@ -269,7 +271,7 @@ class ChainReader:
     # placements
 
     async def _sync_placements(self, *, changed: bool) -> None:
-        """The newest appends of each shard; their leaves once this node keeps the batch (as coordinator or winner)."""
+        """Shows the newest appends of each shard; their leaves once this node keeps the batch (as coordinator or winner)."""
         rows = [row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN)]
         if not changed and not any([await self._mesh.has(row.data) for row in rows if not self._placements.get(_append(row))]):
             return

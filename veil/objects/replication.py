@@ -1,4 +1,4 @@
-"""The copies of what envelopes name: bodies, annexes, sealed parts and demands.
+"""Completes the copies of what envelopes name: bodies, annexes, sealed parts and demands.
 
 The writer makes them. When members were away, or went away with theirs, a home node makes others, the first that is alive; and
 while there are not enough members for them, the workload's condition ``UnderReplicated`` says so.
@@ -45,7 +45,7 @@ class Replication:
         self._outdated = Outdated(mesh, projection, clock)
 
     async def sync(self) -> None:
-        """One look at every object whose turn it is here."""
+        """Looks once at every object for which it is this node's turn."""
         epochs = [one.epoch for one in self._projection.epochs()]
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
         mine: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []

@@ -1,4 +1,4 @@
-"""What only home nodes read, sealed anew when their namespace gets another one: the new one could not read it, nor act by it."""
+"""Seals anew what only home nodes read when a namespace gets another home node, which could else neither read nor use it."""
 
 import logging
 from collections.abc import Awaitable, Callable
@@ -24,7 +24,9 @@ log = logging.getLogger(__name__)
 
 
 class Resealing:
-    """``apply`` is the writer's: it seals an object to the home nodes of the moment. :meth:`sync` is level-triggered."""
+    """Seals objects anew by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered. :meth:`sync`
+    is level-triggered.
+    """
 
     def __init__(
         self,
@@ -46,7 +48,7 @@ class Resealing:
         """Sealed specs that all these home nodes can read."""
 
     async def sync(self) -> None:
-        """One look at every object of which this node is a home. What fails is tried again with the next one."""
+        """Looks once at every object of which this node is a home. What fails is tried again at the next look."""
         for row in (row for kind in HOMES_KINDS for row in self._projection.objects(KINDS[kind])):
             if not row.deleting:
                 try:

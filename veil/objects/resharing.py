@@ -1,4 +1,4 @@
-"""Parts of a workload for another epoch's committee: the same figures, the same template, other share holders.
+"""Prepares the parts of a workload for another epoch's committee: the same figures, the same template, other share holders.
 
 A home node holds the content keys, so it shares them again; the boxes stay as they are. A winner holds the figures and the
 template that it runs, so it can seal them under keys of its own, for the same home nodes. A demand goes with the content key of
@@ -22,7 +22,7 @@ Piece = Literal["resources", "template"]
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class SealedParts:
-    """A workload's sealed parts as its envelope names them. ``template`` only of a confidential one."""
+    """Holds a workload's sealed parts as its envelope names them. ``template`` only of a confidential one."""
 
     object_id: ObjectId
     envelope: Envelope
@@ -36,7 +36,7 @@ class SealedParts:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForEpoch:
-    """What is to be kept and named for one epoch. Empty where the envelope's own part serves."""
+    """Holds what is to be kept and named for one epoch. Empty where the envelope's own part serves."""
 
     demand: bytes
     resources: bytes = b""
@@ -52,7 +52,10 @@ class ForEpoch:
 
 
 async def by_home(parts: SealedParts, keys: EpochKeys, identity: Identity) -> ForEpoch:
-    """Raises Forbidden when this node is no home node of the workload, LimitExceeded for figures that do not fit the epoch."""
+    """Returns what a home node makes for another epoch.
+
+    Raises Forbidden when this node is no home node of the workload, LimitExceeded for figures that do not fit the epoch.
+    """
     key = home_key(parts.resources, identity)
     opened = decode(open_part(parts.resources, key), Resources)
     demand = await encrypt_demand(opened, parts.object_id, keys, Digest(parts.envelope.resources), key)
@@ -66,7 +69,10 @@ async def by_home(parts: SealedParts, keys: EpochKeys, identity: Identity) -> Fo
 
 
 async def by_winner(parts: SealedParts, keys: EpochKeys, binding: Binding) -> ForEpoch:
-    """``binding``: a replica of the workload's present template that runs here. Raises LimitExceeded."""
+    """Returns what a winner makes for another epoch.
+
+    ``binding`` is a replica of the workload's present template that runs here. Raises LimitExceeded.
+    """
     figures, key = decode(binding.resources, Resources), new_content_key()
     demand = await encrypt_demand(figures, parts.object_id, keys, Digest(parts.envelope.resources), key)
 
@@ -82,5 +88,5 @@ async def by_winner(parts: SealedParts, keys: EpochKeys, binding: Binding) -> Fo
 
 
 def whose_turn(homes: Iterable[PeerId], alive: Callable[[PeerId], bool]) -> PeerId | None:
-    """The home node that acts: the first that is alive, so that two do not overwrite each other. None: a winner may."""
+    """Returns the home node that acts: the first that is alive, so that two do not overwrite each other. None: a winner may."""
     return next((home for home in homes if alive(home)), None)

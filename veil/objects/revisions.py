@@ -1,4 +1,4 @@
-"""What a Workload ran before: its last templates, kept on nodes that can read them, so that a rollout can be taken back.
+"""Keeps a Workload's last templates on nodes that can read them, so that a rollout can be taken back.
 
 A Revision is an object of this node alone. The API shows it as the ReplicaSet that `kubectl rollout history` and `undo` look for.
 """
@@ -10,11 +10,11 @@ from veil.types import LABEL_WORKLOAD, Obj
 KIND = "Revision"
 
 REVISIONS_KEPT = 10
-"""Of each Workload, the present one with them: as many as Kubernetes keeps."""
+"""How many revisions of each Workload are kept, the present one included: as many as Kubernetes keeps."""
 
 
 def keep(store: ObjectStore, workload: Obj) -> None:
-    """Note what ``workload`` runs now, unless that is noted already or not known here."""
+    """Notes what ``workload`` runs now, unless that is noted already or not known here."""
     metadata, generation = workload["metadata"], desired_of(workload).generation
     name, namespace = f"{metadata['name']}-{generation}", metadata["namespace"]
     known = store.find(KIND, namespace, name)
@@ -39,7 +39,7 @@ def keep(store: ObjectStore, workload: Obj) -> None:
 
 
 def forget(store: ObjectStore, namespace: str, name: str) -> None:
-    """The Workload is gone."""
+    """Deletes the Revisions of a Workload that is gone."""
     for one in store.list(KIND, namespace):
         if one["metadata"]["labels"][LABEL_WORKLOAD] == name:
             store.delete(KIND, namespace, one["metadata"]["name"])

@@ -1,4 +1,4 @@
-"""The secret parts of a workload: sealed for an epoch's committee and the home nodes, and its demand encrypted.
+"""Seals the secret parts of a workload for an epoch's committee and the home nodes, and encrypts its demand.
 
 Figures are in clear only in here, for as long as this takes: what comes out are ciphertexts, and digests of ciphertexts.
 """
@@ -32,24 +32,24 @@ SEALED_BODY_MAX_BYTES = BODY_MAX_BYTES - 2 * PAD_BYTES
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class EpochKeys:
-    """What sealing needs of a key epoch. ``committee`` is in the order of the Shamir indices."""
+    """Holds what sealing needs of a key epoch. ``committee`` is in the order of the Shamir indices."""
 
     epoch: Epoch
     committee: tuple[PeerId, ...]
     threshold: int
     encryptor: Encryptor
     pads: DemandPads | None = None
-    """This node's own: what a demand is made with where the epoch asks for it."""
+    """This node's own pads, with which a demand is made where the epoch asks for that."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Sealed:
-    """Contents ready to leave this node, and their digests."""
+    """Holds contents ready to leave this node, and their digests."""
 
     epoch: Epoch
     resources: bytes
     demand: bytes | None
-    """None where this node has no pad for it yet: then it follows (:mod:`veil.objects.demands`)."""
+    """The encrypted demand; None where this node has no pad for it yet: then it follows (:mod:`veil.objects.demands`)."""
     template: bytes | None
 
     @property
@@ -68,7 +68,7 @@ class Sealed:
 async def seal_parts(
     parts: ObjectParts, keys: EpochKeys, homes: Sequence[PeerId], objects: Objects | None = None, *, extensible: bool = False
 ) -> Sealed:
-    """Seal and encrypt a Workload's parts; ``objects`` are the contents that its template names.
+    """Seals and encrypts a Workload's parts; ``objects`` are the contents that its template names.
 
     ``extensible``: see :mod:`veil.wire.forms`. The demand is made of the figures as a winner will read them from that form.
 
@@ -106,7 +106,7 @@ def seal_piece(
     homes: Sequence[PeerId],
     key: Secret,
 ) -> SealedPart:
-    """``plaintext`` under its own content ``key``: a share of it for each committee member, all of it for each home node."""
+    """Seals ``plaintext`` under its own content ``key``: a share for each committee member, the whole key for each home node."""
     return make_part(
         plaintext,
         key,
@@ -120,7 +120,7 @@ def seal_piece(
 
 
 def share_key(part: SealedPart, key: Secret, keys: EpochKeys) -> SealedPart:
-    """``part`` for another epoch's committee: the same box, whose content ``key`` is shared to those members instead."""
+    """Returns ``part`` for another epoch's committee: the same box, whose content ``key`` is shared to those members instead."""
     return structs.replace(part, epoch=keys.epoch, threshold=keys.threshold, shares=tuple(_shares(key, keys)))
 
 
@@ -131,7 +131,7 @@ def _shares(key: Secret, keys: EpochKeys) -> list[bytes]:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ForHomes:
-    """What only home nodes read of a GitSource, ready to leave this node. No key epoch has a part in it."""
+    """Holds what only home nodes read of a GitSource, ready to leave this node. No key epoch has a part in it."""
 
     spec: bytes
     record: bytes | None
@@ -142,7 +142,7 @@ class ForHomes:
 
 
 def seal_for_homes(parts: ObjectParts, homes: Sequence[PeerId]) -> ForHomes:
-    """Seal the spec of one of HOMES_KINDS, and a GitSource's record. Raises LimitExceeded for a record with too many objects."""
+    """Seals the spec of one of HOMES_KINDS, and a GitSource's record. Raises LimitExceeded for a record with too many objects."""
     assert parts.template is not None
     spec = _to_homes(Body(spec={"template": parts.template}), "template", parts.object_id, homes)
     record = _to_homes(Body(spec=parts.record), "resources", parts.object_id, homes) if parts.record else None
@@ -162,10 +162,10 @@ def _to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId,
 
 
 async def encrypt_demand(resources: Resources, of: ObjectId, keys: EpochKeys, part: Digest, key: Secret) -> bytes:
-    """The encoded Demand of what one replica asks for; ``part`` is the digest of the sealed part that the workload names.
+    """Returns the encoded Demand of one replica; ``part`` is the digest of the sealed part that the workload names.
 
-    ``key`` is the content key of the figures as they are sealed for this epoch's committee: whoever is given it, a winner, can
-    see that the demand is theirs.
+    ``key`` is the content key of the figures as they are sealed for this epoch's committee: a winner that is given it can
+    see that the demand is made of these figures.
     """
     if keys.encryptor.pads_demands:
         if keys.pads is None:
@@ -176,6 +176,6 @@ async def encrypt_demand(resources: Resources, of: ObjectId, keys: EpochKeys, pa
 
 
 def demand_of(resources: Resources, of: ObjectId, encryptor: Encryptor, part: Digest, key: Secret) -> bytes:
-    """As :func:`encrypt_demand` in epochs whose demands are no pads; it takes a core for some milliseconds."""
+    """Encrypts as :func:`encrypt_demand` does in epochs whose demands are no pads; it takes a core for some milliseconds."""
     vector = encryptor.demand(resources.total(), key.reveal())
     return encode(Demand(object_id=of, epoch=encryptor.epoch, resources=part, vector=vector))

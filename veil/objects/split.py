@@ -1,4 +1,4 @@
-"""A valid object taken apart into what is public, what is sealed, and what is only ever encrypted; and put together again.
+"""Takes a valid object apart into what is public, what is sealed and what is only ever encrypted, and joins it again.
 
 Public: the envelope's fields and the body. Sealed: the exact resources, and with ``confidential`` the template. The resources
 leave the template before anything else is done with it, so that no public part can have a figure.
@@ -32,11 +32,11 @@ _FIELDS = {
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class ObjectParts:
-    """An object's parts. The writer (:mod:`veil.objects.writer`) adds what only it has: the uid, keys, digests."""
+    """Holds an object's parts. The writer (:mod:`veil.objects.writer`) adds what only it has: the uid, keys, digests."""
 
     kind: ObjectKind
     namespace: str
-    """Empty for a Namespace."""
+    """The object's namespace; empty for a Namespace."""
     name: str
     object_id: ObjectId
     labels: dict[str, str] = field(default_factory=dict)
@@ -56,13 +56,16 @@ class ObjectParts:
     images: dict[str, str] = field(default_factory=dict)
     """What tags of the sealed template stand for: see :mod:`veil.agent.plan.builds`. Only a writer knows."""
     template: Obj | None = None
-    """What is to be sealed besides, when confidential: the template without its figures. Of HOMES_KINDS the whole spec."""
+    """What is to be sealed besides, when confidential: the template without its figures. For HOMES_KINDS it is the whole spec."""
     record: Obj | None = None
-    """Of a GitSource: what was applied from it, to be sealed as its spec is. None as long as nothing was."""
+    """What was applied from a GitSource, to be sealed as its spec is. None as long as nothing was."""
 
 
 def split(obj: Obj) -> ObjectParts:
-    """The parts of a valid object of the chain (defaults are filled in first). A spec without a template is public as a whole."""
+    """Returns the parts of a valid object of the chain (defaults are filled in first).
+
+    A spec without a template is public as a whole.
+    """
     obj = default(obj)
     _, namespace, name = identity_of(obj)
     kind: ObjectKind = obj["kind"]
@@ -116,7 +119,7 @@ def _figures(resources: Obj) -> ContainerResources:
 
 
 def join(envelope: Envelope, body: Body | None, resources: Resources | None, template: Obj | None = None) -> Obj:
-    """The spec again, as far as its parts are known: the inverse of :func:`split`, with quantities in their shortest form.
+    """Returns the spec as far as its parts are known: the inverse of :func:`split`, with quantities in their shortest form.
 
     ``template`` is the opened sealed one of a confidential object, or a GitSource's spec. Without ``body`` and ``template`` there
     is no template, without ``resources`` its containers have none: both are simply not known here.

@@ -1,4 +1,4 @@
-"""PersistentVolumeClaims as people see them: those that they wrote, and one for the data of each replica of a StatefulSet.
+"""Shows PersistentVolumeClaims: those that users wrote, and one for the data of each replica of a StatefulSet.
 
 The latter are objects of this node alone, made of what the Workload says, and the chain has no others of them.
 """
@@ -17,12 +17,12 @@ from veil.wire.steering import place_of, same_place
 
 
 def belongs_to_a_workload(obj: Obj) -> bool:
-    """Whether the chain has no object of its own for it."""
+    """True if ``obj`` is a claim for which the chain has no object of its own."""
     return bool(obj["kind"] == KIND and "generation" not in obj["metadata"])
 
 
 def keep(store: ObjectStore, workload: Obj) -> None:
-    """The claims of ``workload`` as it is now; none where its template is not known."""
+    """Stores the claims of ``workload`` as it is now; none where its template is not known."""
     metadata, spec, places = workload["metadata"], workload["spec"], places_of(workload)
     volumes = [volume for volume in (spec.get("template") or {}).get("volumes") or () if "claim" in volume]
     known = set()
@@ -47,7 +47,7 @@ def keep(store: ObjectStore, workload: Obj) -> None:
 
 
 def forget(store: ObjectStore, namespace: str, name: str) -> None:
-    """The Workload is gone."""
+    """Deletes the claims of a Workload that is gone."""
     _forget_others(store, namespace, name, set())
 
 
@@ -59,7 +59,7 @@ def _forget_others(store: ObjectStore, namespace: str, name: str, known: set[str
 
 
 def placed(workload: Obj, store: ObjectStore) -> Obj:
-    """A new Workload that knows where the claims are that it names, so that no other node is asked for it."""
+    """Returns a new Workload with the place of the claims that it names, so that no other node is asked for it."""
     spec = workload.get("spec") or {}
     named = named_claims(spec.get("template") or {})
     found = [store.find(KIND, workload["metadata"]["namespace"], name) for name in named]
@@ -68,7 +68,7 @@ def placed(workload: Obj, store: ObjectStore) -> Obj:
 
 
 def room_bytes(workload: ObjectParts, store: ObjectStore) -> int:
-    """What its node has to have free for the claims that it names and that are on none yet.
+    """Returns the bytes that a workload's node must have free for the claims that it names and that are on no node yet.
 
     Several replicas would each ask for it, and end up on one node all the same: they ask for nothing.
     """
@@ -78,7 +78,10 @@ def room_bytes(workload: ObjectParts, store: ObjectStore) -> int:
 
 
 def shown(claim: Obj, store: ObjectStore) -> Obj:
-    """As Kubernetes has it. Its spec stays as it was written, so that who compares finds no difference."""
+    """Returns the claim as Kubernetes shows it.
+
+    Its spec stays as it was written, so that a client that compares finds no difference.
+    """
     place = next(iter(places_of(claim)), "")
     if not place or not claim["spec"]:
         return {**claim, "status": {"phase": "Bound" if place else "Pending"}}

@@ -1,4 +1,4 @@
-"""From a valid object to one that is anchored: seal, store on others, sign, wait.
+"""Anchors a valid object: seals it, stores its parts on other members, signs, and waits.
 
 The order is what makes it safe. Contents are on another member before the chain names them. An update is anchored before its
 demand, because a demand that a refused update left behind would take the place of the one that still holds; a new object has
@@ -95,7 +95,7 @@ class ChainWriter:
         self._namespaces = Namespaces(chain, projection)
         self._enveloping = Enveloping(projection, mesh, self._random)
         self.copies = Copies(mesh, self._random)
-        """For the node's loop that completes them."""
+        """The copies of contents, for the node's loop that completes them."""
         self._sight = Sight(chain, projection, silence_s=silence_max_s)
         self.demands = Demands(
             identity=identity,
@@ -104,12 +104,12 @@ class ChainWriter:
             projection=projection,
             copies=self.copies,
         )
-        """For the node's loop that completes missing demands."""
+        """The Demand objects, for the node's loop that completes missing ones."""
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
-        """See :class:`veil.api.ports.ObjectWriter`.
+        """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
 
-        Raises FheUnavailable when something is to be sealed and no epoch is active, MeshUnavailable when nobody else can
+        Raises FheUnavailable when something is to be sealed and no epoch is active, MeshUnavailable when no other member can
         keep a copy (nothing is sent then), DeadlineExceeded while it is not known whether the chain takes it, NotSeenYet when the
         chain has it and this node lags behind.
         """
@@ -149,7 +149,9 @@ class ChainWriter:
     async def _anchor(
         self, kind: int, where: ObjectId, expected: Generation, data: bytes, sealed: Sealed | None, finalizers: int
     ) -> tuple[Generation, bool]:
-        """The object, and its demand unless that of before holds, or it follows. Whether there is a demand to be seen, too.
+        """Anchors the object, and its demand unless that of before holds, or it follows.
+
+        Also returns whether there is a demand to be seen.
 
         Raises what keeps either from the chain, but for a demand that could not be sent now: a home node completes it.
         """
@@ -164,7 +166,7 @@ class ChainWriter:
         return generation, await self._add(demand)
 
     async def _add(self, demand: DemandEnvelope) -> bool:
-        """Whether the demand of an object that is on the chain is there, too. Raises Refused."""
+        """Anchors the demand of an object that is on the chain; True if it is there, too. Raises Refused."""
         try:
             await self.demands.anchor(demand)
         except Unavailable as error:
@@ -174,7 +176,7 @@ class ChainWriter:
         return True
 
     async def _create(self, kind: int, where: ObjectId, data: bytes, demand: DemandEnvelope) -> tuple[Generation, bool]:
-        """A new object and its demand at the same time. The demand of one that is refused is taken back."""
+        """Sends a new object and its demand at the same time. The demand of one that is refused is taken back."""
         made, beside = await asyncio.gather(
             self._objects.apply_object(kind, where, Generation(0), data), self.demands.create(demand), return_exceptions=True
         )
@@ -189,7 +191,7 @@ class ChainWriter:
         return made, True
 
     async def delete(self, obj: Obj) -> bool:
-        """See :class:`veil.api.ports.ObjectWriter`. A workload's demands go with it."""
+        """Deletes an object, see :class:`veil.api.ports.ObjectWriter`. A workload's demands go with it."""
         metadata, kind, where = obj["metadata"], KINDS[obj["kind"]], _object_id(obj)
         name, namespace = metadata["name"], metadata.get("namespace", "")
         row = self._projection.object(kind, where)
@@ -207,7 +209,7 @@ class ChainWriter:
         return left is None or not left.deleting
 
     async def release(self, obj: Obj) -> None:
-        """See :class:`veil.api.ports.ObjectWriter`."""
+        """Removes the finalizer of an object that is being deleted, see :class:`veil.api.ports.ObjectWriter`."""
         kind, where = KINDS[obj["kind"]], _object_id(obj)
         row = self._projection.object(kind, where)
         if row is None or not row.deleting:
@@ -217,7 +219,10 @@ class ChainWriter:
         await self._sight.wait(f"{what} is released on the chain", lambda: self._projection.object(kind, where) != row)
 
     async def cordon(self, node: Obj, *, unschedulable: bool) -> None:
-        """See :class:`veil.api.ports.ObjectWriter`. Signed by this node's operator; the contract decides."""
+        """Cordons or uncordons a node, see :class:`veil.api.ports.ObjectWriter`.
+
+        Signed by this node's operator; the contract decides.
+        """
         peer = parse_peer_id(node["status"]["peerID"])
         wanted = NodeStatus.CORDONED if unschedulable else NodeStatus.ACTIVE
         await self._chain.set_node_status(peer, wanted)
@@ -244,7 +249,7 @@ class ChainWriter:
         return row, envelope
 
     async def _seal(self, wanted: Admitted, live: Obj | None, before: Envelope | None, homes: Sequence[PeerId]) -> Sealed | None:
-        """The secret parts sealed anew; None when there are none, or those of before still hold."""
+        """Returns the secret parts sealed anew; None when there are none, or those of before still hold."""
         if wanted.parts.resources is None:
             return None
         keys = self._keys()
@@ -260,11 +265,11 @@ class ChainWriter:
         return await seal_parts(parts, keys, homes, self._contents(parts), extensible=self._enveloping.extensible)
 
     def _contents(self, parts: ObjectParts) -> Contents:
-        """Of the objects that a sealed template names."""
+        """Returns the contents of the objects that a sealed template names."""
         return gathered(parts.template or {}, lambda kind, name: self._store.find(kind, parts.namespace, name))
 
     async def _with_builds(self, wanted: Admitted, live: Obj | None, before: Envelope | None) -> Admitted:
-        """A workload with what its tags stand for: found out once for each template, so that all its replicas run the same."""
+        """Adds what a workload's tags stand for: found out once for each template, so that all its replicas run the same."""
         parts = wanted.parts
         if parts.resources is None:
             return wanted
@@ -312,7 +317,7 @@ class ChainWriter:
         return make_envelope(parts, uid=uid, body=digest, resources=resources, template=template)
 
     async def _await_generation(self, what: str, wanted: Admitted, generation: Generation, sealed: Sealed | None) -> ObjectRow:
-        """``sealed``: what the demand is part of, None where there is none to be seen."""
+        """Waits until this node has read the generation, and the demand of ``sealed`` unless that is None."""
         kind, where = KINDS[wanted.parts.kind], wanted.parts.object_id
 
         def there() -> bool:
@@ -333,7 +338,7 @@ class ChainWriter:
         return row is None or row.deleting or row.generation > generation
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
-        """The nodes that may read the sealed parts: the namespace's, or this one."""
+        """Returns the nodes that may read the sealed parts: the namespace's, or this one."""
         return (self._namespaces.homes(namespace) if namespace else ()) or (self._identity.peer_id,)
 
     def _with_defaults(self, wanted: Admitted, live: Obj | None) -> Admitted:

@@ -51,7 +51,7 @@ EMPTY_ACCUMULATOR = bytes(24)
 """The registry's hash chain before its first event."""
 
 EVERY_NAMESPACE = bytes(16)
-"""What the limit of decisions is kept under that counts where there is no other."""
+"""The key of the default decision limit, for namespaces that have none of their own."""
 
 logger = logging.getLogger(__name__)
 

@@ -1,4 +1,6 @@
-"""The state channel: changes of a namespace's objects that count without a transaction of their own (docs/internals/channel.md).
+"""The state channel carries changes of a namespace's objects that count without a transaction of their own.
+
+See docs/internals/channel.md.
 
 An update is one step of a namespace's ledger. It names the ledger's whole state after it by a digest, so that the newest update
 proves all objects, whatever their age.
@@ -13,40 +15,43 @@ from veil.wire.objects import ENVELOPE_MAX_BYTES
 from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 
 ROWS_MAX = 64
-"""Objects in one update."""
+"""How many objects one update may have."""
 
 LEDGER_ROWS_MAX = 16_384
-"""Objects of one namespace that are ahead of the chain."""
+"""How many objects of one namespace may be ahead of the chain."""
 
 PAGE_ROWS = 2_048
-"""Of a ledger in one message: some 1.3 MB with the longest envelopes."""
+"""How many rows of a ledger one message carries: some 1.3 MB with the longest envelopes."""
 
 RECEIPTS_MAX = 8
 """A namespace has three home nodes; when they change, the newest update keeps the receipts of those before."""
 
 NAMESPACES_MAX = 16_384
-"""Ledgers in one list."""
+"""How many ledgers one list may have."""
 
 Signature = Annotated[bytes, Meta(min_length=65, max_length=65)]
 """An account's (r, s, v) over an EIP-712 message."""
 
 Kind = Annotated[int, Meta(ge=2, le=31)]
-"""As the registry's generic path takes them, and so also kinds of a later release. A Namespace itself is on the chain alone."""
+"""An object's kind as the registry's generic path accepts it, and so also a kind of a later release.
+
+A Namespace itself is on the chain alone.
+"""
 
 OWN_FUNCTIONS = range(7, 10)
 """Kinds that are no objects to the registry: a Node, the ClusterPolicy, a KeyEpoch."""
 
 
 class Row(Message, frozen=True, tag="veil/channel-row.1"):
-    """One object as an update leaves it."""
+    """Describes one object as an update leaves it."""
 
     kind: Kind
     object_id: Bytes32
     generation: UInt
     envelope: Annotated[bytes, Meta(max_length=ENVELOPE_MAX_BYTES)]
-    """Empty: deleted. The chain may still have it."""
+    """The object's envelope; empty when it is deleted. The chain may still have it."""
     template_generation: UInt
-    """In which anything but replicas and labels last changed, be it on the chain."""
+    """The generation in which anything but replicas and labels last changed, be it on the chain."""
     template_block: UInt
     template_seed: OptionalDigest
     """What the order of a round's candidates is drawn from."""
@@ -57,7 +62,7 @@ class Row(Message, frozen=True, tag="veil/channel-row.1"):
 
 
 class Update(Message, frozen=True, tag="veil/channel-update.1"):
-    """The next step of one namespace's ledger."""
+    """Describes the next step of one namespace's ledger."""
 
     namespace: Bytes16
     number: UInt
@@ -73,7 +78,7 @@ class Update(Message, frozen=True, tag="veil/channel-update.1"):
 
 
 class Attested(Message, frozen=True, tag="veil/channel-attested.1"):
-    """An update, its writer's signature, and the receipts of home nodes that are there. With those of a majority it counts."""
+    """Holds an update, its writer's signature, and the home nodes' receipts so far. With those of a majority it counts."""
 
     update: Update
     signature: Signature
@@ -81,7 +86,7 @@ class Attested(Message, frozen=True, tag="veil/channel-attested.1"):
 
 
 class ReceiptAnswer(Message, frozen=True, tag="veil/channel-verdict.1"):
-    """Home node → whoever showed it an Attested: its receipt, or why there is none."""
+    """Carries a home node's receipt, or why there is none, to the node that showed it an Attested."""
 
     receipt: Annotated[bytes, Meta(max_length=65)] = b""
     reason: Annotated[str, Meta(max_length=32)] = ""
@@ -91,7 +96,7 @@ class ReceiptAnswer(Message, frozen=True, tag="veil/channel-verdict.1"):
 
 
 class LedgerHead(Message, frozen=True, tag="veil/channel-head.1"):
-    """Where one ledger ends. A leaf under an anchor."""
+    """Says where one ledger ends. It is a leaf under an anchor."""
 
     namespace: Bytes16
     number: UInt
@@ -99,20 +104,20 @@ class LedgerHead(Message, frozen=True, tag="veil/channel-head.1"):
 
 
 class HeadsQuestion(Message, frozen=True, tag="veil/channel-heads-question.1"):
-    """Where do all ledgers end?"""
+    """Asks where all ledgers end."""
 
     known: OptionalDigest = b""
     """Digest of the asker's own HeadsAnswer."""
 
 
 class HeadsAnswer(Message, frozen=True, tag="veil/channel-heads-answer.1"):
-    """By namespace; None where the asker's is the same."""
+    """Lists where the ledgers end, by namespace; None where the asker's list is the same."""
 
     heads: Annotated[tuple[LedgerHead, ...], Meta(max_length=NAMESPACES_MAX)] | None
 
 
 class LedgerQuestion(Message, frozen=True, tag="veil/channel-ledger-question.1"):
-    """The ledger of a namespace, a page at a time."""
+    """Asks for the ledger of a namespace, a page at a time."""
 
     namespace: Bytes16
     after: Annotated[bytes, Meta(max_length=33)] = b""
@@ -120,10 +125,10 @@ class LedgerQuestion(Message, frozen=True, tag="veil/channel-ledger-question.1")
 
 
 class LedgerAnswer(Message, frozen=True, tag="veil/channel-ledger-answer.1"):
-    """One page, by kind and id."""
+    """Carries one page of a ledger, ordered by kind and id."""
 
     head: Attested | None
-    """None: there is no ledger of that namespace here."""
+    """The ledger's newest update; None when this node has no ledger of that namespace."""
     floor: UInt = 0
     """Generations up to this one belonged to objects that are not in the ledger any more."""
     rows: Annotated[tuple[Row, ...], Meta(max_length=PAGE_ROWS)] = ()
@@ -131,8 +136,8 @@ class LedgerAnswer(Message, frozen=True, tag="veil/channel-ledger-answer.1"):
 
 
 class AnchorData(Message, frozen=True, tag="veil/channel-anchor.1"):
-    """What is under one anchor: where every ledger ended."""
+    """Holds what is under one anchor: where every ledger ended."""
 
     number: UInt
     heads: Annotated[tuple[LedgerHead, ...], Meta(min_length=1, max_length=NAMESPACES_MAX)]
-    """By namespace. Each is a leaf."""
+    """The ends of the ledgers, by namespace. Each is a leaf."""

@@ -1,4 +1,4 @@
-"""Canonical bytes of every message that leaves a process.
+"""Encodes and decodes the canonical bytes of every message that leaves a process.
 
 A message is a frozen struct, written as CBOR in deterministic encoding (RFC 8949, section 4.2). Its tag names the type and its
 version (``veil/open.1``). Decoding refuses whatever would not be encoded to the same bytes again: one value has one digest.
@@ -33,11 +33,11 @@ _MALFORMED = (msgspec.ValidationError, cbor2.CBORError, ValueError, TypeError, O
 
 
 class Message(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True, kw_only=True):
-    """The base of all messages. Subclasses set ``tag="veil/<name>.<version>"``."""
+    """Every message derives from this class. Subclasses set ``tag="veil/<name>.<version>"``."""
 
 
 class ReleasedForm(Message, frozen=True):
-    """The form that an earlier release gave to what is an :class:`ExtensibleMessage` today (:mod:`veil.wire.released`)."""
+    """Describes an earlier release's form of what is an :class:`ExtensibleMessage` today (:mod:`veil.wire.released`)."""
 
     def present_fields(self) -> Fields:
         """Returns what this form says, by the names of today's fields."""
@@ -45,7 +45,7 @@ class ReleasedForm(Message, frozen=True):
 
 
 class ExtensibleMessage(Message, frozen=True, array_like=False, kw_only=True):
-    """A message whose fields are written by name, so that a new field needs no new tag (docs/internals/add-a-field.md).
+    """A message of this class writes its fields by name, so that a new field needs no new tag (docs/internals/add-a-field.md).
 
     A field that has its default is left out: a default never changes. A reader keeps the fields that it does not know and writes
     them again, but refuses the message if such a name begins with MUST_UNDERSTAND. A subclass without a tag is a group of fields
@@ -63,7 +63,7 @@ M = TypeVar("M", bound=Message)
 
 
 def encode(message: Message) -> bytes:
-    """The canonical bytes of ``message``. Raises LimitExceeded past MESSAGE_MAX_BYTES."""
+    """Returns the canonical bytes of ``message``. Raises LimitExceeded past MESSAGE_MAX_BYTES."""
     extensible = isinstance(message, ExtensibleMessage)
     data = canonical([message.__struct_config__.tag, _fields(message)] if extensible else _builtins(message))
     if len(data) > MESSAGE_MAX_BYTES:
@@ -72,7 +72,7 @@ def encode(message: Message) -> bytes:
 
 
 def decode(data: bytes, kind: type[M], *, max_bytes: int = MESSAGE_MAX_BYTES) -> M:
-    """The ``kind`` that ``data`` encodes. Raises WireInvalid for anything that is not exactly its canonical bytes.
+    """Returns the ``kind`` that ``data`` encodes. Raises WireInvalid for anything that is not exactly its canonical bytes.
 
     An :class:`ExtensibleMessage` is also read from the canonical bytes of each of its released forms.
     """
@@ -109,12 +109,12 @@ def canonical(value: Any) -> bytes:
 
 
 def sha256(data: bytes) -> Digest:
-    """The digest of a content."""
+    """Returns the digest of a content."""
     return Digest(hashlib.sha256(data).digest())
 
 
 def digest(message: Message) -> Digest:
-    """SHA-256 of the canonical bytes."""
+    """Returns the SHA-256 of the message's canonical bytes."""
     return sha256(encode(message))
 
 
@@ -134,14 +134,14 @@ def _builtins(value: object) -> Any:
 
 
 def _written(value: object) -> str:
-    """The text that stands in a message for a value which CBOR does not have."""
+    """Returns the text that stands in a message for a value which CBOR does not have."""
     if isinstance(value, IPv4Network):
         return str(value)
     raise TypeError(f"{type(value).__name__} has no place in a message")
 
 
 def _read(kind: type, value: object) -> object:
-    """The value that a text stands for. Raises ValueError for a text that stands for none."""
+    """Returns the value that a text stands for. Raises ValueError for a text that stands for none."""
     if kind is IPv4Network and isinstance(value, str):
         return IPv4Network(value)
     raise TypeError(f"{type(value).__name__} is no {kind.__name__}")

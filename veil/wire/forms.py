@@ -1,4 +1,4 @@
-"""Which form a node writes: the extensible one where the cluster's least version reads it, and a released one elsewhere.
+"""Chooses which form a node writes: the extensible one where the cluster's least version reads it, and a released one elsewhere.
 
 ``extensible`` is always :func:`veil.wire.policy.reads_extensible` of the registry's policy. Reading needs no such choice:
 :func:`veil.wire.codec.decode` takes every form. Node infos and the policy are written by their own modules, in the same way.
@@ -26,7 +26,7 @@ RAISE_LEAST_VERSION = f"have an administrator run `veil policy set --least-versi
 
 
 class WrittenEnvelope(NamedTuple):
-    """What the registry gets, and the annex that it names by digest; that is empty where there is none."""
+    """Holds what the registry gets, and the annex that it names by digest; that is empty where there is none."""
 
     data: bytes
     annex: bytes = b""

@@ -1,4 +1,4 @@
-"""The images that a cluster allows: the registry holds a Merkle root over their manifests, this list is what is under it."""
+"""Lists the images that a cluster allows; the registry holds a Merkle root over their manifests."""
 
 import re
 from collections.abc import Collection
@@ -14,14 +14,14 @@ from veil.wire.merkle import proof_of, root_of
 from veil.wire.scalars import Bytes32
 
 IMAGES_MAX = 4096
-"""Manifests in one list."""
+"""How many manifests one list may have."""
 
 EVERY_IMAGE = Digest(bytes(32))
 """The root that allows all images."""
 
 
 class ImageList(Message, frozen=True, tag="veil/image-list.1"):
-    """SHA-256 digests of image manifests, ascending, none twice. Its own digest is in the registry beside the root."""
+    """Lists the SHA-256 digests of image manifests, ascending, none twice. Its own digest is in the registry beside the root."""
 
     manifests: Annotated[tuple[Bytes32, ...], Meta(max_length=IMAGES_MAX)] = ()
 
@@ -30,16 +30,19 @@ class ImageList(Message, frozen=True, tag="veil/image-list.1"):
         return root_of([image_leaf(manifest) for manifest in self.manifests]) if self.manifests else EVERY_IMAGE
 
     def proof(self, manifest: bytes) -> tuple[Digest, ...]:
-        """That ``manifest`` is in the list. Raises ValueError when it is not."""
+        """Returns the proof that ``manifest`` is in the list. Raises ValueError when it is not."""
         return proof_of([image_leaf(one) for one in self.manifests], self.manifests.index(manifest))
 
     @property
     def names(self) -> list[str]:
-        """As people write them."""
+        """Returns the digests as users write them."""
         return [f"sha256:{manifest.hex()}" for manifest in self.manifests]
 
     def drafted(self, *, added: Collection[bytes] = (), removed: Collection[bytes] = (), every: bool = False) -> "ImageList":
-        """What somebody wants in place of this list. Raises InvalidInput for what would allow every image by mistake."""
+        """Returns the list that a user wants in place of this one.
+
+        Raises InvalidInput for what would allow every image by mistake.
+        """
         if every != (not added and not removed):
             raise InvalidInput("which images?", hint="name images by digest, or all of them (`--any`)")
         wanted = ImageList() if every else self.changed(added=added, removed=removed)
@@ -48,12 +51,12 @@ class ImageList(Message, frozen=True, tag="veil/image-list.1"):
         return wanted
 
     def changed(self, *, added: Collection[bytes] = (), removed: Collection[bytes] = ()) -> "ImageList":
-        """The list with some more and some less."""
+        """Returns the list with ``added`` and without ``removed``."""
         return ImageList(manifests=tuple(sorted(set(self.manifests).union(added).difference(removed))))
 
 
 def manifest_of(image: str) -> bytes:
-    """The manifest that NAME@sha256:… or sha256:… names. Raises InvalidInput for a name without one."""
+    """Returns the manifest that NAME@sha256:… or sha256:… names. Raises InvalidInput for a name without one."""
     found = re.fullmatch(r"(?:[^@\s]+@)?sha256:([0-9a-f]{64})", image)
     if found is None:
         raise InvalidInput(f"{image!r} names no manifest", hint="NAME@sha256: and 64 hexadecimal digits")
@@ -61,5 +64,5 @@ def manifest_of(image: str) -> bytes:
 
 
 def image_leaf(manifest: bytes) -> Digest:
-    """Hashed twice, as the registry does."""
+    """Returns a manifest's leaf, hashed twice as the registry does it."""
     return Digest(keccak(keccak(manifest)))

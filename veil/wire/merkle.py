@@ -1,4 +1,4 @@
-"""The Merkle tree over the leaves of one append, as OpenZeppelin's MerkleProof verifies it (sorted pairs, keccak-256)."""
+"""Builds the Merkle tree over the leaves of one append, as OpenZeppelin's MerkleProof verifies it (sorted pairs, keccak-256)."""
 
 from collections.abc import Sequence
 
@@ -10,7 +10,7 @@ from veil.wire.placement.rounds import Leaf
 
 
 def leaf_hash(leaf: Leaf) -> Digest:
-    """Hashed twice, so that no inner node can be shown as a leaf."""
+    """Returns the leaf's hash; it is hashed twice, so that no inner node can be shown as a leaf."""
     return Digest(keccak(keccak(encode(leaf))))
 
 
@@ -19,7 +19,7 @@ def _pair(left: bytes, right: bytes) -> Digest:
 
 
 def root_of(leaves: Sequence[Digest]) -> Digest:
-    """The root over at least one leaf; an odd node moves up unchanged."""
+    """Returns the root over at least one leaf; an odd node moves up unchanged."""
     level = list(leaves)
     while len(level) > 1:
         level = [_pair(*level[i : i + 2]) if i + 1 < len(level) else level[i] for i in range(0, len(level), 2)]
@@ -27,7 +27,7 @@ def root_of(leaves: Sequence[Digest]) -> Digest:
 
 
 def proof_of(leaves: Sequence[Digest], index: int) -> tuple[Digest, ...]:
-    """The siblings from leaf ``index`` up to the root."""
+    """Returns the siblings from leaf ``index`` up to the root."""
     level, proof = list(leaves), []
     while len(level) > 1:
         sibling = index ^ 1
@@ -39,7 +39,7 @@ def proof_of(leaves: Sequence[Digest], index: int) -> tuple[Digest, ...]:
 
 
 def led_to(leaf: Digest, proof: Sequence[bytes]) -> Digest:
-    """The root to which ``proof`` leads from ``leaf``."""
+    """Returns the root to which ``proof`` leads from ``leaf``."""
     node = leaf
     for sibling in proof:
         node = _pair(node, sibling)
@@ -47,5 +47,5 @@ def led_to(leaf: Digest, proof: Sequence[bytes]) -> Digest:
 
 
 def is_in(leaf: Digest, proof: Sequence[bytes], root: bytes) -> bool:
-    """Whether ``proof`` leads from ``leaf`` to ``root``."""
+    """True if ``proof`` leads from ``leaf`` to ``root``."""
     return led_to(leaf, proof) == root

@@ -1,4 +1,4 @@
-"""What names are made of, wherever others have written them.
+"""Checks what names are made of, wherever other nodes or users have written them.
 
 Names end up in rules of a firewall, in hosts files, in paths, on terminals. Admission takes no others than these. A node checks
 names again that did not come by its own admission, so that no sign in them can mean anything there.
@@ -12,19 +12,19 @@ from msgspec import Meta
 NAME_MAX_CHARS = 63
 
 LONG_NAME_MAX_CHARS = 253
-"""Of ConfigMaps and Secrets, as in Kubernetes: Helm calls a Secret after its release and the revision."""
+"""How long the name of a ConfigMap or Secret may be, as in Kubernetes: Helm calls a Secret after its release and revision."""
 
 LABEL = r"^[a-z0-9]([-a-z0-9]*[a-z0-9])?\Z"
-"""A part of a DNS name: what most objects, containers and namespaces are called."""
+"""Matches a part of a DNS name, which is what most objects, containers and namespaces are called."""
 
 DOTTED = r"^[a-z0-9]([-.a-z0-9]*[a-z0-9])?\Z"
-"""The same with dots, which ConfigMaps and Secrets may have."""
+"""Matches a part of a DNS name with dots in it, which the names of ConfigMaps and Secrets may have."""
 
 NODE = r"^[A-Za-z0-9]([-._A-Za-z0-9]*[A-Za-z0-9])?\Z"
-"""A node's own choice, as far as it can be the value of a label."""
+"""Matches the name that a node chooses for itself, as far as it can be the value of a label."""
 
 HOST = r"^[A-Za-z0-9_]([-A-Za-z0-9_.]*[A-Za-z0-9_])?\Z"
-"""A name that programs look up, as hosts files and search lists have it."""
+"""Matches a name that programs look up, as hosts files and search lists have it."""
 
 HOST_MAX_CHARS = 253
 
@@ -34,27 +34,27 @@ _DOTTED_KINDS = ("ConfigMap", "Secret")
 
 
 def is_label(text: str) -> bool:
-    """Whether a namespace can be called so."""
+    """True if ``text`` can be the name of a namespace."""
     return _is(LABEL, text)
 
 
 def is_dotted(text: str) -> bool:
-    """Whether a container can be called so: its name is also that of a directory."""
+    """True if ``text`` can be the name of a container, which is also that of a directory."""
     return _is(DOTTED, text)
 
 
 def is_name_of(kind: str, text: str) -> bool:
-    """Whether admission lets an object of ``kind`` be called so."""
+    """True if admission accepts ``text`` as the name of an object of ``kind``."""
     return _is(DOTTED, text, LONG_NAME_MAX_CHARS) if kind in _DOTTED_KINDS else _is(LABEL, text)
 
 
 def is_node_name(text: str) -> bool:
-    """Whether a node that calls itself so is called so by others."""
+    """True if other nodes accept ``text`` as the name that a node gives itself."""
     return _is(NODE, text)
 
 
 def is_host_name(text: str) -> bool:
-    """Whether a template can give a host this name, or look for short names there."""
+    """True if a template can give a host this name, or use it as a search domain."""
     return len(text) <= HOST_MAX_CHARS and re.match(HOST, text) is not None
 
 

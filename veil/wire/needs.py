@@ -1,4 +1,4 @@
-"""What a replica needs of its node: the figures of each container, and parts of the machine."""
+"""Describes what a replica needs of its node: the figures of each container, and parts of the machine."""
 
 from typing import Literal, get_args
 
@@ -14,7 +14,7 @@ SHARED: tuple[Shared, ...] = get_args(Shared)
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):
-    """One container's exact request (and limit: they are one thing here)."""
+    """Holds one container's exact request (and limit: they are one thing here)."""
 
     cpu_milli: UInt = 0
     memory_bytes: UInt = 0
@@ -23,11 +23,14 @@ class ContainerResources(Message, frozen=True, tag="veil/container-resources.1")
 
 
 class MachineNeeds(ExtensibleMessage, frozen=True):
-    """What a replica asks of the machine. A node that is offered the replica and lacks one of these leaves it to the next."""
+    """Describes what a replica asks of the machine.
+
+    A node that is offered the replica and lacks one of these leaves it to the next.
+    """
 
     ports: tuple[HostPort, ...] = ()
-    """Each is one replica's alone on its node."""
+    """The host ports, each of which is one replica's alone on its node."""
     directories: tuple[str, ...] = ()
     nfs: tuple[str, ...] = ()
-    """Exports, as ``SERVER:/DIRECTORY``."""
+    """The NFS exports, as ``SERVER:/DIRECTORY``."""
     shared: tuple[Shared, ...] = ()

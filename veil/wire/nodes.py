@@ -1,4 +1,4 @@
-"""What a node says of itself in the registry, and what a key epoch publishes."""
+"""Describes what a node says of itself in the registry, and what a key epoch publishes."""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -21,11 +21,11 @@ INFO_MAX_BYTES = 1024
 """What the registry takes of a node's info, with its signature."""
 
 JOURNALS_MAX = 8
-"""Epochs for which a node's info can name a journal: those that are not retired."""
+"""For how many epochs a node's info can name a journal: it names those that are not retired."""
 
 
 class NodeInfo(ExtensibleMessage, frozen=True, tag="veil/node-info.4"):
-    """Signed by the node's key and published with its registration; the newest ``sequence`` counts."""
+    """Describes a node, signed by its key and published with its registration; the newest ``sequence`` counts."""
 
     RELEASED = (NodeInfoV3,)
 
@@ -35,7 +35,7 @@ class NodeInfo(ExtensibleMessage, frozen=True, tag="veil/node-info.4"):
     addresses: Annotated[tuple[str, ...], Meta(max_length=8)]
     """libp2p multiaddrs without the /p2p part."""
     labels: Labels = {}
-    """The operator's own; workloads select by :attr:`all_labels`."""
+    """The operator's own labels; workloads select by :attr:`all_labels`."""
     taints: Taints = {}
     """What keeps new replicas off, unless their workload tolerates every one of them by name and value."""
     gateway: str = ""
@@ -84,27 +84,27 @@ def _signed_bytes(form: Message) -> int:
 
 
 class NodeLabels(Message, frozen=True, tag="veil/node-labels.1"):
-    """What somebody vouches for with a digest in the registry: a node's labels, but for its name and the leave that it gives."""
+    """Holds what an administrator vouches for by a digest in the registry: a node's labels, less its name and its permissions."""
 
     labels: dict[str, str] = {}
 
 
 def labels_digest(labels: Mapping[str, str]) -> Digest:
-    """Of ``labels`` in whatever order, without HOSTNAME_LABEL and LEAVE_LABEL: these are nothing to vouch for."""
+    """Returns the digest of ``labels`` in any order, without HOSTNAME_LABEL and LEAVE_LABEL: these are nothing to vouch for."""
     own = (HOSTNAME_LABEL, LEAVE_LABEL)
     vouched = {name: value for name, value in labels.items() if name not in own and not name.startswith(f"{LEAVE_LABEL}.")}
     return digest(NodeLabels(labels=vouched))
 
 
 class PossessionProof(Message, frozen=True, tag="veil/possession.1"):
-    """What the peer key signs to be registered: that this operator may speak for it. Verified by every reader."""
+    """States that this operator may speak for the peer, whose key signs it to be registered. Every reader verifies it."""
 
     peer: Bytes32
     operator: str
 
 
 def prove_possession(identity: Identity, cluster: ClusterId, operator: Address) -> bytes:
-    """What goes with a node's registration: the 64 bytes of its key's signature over the PossessionProof for ``operator``."""
+    """Returns the proof for a node's registration: its key's signature (64 bytes) over the PossessionProof for ``operator``."""
     return sign(identity, cluster, PossessionProof(peer=identity.peer_id, operator=operator)).signature
 
 
@@ -123,8 +123,10 @@ They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). Versions
 
 
 class ClassReport(Message, frozen=True, tag="veil/class-report.1"):
-    """Which determinism classes a machine's evaluators reach (:mod:`veil.fhe.evaluation.probe`), signed by its node for a
-    ceremony."""
+    """Says which determinism classes a machine's evaluators reach (:mod:`veil.fhe.evaluation.probe`).
+
+    Its node signs it for a ceremony.
+    """
 
     peer: Bytes32
     parameters: Literal["plain", "flooded"]
@@ -134,10 +136,10 @@ class ClassReport(Message, frozen=True, tag="veil/class-report.1"):
 
 
 class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
-    """One registered circuit: its profile, its shape, its size, the digests of its server part and its public parameters."""
+    """Describes one registered circuit: its profile, shape and size, and the digests of its server part and public parameters."""
 
     name: Name
-    """Unique in its epoch, for example ``default-choose-4``."""
+    """The circuit's name, which is unique in its epoch, for example ``default-choose-4``."""
     profile: Profile
     shape: Shape
     candidates: Annotated[int, Meta(ge=1, le=64)]
@@ -148,7 +150,7 @@ class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
 
 
 class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
-    """Everything public about one epoch; its digest is on chain, itself and what it names are blobs."""
+    """Holds everything public about one epoch; its digest is on chain, itself and what it names are blobs."""
 
     epoch: UInt
     mode: Literal["threshold", "designated"]

@@ -1,4 +1,4 @@
-"""What a chain-held object consists of: the public envelope, the body, the sealed secret parts, the demand.
+"""Describes what a chain-held object consists of: the public envelope, the body, the sealed secret parts, the demand.
 
 The envelope is the only part that is on the chain. It holds digests of the others. Digests of sealed parts are digests of
 ciphertexts under a fresh key: they say nothing about the content.
@@ -63,11 +63,11 @@ ObjectKind = Literal[
     "Ingress",
     "NetworkPolicy",
 ]
-"""Those that have an envelope."""
+"""The kinds of objects that have an envelope."""
 
 
 def object_id(namespace: str, name: str) -> ObjectId:
-    """16 bytes of SHA-256 of the namespace, then 16 of the name (a Namespace itself has an empty name).
+    """Returns 16 bytes of SHA-256 of the namespace, then 16 of the name (a Namespace itself has an empty name).
 
     The registry reads the namespace's half for its access control, without ever learning more than the hash.
     """
@@ -78,7 +78,7 @@ def object_id(namespace: str, name: str) -> ObjectId:
 
 
 class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
-    """The public part of an object, in the registry's event. Generation and owner are the registry's own fields.
+    """Holds the public part of an object, in the registry's event. Generation and owner are the registry's own fields.
 
     A generation that changes more than ``replicas``, ``labels`` and ``steering`` is a new template generation
     (:func:`same_template`).
@@ -89,7 +89,7 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     kind: ObjectKind
     namespace: str
     name: Annotated[str, Meta(min_length=1, max_length=LONG_NAME_MAX_CHARS)]
-    """Releases before 0.3.0 read none of over NAME_MAX_CHARS."""
+    """The object's name; releases before 0.3.0 read none of over NAME_MAX_CHARS."""
     uid: Bytes16
     labels: Labels = {}
     replicas: Annotated[int, Meta(ge=0, le=REPLICAS_MAX)] = 0
@@ -98,11 +98,11 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     tolerations: Taints = {}
     """Taints, by name and value, of nodes that may take it all the same."""
     region: Annotated[str, Meta(max_length=NAME_MAX_CHARS)] = ""
-    """Towards which the policy LowestLatency places; empty for other policies."""
+    """The region towards which the policy LowestLatency places; empty for other policies."""
     anti_affinity: bool = False
-    """At most one replica of a generation on a node."""
+    """True if a node may run at most one replica of a generation."""
     vouched_labels: bool = False
-    """Only on nodes for whose labels an administrator vouches."""
+    """True if replicas go only to nodes for whose labels an administrator vouches."""
     body: OptionalDigest = b""
     """The public body's digest; empty when the object is confidential (or has none)."""
     resources: OptionalDigest = b""
@@ -110,7 +110,7 @@ class Envelope(ExtensibleMessage, frozen=True, tag="veil/envelope.5"):
     template: OptionalDigest = b""
     """Digest of the SealedPart with the whole template, when confidential."""
     runtime_class: str = ""
-    """Is public also where the template is sealed, because it says which nodes may run it."""
+    """The runtime class is public also where the template is sealed, because it says which nodes may run it."""
     steering: Steering = Steering()
     annex: OptionalDigest = b""
     """Digest of the Annex; empty where the envelope has room for its lists."""
@@ -138,12 +138,12 @@ _AnnexedText = Annotated[str, Meta(max_length=ENVELOPE_MAX_BYTES)]
 
 
 class Annex(ExtensibleMessage, frozen=True, tag="veil/annex.1"):
-    """The lists of an envelope for which the registry has no room: a public content that the envelope names by digest."""
+    """Holds an envelope's lists that the registry has no room for, as a public content that the envelope names by digest."""
 
     object_id: Bytes32
     """Says whose it is, so that a member drops it only when that object names it no longer."""
     salt: Annotated[bytes, Meta(max_length=16)] = b""
-    """Is new with each change: a content that members are about to drop is never named again."""
+    """The salt is new with each change: a content that members are about to drop is never named again."""
     labels: Annotated[dict[_AnnexedText, _AnnexedText], Meta(max_length=LABELS_MAX)] = {}
     places: Annotated[tuple[Annotated[str, Meta(max_length=PLACE_CHARS)], ...], Meta(max_length=REPLICAS_MAX)] = ()
     """Every node makes a claim for each."""
@@ -184,7 +184,7 @@ def _template(data: bytes) -> bytes:
 
 
 class Body(Message, frozen=True, tag="veil/body.1"):
-    """The public template of an object: JSON values only (ValueError otherwise), without any resource figure."""
+    """Holds the public template of an object: JSON values only (ValueError otherwise), without any resource figure."""
 
     spec: dict[str, Any]
 
@@ -210,7 +210,7 @@ def _is_json_number(value: Any) -> bool:
 
 
 class SealedPart(Message, frozen=True, tag="veil/sealed-part.1"):
-    """A secret part under its own fresh content key (XSalsa20-Poly1305, libsodium secretbox).
+    """Holds a secret part under its own fresh content key (XSalsa20-Poly1305, libsodium secretbox).
 
     The key's Shamir shares go to the epoch's committee, each sealed to its member, in committee order; the key itself is
     sealed to each home node.
@@ -226,12 +226,15 @@ class SealedPart(Message, frozen=True, tag="veil/sealed-part.1"):
 
 
 MEMORY_DEFAULT_BYTES = 32 << 20
-"""A promise, no limit: enough for a small server, and little enough for 110 such containers (as many as Kubernetes lets a node
-have) on a machine of 4 GiB."""
+"""How much memory a container that names none is promised; it is no limit.
+
+It is enough for a small server, and little enough for 110 such containers (as many as Kubernetes lets a node have) on a machine
+of 4 GiB.
+"""
 
 
 class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
-    """The plaintext of a ``resources`` part, padded to a constant size before it is boxed. Units: see each field."""
+    """Holds the plaintext of a ``resources`` part, padded to a constant size before it is boxed. Units: see each field."""
 
     RELEASED = (ResourcesV1,)
 
@@ -258,7 +261,7 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
 
 
 class Demand(Message, frozen=True, tag="veil/demand.1"):
-    """A workload's demand as a ciphertext of one epoch: its own object, outside the workload's generation.
+    """Holds a workload's demand as a ciphertext of one epoch: its own object, outside the workload's generation.
 
     ``resources`` is the digest of the sealed part whose figures were encrypted: members refuse a demand of another one.
     """
@@ -270,7 +273,7 @@ class Demand(Message, frozen=True, tag="veil/demand.1"):
 
 
 class DemandEnvelope(Message, frozen=True, tag="veil/demand-envelope.2"):
-    """What the chain holds of a Demand (kind 6, object id = :func:`demand_id`).
+    """Holds what the chain holds of a Demand (kind 6, object id = :func:`demand_id`).
 
     The workload's envelope names sealed parts for the committee of the epoch in which they were sealed. For a later epoch the
     demand names the same parts with their content keys shared to that epoch's committee, so that a new generation is not needed.
@@ -284,11 +287,11 @@ class DemandEnvelope(Message, frozen=True, tag="veil/demand-envelope.2"):
     shared_resources: OptionalDigest = b""
     """Digest of the part for this epoch's committee; empty where ``resources`` itself is for it."""
     shared_template: OptionalDigest = b""
-    """The same of a confidential template."""
+    """Digest of the confidential template's part for this epoch's committee; empty where the envelope's own is for it."""
 
 
 def demand_id(of: ObjectId, epoch: int) -> ObjectId:
-    """The object id of the demand of ``of`` in ``epoch``: in the same namespace half, so that the same people may write it."""
+    """Returns the id of the demand of ``of`` in ``epoch``: in the same namespace half, so that the same people may write it."""
     tail = hashlib.sha256(b"veil/demand-id.1" + of + epoch.to_bytes(8, "big")).digest()[:16]
     return ObjectId(of[:16] + tail)
 

@@ -1,4 +1,4 @@
-"""What a node offers to workloads, and the labels by which they select such a node."""
+"""Describes what a node offers to workloads, and the labels by which they select such a node."""
 
 from veil.types import GIVEN
 from veil.wire.codec import ExtensibleMessage
@@ -13,10 +13,10 @@ LEAVE_LABEL = "veil.dev/ask-freely"
 """The label of a node that any account may ask alone and without a limit; with a dot and an account after it, that account."""
 
 PORTS_LABEL = "veil.dev/host-port."
-"""Comes before a port, or ``first-last``."""
+"""This prefix comes before a port, or ``first-last``."""
 
 RUNTIME_LABEL = "veil.dev/runtime."
-"""Comes before the name of a runtime class."""
+"""This prefix comes before the name of a runtime class."""
 
 HOSTNAME_LABEL = "kubernetes.io/hostname"
 """The label that every node has of itself: its name."""
@@ -26,7 +26,7 @@ FLAG_LABELS = {NETWORK_LABEL: "network", PID_LABEL: "pid", IPC_LABEL: "ipc", NFS
 
 
 class NodeOffers(ExtensibleMessage, frozen=True):
-    """What a node's operator gives to the workloads of every namespace. None of it counts among the operator's labels."""
+    """Holds what a node's operator gives to the workloads of every namespace. None of it counts among the operator's labels."""
 
     network: bool = False
     pid: bool = False
@@ -34,7 +34,7 @@ class NodeOffers(ExtensibleMessage, frozen=True):
     nfs: bool = False
     ask_freely: bool = False
     ports: tuple[tuple[UInt, UInt], ...] = ()
-    """Ranges, by their first and their last port."""
+    """The ranges of host ports, by their first and their last port."""
     runtime_classes: tuple[str, ...] = ()
 
     @property

@@ -1,4 +1,4 @@
-"""What the cluster has agreed on, as the registry's policy bytes hold it."""
+"""Describes what the cluster has agreed on, as the registry's policy bytes hold it."""
 
 import re
 from collections.abc import Mapping
@@ -26,16 +26,19 @@ With a quarter of a binary key known, what is left is as hard as a key of three 
 security, since that grows about linearly with the dimension at one modulus and noise."""
 
 DECISIONS_PER_CANDIDATE_MAX = 1_000_000
-"""As good as none: for clusters whose nodes all belong to people who trust each other."""
+"""This limit is as good as none: it is for clusters whose nodes all belong to people who trust each other."""
 
 
 MIN_CANDIDATES = 8
-"""Nodes of strangers that a workload selects at least. Among 4 a decision tells twice as much of each as among 16."""
+"""How many nodes of strangers a workload selects at least. Among 4 a decision tells twice as much of each as among 16."""
 
 REPLICAS_PER_HOUR_MAX = 1_000_000
 
 REPLICAS_PER_HOUR = 8
-"""Of a namespace, that strangers' nodes are asked about. A rollout needs more at once: what is not used adds up."""
+"""How many replicas of a namespace strangers' nodes are asked about in an hour.
+
+A rollout needs more at once: what is not used adds up.
+"""
 
 
 Release = tuple[int, int, int]
@@ -48,22 +51,22 @@ STRICT_SINCE: Release = (0, 3, 0)
 
 
 class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8"):
-    """No bytes at all are this with its defaults. :func:`write_policy` chooses the form for the registry."""
+    """Holds the cluster's policy; empty bytes stand for its defaults. :func:`write_policy` chooses the form for the registry."""
 
     RELEASED = POLICY_FORMS
 
     profile: Profile = "default"
-    """Of all placement rounds."""
+    """The profile of all placement rounds."""
     transcript_retention_s: Annotated[int, Meta(ge=0, le=365 * DAY_S)] = DAY_S
     """How long coordinators and committee members keep what an auditor needs of a round."""
     decisions_per_candidate: Annotated[int, Meta(ge=1, le=DECISIONS_PER_CANDIDATE_MAX)] = DECISIONS_PER_CANDIDATE
-    """Of one key epoch, that a committee member decrypts with any one node among the candidates."""
+    """How many decisions of one key epoch a committee member decrypts with any one node among the candidates."""
     finality: Literal["", "latest", "safe", "finalized"] = ""
     """How deep a placement must be in the chain before its replica starts; empty for each node's own setting."""
     min_candidates: Annotated[int, Meta(ge=1, le=CANDIDATES_MAX)] = MIN_CANDIDATES
-    """Others' nodes that a workload has to select, if it selects any and has no leave; all of them in a smaller cluster."""
+    """How many strangers' nodes a workload must select, if it selects any and has no permission; all, in a smaller cluster."""
     replicas_per_hour: Annotated[int, Meta(ge=0, le=REPLICAS_PER_HOUR_MAX)] = REPLICAS_PER_HOUR
-    """Replicas of one namespace that such nodes are asked about; 0 for any number."""
+    """How many replicas of one namespace strangers' nodes are asked about in an hour; 0 for any number."""
     channel: Annotated[bytes, Meta(max_length=ADDRESS_BYTES)] = b""
     """The address of the state channel's contract; empty for none."""
     terms: Literal["", "hours"] = ""
@@ -87,7 +90,7 @@ NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=EXTENSIBLE_SINCE)
 
 
 def read_policy(content: bytes) -> ClusterPolicy:
-    """The registry's policy bytes. Raises WireInvalid for what this version does not understand."""
+    """Returns the policy in the registry's bytes. Raises WireInvalid for what this version does not understand."""
     return decode(content, ClusterPolicy) if content else ClusterPolicy()
 
 
@@ -143,7 +146,7 @@ def _fields(content: bytes) -> Fields:
 
 
 def names_channel(content: bytes) -> bool:
-    """Whether these policy bytes name a state channel."""
+    """True if these policy bytes name a state channel."""
     try:
         return read_policy(content).has_channel
     except WireInvalid:
@@ -151,18 +154,18 @@ def names_channel(content: bytes) -> bool:
 
 
 def release_of(version: str) -> Release:
-    """``version`` without what follows its three numbers; zeros for one that has none."""
+    """Returns ``version`` without what follows its three numbers; zeros for one that has none."""
     found = re.match(r"(\d+)\.(\d+)\.(\d+)", version)
     return (int(found[1]), int(found[2]), int(found[3])) if found else ANY_VERSION
 
 
 def version_text(release: Release) -> str:
-    """As people write it."""
+    """Returns the version as users write it."""
     return ".".join(map(str, release))
 
 
 def shown(policy: ClusterPolicy) -> dict[str, Any]:
-    """For people and programs, with what counts where it says nothing."""
+    """Returns the policy's fields for users and programs, with the value that counts where it says nothing."""
     fields: dict[str, Any] = {
         "profile": policy.profile,
         "transcriptRetentionSeconds": policy.transcript_retention_s,

@@ -1,4 +1,4 @@
-"""What a node says of itself to everybody while it is there: in its signed alive claims, which cost no gas."""
+"""Describes what a node tells all members of itself while it is there: in its signed alive claims, which cost no gas."""
 
 import hashlib
 from contextlib import suppress
@@ -16,16 +16,16 @@ Dialled = Literal["ByPeers", "BySome", "NotTried", "ByNobody", "NotPublished"]
 
 
 class Presence(Message, frozen=True, tag="veil/presence.1"):
-    """Fits into 256 bytes."""
+    """Holds what a node says of itself; it fits into 256 bytes."""
 
     version: Annotated[str, Meta(max_length=VERSION_MAX)]
-    """Of Veil."""
+    """The version of Veil that the node runs."""
     dialled: Dialled
-    """The reason of its condition of that name."""
+    """The reason of the node's condition ``Dialled``."""
 
     @property
     def release(self) -> str:
-        """The release that runs there. Nodes of 0.2.0 say 0.1.0; those of 0.1.0 have no presence."""
+        """Returns the release that runs there. Nodes of 0.2.0 say 0.1.0; those of 0.1.0 have no presence."""
         return "0.2.0" if self.version == "0.1.0" else self.version
 
 
@@ -33,24 +33,30 @@ AGREED_BYTES = 8
 
 
 class PresenceOfOneWhoAgrees(Presence, frozen=True, tag="veil/presence.2"):
-    """With what it applies, so that a change can be followed until every member has it. Others read none of it."""
+    """Adds the policy that the node applies, so that a change can be followed until every member has it.
+
+    Nodes that lack this form read none of it.
+    """
 
     agreed: Annotated[bytes, Meta(max_length=AGREED_BYTES)] = b""
-    """:func:`agreed_digest`; empty while it does not have what the registry names."""
+    """The node's :func:`agreed_digest`; empty while it does not have what the registry names."""
 
 
 class PresenceOfOneWhoAbstains(PresenceOfOneWhoAgrees, frozen=True, tag="veil/presence.3"):
-    """Of a committee member that can check no decision of an epoch, so that nobody waits for it. Others say the older form."""
+    """Says that a committee member can check no decision of an epoch, so that no node waits for it.
+
+    Other nodes send the older form.
+    """
 
     abstains: UInt = 0
-    """The epoch."""
+    """The key epoch in which the member abstains."""
 
 
 FORMS = (PresenceOfOneWhoAbstains, PresenceOfOneWhoAgrees, Presence)
 
 
 def read_presence(metadata: bytes) -> Presence | None:
-    """What a member says of itself; None for one that has said nothing yet, or speaks as another version does."""
+    """Returns what a member says of itself; None for one that has said nothing yet, or speaks as another version does."""
     for form in FORMS if metadata else ():
         with suppress(WireInvalid):
             return decode(metadata, form)
@@ -58,5 +64,5 @@ def read_presence(metadata: bytes) -> Presence | None:
 
 
 def agreed_digest(policy: bytes, image_root: bytes) -> bytes:
-    """What tells one state of the cluster's policy from another. ``image_root``: of the allowed images, zeros for all."""
+    """Returns what tells one state of the cluster's policy from another. ``image_root``: of the allowed images, zeros for all."""
     return hashlib.sha256(policy + image_root).digest()[:AGREED_BYTES]

@@ -1,4 +1,4 @@
-"""The bounded values that the fields of messages have."""
+"""Defines the bounded values that the fields of messages have."""
 
 from typing import Annotated
 
@@ -15,4 +15,4 @@ Bytes32 = Annotated[bytes, Meta(min_length=32, max_length=32)]
 Bytes64 = Annotated[bytes, Meta(min_length=64, max_length=64)]
 UInt = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 OptionalDigest = Annotated[bytes, Meta(max_length=32)]
-"""32 bytes, or empty for none."""
+"""A digest has 32 bytes, or is empty for none."""

@@ -1,4 +1,4 @@
-"""Sealed parts: a plaintext under its own fresh content key, the key sealed to those who may have it.
+"""Seals a plaintext under its own fresh content key, and seals that key to the nodes that may have it.
 
 The plaintext is padded to a multiple of PAD_BYTES, so that the length of the box says nothing about figures of one size class.
 Shares of the key are made by the caller (Shamir) and come in already sealed to their committee members.
@@ -23,13 +23,13 @@ CLASS_BYTES = 4096
 
 
 def pad(plaintext: bytes) -> bytes:
-    """ISO 7816-4 padding: 0x80, then zeros up to the next multiple of PAD_BYTES."""
+    """Adds ISO 7816-4 padding: 0x80, then zeros up to the next multiple of PAD_BYTES."""
     padded = plaintext + b"\x80"
     return padded + bytes(-len(padded) % PAD_BYTES)
 
 
 def pad_to_class(plaintext: bytes) -> bytes:
-    """As :func:`pad`, to CLASS_BYTES or four times as much, again and again: the length tells the class alone."""
+    """Pads as :func:`pad` does, to CLASS_BYTES times a power of four: the length tells the class alone."""
     padded, size = plaintext + b"\x80", CLASS_BYTES
     while size < len(padded):
         size *= 4
@@ -37,7 +37,7 @@ def pad_to_class(plaintext: bytes) -> bytes:
 
 
 def unpad(padded: bytes) -> bytes:
-    """The inverse of both. Raises Untrusted."""
+    """Removes the padding of :func:`pad` or :func:`pad_to_class`. Raises Untrusted."""
     body = padded.rstrip(b"\0")
     if not body.endswith(b"\x80"):
         raise Untrusted("a sealed part without padding")
@@ -45,7 +45,7 @@ def unpad(padded: bytes) -> bytes:
 
 
 def new_content_key() -> Secret:
-    """32 random bytes."""
+    """Returns 32 random bytes."""
     return Secret(random(SecretBox.KEY_SIZE))
 
 
@@ -60,7 +60,10 @@ def make_part(
     shares: Sequence[bytes],
     homes: Sequence[PeerId],
 ) -> SealedPart:
-    """``plaintext`` under ``key``; ``shares`` in committee order, each sealed to its member; the key sealed to each home."""
+    """Seals ``plaintext`` under ``key``, and the key to each home node.
+
+    ``shares`` are in committee order, each sealed to its member.
+    """
     return SealedPart(
         piece=piece,
         object_id=object_id,
@@ -73,7 +76,7 @@ def make_part(
 
 
 def open_part(part: SealedPart, key: Secret) -> bytes:
-    """The plaintext. Raises Untrusted when ``key`` is another one or the box was changed."""
+    """Returns the plaintext. Raises Untrusted when ``key`` is another one or the box was changed."""
     try:
         return unpad(SecretBox(key.reveal()).decrypt(part.box))
     except (CryptoError, ValueError) as error:
@@ -81,7 +84,7 @@ def open_part(part: SealedPart, key: Secret) -> bytes:
 
 
 def home_key(part: SealedPart, identity: Identity) -> Secret:
-    """The content key as a home node has it. Raises Forbidden when this node is no home of the part."""
+    """Returns the content key as a home node has it. Raises Forbidden when this node is no home of the part."""
     for home, sealed in part.homes:
         if home == identity.peer_id:
             return Secret(identity.open(sealed))

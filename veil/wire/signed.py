@@ -1,4 +1,4 @@
-"""A message with its author.
+"""Signs a message, and verifies its author.
 
 The signature covers the cluster, the message's own tag (part of its canonical bytes) and nothing outside the message, so
 that it cannot be taken to another cluster or be read as another type.
@@ -19,7 +19,7 @@ _DOMAIN = b"veil/signature.1"
 
 
 class Signed(Message, frozen=True, tag="veil/signed.1"):
-    """``body`` is the canonical encoding of a message, ``signature`` its Ed25519 signature by ``signer``."""
+    """Holds ``body``, the canonical encoding of a message, and ``signature``, its Ed25519 signature by ``signer``."""
 
     signer: Annotated[bytes, Meta(min_length=32, max_length=32)]
     body: bytes
@@ -27,7 +27,7 @@ class Signed(Message, frozen=True, tag="veil/signed.1"):
 
 
 def sign(identity: Identity, cluster: ClusterId, message: Message) -> Signed:
-    """``message`` signed by this node for this cluster."""
+    """Returns ``message`` signed by this node for this cluster."""
     body = encode(message)
     return Signed(signer=identity.peer_id, body=body, signature=identity.sign(_DOMAIN + cluster + body))
 
@@ -38,7 +38,7 @@ def verify_signature(signature: bytes, cluster: ClusterId, message: Message, *, 
 
 
 def open_signed(signed: Signed, cluster: ClusterId, kind: type[M], *, by: PeerId | None = None) -> M:
-    """The message inside. Raises SignatureInvalid (also when ``by`` is given and is not the signer) or WireInvalid."""
+    """Returns the message inside. Raises SignatureInvalid (also when ``by`` is given and is not the signer) or WireInvalid."""
     signer = PeerId(signed.signer)
     if by is not None and by != signer:
         raise SignatureInvalid(f"a {kind.__name__} signed by another peer than its sender")

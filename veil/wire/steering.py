@@ -1,4 +1,4 @@
-"""The fields of a Workload that change while its replicas run on, and how they name the nodes that have its data."""
+"""Describes the fields of a Workload that change while its replicas run on, and how they name the nodes that have its data."""
 
 from veil.wire.codec import ExtensibleMessage
 from veil.wire.scalars import UInt
@@ -7,7 +7,7 @@ Places = tuple[str, ...]
 """Where data is, by the replicas' numbers: the end of a node's peer ID in hexadecimal, APART, or empty for nowhere yet."""
 
 PLACE_CHARS = 32
-"""128 bits: no operator can choose a key whose peer ID ends as another node's does."""
+"""A place has 128 bits: no operator can choose a key whose peer ID ends as another node's does."""
 
 SHORT_PLACE_CHARS = 8
 """The length of a place in the released envelope."""
@@ -20,7 +20,7 @@ NOT_FETCHED = "not fetched"
 
 
 class Steering(ExtensibleMessage, frozen=True):
-    """What steers a workload's replicas and replaces none: a change here keeps the template generation.
+    """Holds what steers a workload's replicas and replaces none: a change here keeps the template generation.
 
     :mod:`veil.manifest.steering` says which field of a Workload each one is. A PersistentVolumeClaim has ``places`` alone.
     """
@@ -36,7 +36,7 @@ class Steering(ExtensibleMessage, frozen=True):
     ended: tuple[UInt, UInt, str, UInt] | None = None
     """The template generation, the replicas, the reason and the time of :class:`veil.manifest.ending.WorkOutcome`."""
     places: Places = ()
-    """At least one where replicas leave data, unless ``places_in_annex``."""
+    """Where the data is; replicas that leave data have at least one place, unless ``places_in_annex``."""
     places_in_annex: bool = False
 
     @property

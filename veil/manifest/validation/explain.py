@@ -1,4 +1,4 @@
-"""What the schema's validator finds, in words that say what to write instead."""
+"""Puts what the schema's validator finds into words that say what to write instead."""
 
 import json
 import re
@@ -29,7 +29,7 @@ _ARTICLES = {
 
 
 def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
-    """One schema error as field errors: one for each unknown or missing field."""
+    """Yields one schema error as field errors: one for each unknown or missing field."""
     if error.validator == "additionalProperties" and error.validator_value is False:
         for name in (name for name in error.instance if name not in error.schema.get("properties", {})):
             there = located.around((*path, name))
@@ -49,7 +49,7 @@ def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
 
 
 def _message(error: Any, typed: str = "") -> str:
-    """``typed``: a number as its author wrote it, where that differs."""
+    """Returns the text of one error; ``typed`` is a number as its author wrote it, where that differs."""
     wanted, part = error.validator_value, error.schema
     may_be_secret = part.get("x-veil-secret") and not isinstance(error.instance, bool | None)
     value = MASK if may_be_secret else typed if typed and not isinstance(error.instance, str) else shown(error.instance)
@@ -84,7 +84,7 @@ def _quotes(wanted: str | list[str], value: Any) -> str:
 
 
 def shown(value: Any) -> str:
-    """A value as JSON, shortened."""
+    """Returns a value as JSON, shortened."""
     if isinstance(value, (dict, list)):
         return "an object" if isinstance(value, dict) else "a list"
     text = json.dumps(value, ensure_ascii=False)
@@ -92,7 +92,7 @@ def shown(value: Any) -> str:
 
 
 def near(name: str, known: Sequence[str]) -> str:
-    """The known name that was probably meant, as the end of a sentence; empty when there is none."""
+    """Returns the known name that was probably meant, as the end of a sentence; empty when there is none."""
     folded = {word.lower(): word for word in known} | {word.rpartition("/")[2].lower(): word for word in known}
     found = get_close_matches(name.lower(), folded, n=1, cutoff=0.6)
     return f", did you mean {folded[found[0]]}?" if found else ""

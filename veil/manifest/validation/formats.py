@@ -1,4 +1,4 @@
-"""What the schemas' own formats and patterns mean."""
+"""Says what the schemas' own formats and patterns mean."""
 
 import base64
 import re
@@ -78,10 +78,10 @@ FORMATS: dict[str, Callable[[Any], object]] = {
     "time-zone": _time_zone,
     "version-range": _version_range,
 }
-"""Each raises InvalidInput for what is none."""
+"""The parsers of the formats, by name; each raises InvalidInput for a value that is not of its format."""
 
 
 @cache
 def pattern(text: str) -> re.Pattern[str]:
-    """JSON Schema's $ is the end of the string; Python's would also take a newline before it."""
+    """Compiles a schema's pattern, whose $ is the end of the string: Python's would also take a newline before it."""
     return re.compile(re.sub(r"\$$", r"\\Z", text))

@@ -1,8 +1,9 @@
-"""Whether a value is surely what its schema says. Most are, and then nobody has to load jsonschema, which takes longer than all
-the rest of a command.
+"""Checks quickly whether a value is surely what its schema says.
 
-Only a yes means something. Whoever hears no asks :mod:`veil.manifest.validation.schema_errors`, which knows every keyword and
-what is wrong.
+Most are, and then the command need not load jsonschema, which takes longer than all the rest of it.
+
+Only a yes means something. A caller that hears no asks :mod:`veil.manifest.validation.schema_errors`, which knows every keyword
+and what is wrong.
 """
 
 from collections.abc import Callable
@@ -27,7 +28,7 @@ _TYPES: dict[str, tuple[type, ...]] = {
 
 
 def conforms(value: Any, part: Schema | bool) -> bool:
-    """Whether ``value``, made of JSON's own types, surely conforms to the schema ``part``."""
+    """True if ``value``, made of JSON's own types, surely conforms to the schema ``part``."""
     if isinstance(part, bool):
         return part
     for keyword, wanted in part.items():
@@ -87,6 +88,6 @@ _CHECKS: dict[str, tuple[tuple[type, ...], Callable[[Any, Any, Schema], bool]]] 
     "minProperties": ((dict,), lambda value, wanted, part: len(value) >= wanted),
     "maxProperties": ((dict,), lambda value, wanted, part: len(value) <= wanted),
 }
-"""Of each keyword: to which values it speaks, and what it asks of them."""
+"""For each keyword, this has the types of values that it speaks of, and what it asks of them."""
 
 _UNKNOWN = (_ANY, lambda value, wanted, part: False)

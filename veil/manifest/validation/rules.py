@@ -1,4 +1,4 @@
-"""What a valid object must keep to beyond its schema. Each broken rule is a path and what is wrong there."""
+"""Checks what a valid object must keep to beyond its schema. Each broken rule is a path and what is wrong there."""
 
 import json
 import re
@@ -47,13 +47,13 @@ _SHARE = re.compile(r"[0-9]{1,3}%", re.ASCII)
 _SIDECARS_ALONE = {"ports", "resources", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
 
 CONTAINERS_MAX = 32
-"""Containers and init containers of one template together."""
+"""How many containers and init containers one template may have together."""
 
 Broken = tuple[Path, str]
 
 
 def broken_rules(obj: dict[str, Any]) -> Iterator[Broken]:
-    """Every rule that ``obj``, which its schema allows, breaks."""
+    """Yields every rule that ``obj``, which its schema allows, breaks."""
     metadata = obj["metadata"]
     if obj["kind"] in ("Namespace", "Node") and "namespace" in metadata:
         yield ("metadata", "namespace"), f"a {obj['kind']} is in no namespace: remove it"
@@ -173,7 +173,7 @@ def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
 
 
 def _ending(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
-    """What only work that is to end can have."""
+    """Yields what breaks the rules for fields that only work that is to end can have."""
     why = "its containers are started again for ever: set the template's restartPolicy to OnFailure or Never"
     if not ends(spec["template"]):
         yield from (((*path, name), why) for name in ("parallelism", "ttlSecondsAfterFinished") if name in spec)
@@ -213,7 +213,7 @@ def _size(template: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 
 def _lasting(template: dict[str, Any], path: Path) -> list[tuple[Path, dict[str, Any]]]:
-    """Containers and sidecars, and where they are."""
+    """Returns containers and sidecars, and where they are."""
     found = [((*path, "containers", index), container) for index, container in enumerate(template["containers"])]
     inits = enumerate(template.get("initContainers", []))
     return found + [((*path, "initContainers", index), init) for index, init in inits if is_sidecar(init)]
@@ -290,7 +290,7 @@ def _users(template: dict[str, Any], path: Path) -> Iterator[Broken]:
 
 
 def _named(template: dict[str, Any], path: Path, *, sealed: bool) -> Iterator[Broken]:
-    """What it says of ConfigMaps and Secrets."""
+    """Yields what is wrong in how a template names ConfigMaps and Secrets."""
     for one in () if sealed else dict.fromkeys(references(template)):
         yield path, f"{one} would be published, because its contents travel with the template: set spec.confidential"
     for kind in ("containers", "initContainers"):
@@ -366,7 +366,7 @@ def _twice(names: list[str], path: Path) -> Iterator[Broken]:
 
 
 def asked(resources: dict[str, Any]) -> dict[str, Any]:
-    """What a node sets aside for a container with these ``resources``, and the container gets: the limit, else the request."""
+    """Returns what a node sets aside for a container with these ``resources``, and gives it: the limit, else the request."""
     return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
 
 
@@ -380,7 +380,7 @@ HARMLESS = {
 
 
 def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
-    """What of a valid object means something else than its author may think."""
+    """Yields the fields of a valid object that mean something else than its author may think."""
     if obj["kind"] == "Service" and obj["spec"].get("type") in node_ports.OPENS:
         yield (
             ("spec", "type"),
@@ -399,7 +399,10 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
 
 
 def _without_network(obj: dict[str, Any]) -> Iterator[Broken]:
-    """Of what was written in Veil's own form: in Kubernetes' every pod has one. Who says ``none`` knows it."""
+    """Yields a remark for a template in Veil's own form that has no network.
+
+    In Kubernetes' form every pod has one, and an author who writes ``none`` knows it.
+    """
     if obj["kind"] not in ("Workload", "CronJob"):
         return
     is_run = obj["kind"] == "CronJob"

@@ -1,4 +1,4 @@
-"""What jsonschema finds in an object that may not be what its schema says."""
+"""Returns what jsonschema finds in an object that may not be what its schema says."""
 
 from collections.abc import Iterator
 from functools import cache
@@ -17,7 +17,7 @@ MESSAGE_MAX_CHARS = 300
 
 
 def schema_errors(obj: dict[str, Any], kind: str) -> list[ValidationError]:
-    """Every error, in the library's own form; none = valid."""
+    """Returns every error, in the library's own form; none for a valid object."""
     return list(_validator(kind).iter_errors(obj))
 
 

@@ -1,4 +1,4 @@
-"""Whether an object is what its schema says, told so that its author can repair it.
+"""Checks that an object is what its schema says, and words each error so that its author can repair it.
 
 All errors are found at once and each names file, line and field. The schema's keywords do most of it; what a schema cannot
 say (unique names, limits that are no less than requests, room in the public envelope) is in
@@ -53,7 +53,7 @@ REFUSED_KINDS = frozenset(_INSTEAD)
 def read(
     text: str | bytes, file: str = "", *, kinds: Sequence[str] = KINDS, left_out: Callable[[str], None] | None = None
 ) -> list[Obj]:
-    """The valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
+    """Returns the valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
 
     ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
     """
@@ -84,13 +84,13 @@ _HINT = "`veil explain <kind>` shows every field"
 
 
 def identity_of(obj: Obj) -> tuple[str, str, str]:
-    """Kind, namespace (empty for kinds that have none) and name."""
+    """Returns an object's kind, namespace (empty for kinds that have none) and name."""
     namespace = obj["metadata"].get("namespace", DEFAULT_NAMESPACE) if is_namespaced(obj["kind"]) else ""
     return obj["kind"], namespace, obj["metadata"]["name"]
 
 
 def validate(located: Located, *, kinds: Sequence[str] = KINDS) -> Obj:
-    """The object, a copy without defaults. Raises ManifestInvalid with every error, in the order of the file."""
+    """Returns the object, a copy without defaults. Raises ManifestInvalid with every error, in the order of the file."""
     located = in_our_form(replace(located, value=_without_nulls(located.value)))
     errors = list(_errors(located, kinds))
     if errors:
@@ -108,12 +108,15 @@ def _without_nulls(value: Any) -> Any:
 
 
 def validate_object(obj: Any, *, kinds: Sequence[str] = KINDS) -> Obj:
-    """The same for an object that came without a file, such as an API body."""
+    """Validates an object that came without a file, such as an API body, as :func:`validate` does."""
     return validate(Located(obj), kinds=kinds)
 
 
 def default(obj: Obj) -> Obj:
-    """A copy of a valid object with every default of its schema filled in, and its namespace. Doing it twice changes nothing."""
+    """Returns a copy of a valid object with every default of its schema filled in, and its namespace.
+
+    Doing it twice changes nothing.
+    """
     filled: Obj = deepcopy(obj)
     if is_namespaced(filled["kind"]):
         filled["metadata"].setdefault("namespace", DEFAULT_NAMESPACE)
