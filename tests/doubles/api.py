@@ -40,6 +40,9 @@ class FakeWriter:
         self._on_deleted = on_deleted
         self._generations: dict[tuple[str, str, str], int] = {}
 
+    def check(self, wanted: Admitted, live: Obj | None) -> None:
+        """Memory has room for every object."""
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         await self.hold.wait()
         self._fail()

@@ -12,6 +12,10 @@ from veil.types import LogOptions, Obj
 class ObjectWriter(Protocol):
     """Writes objects whose truth is on the chain. Implemented by :class:`veil.objects.writer.ChainWriter`."""
 
+    def check(self, wanted: Admitted, live: Obj | None) -> None:
+        """Raises what :meth:`apply` would for the form in which the cluster stores objects: LimitExceeded, Unavailable."""
+        ...
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Creates the object (``live`` None) or brings ``live`` to it.
 

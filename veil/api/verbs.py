@@ -316,9 +316,13 @@ class Verbs:
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}
+        if live is not None and _anchored(new) == _anchored(live):
+            admitted = None
         if options.dry_run:
+            if admitted is not None:
+                self._writer.check(admitted, live)
             return Written(self._shown(caller, kind, _preview(new, live, self._now())), live is None, warnings)
-        if admitted is not None and (live is None or _anchored(new) != _anchored(live)):
+        if admitted is not None:
             merged = self._merged(await self._writer.apply(admitted, live), new, live)
             new = {**merged, "status": new["status"]} if record_of(new) != record_of(live or {}) else merged
         if kind.anchored and _may_go(new):

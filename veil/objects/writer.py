@@ -106,6 +106,10 @@ class ChainWriter:
         )
         """The Demand objects, for the node's loop that completes missing ones."""
 
+    def check(self, wanted: Admitted, live: Obj | None) -> None:
+        """See :class:`veil.api.ports.ObjectWriter`."""
+        self._enveloping.check(wanted, live)
+
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
 

@@ -52,6 +52,7 @@ from veil.wire.objects import (
     demand_id,
     object_id,
 )
+from veil.wire.policy import NEW_CLUSTER, write_policy
 from veil.wire.sealed import home_key, open_part
 
 WORKLOAD, DEMAND = KINDS["Workload"], KINDS["Demand"]
@@ -491,6 +492,25 @@ def api_of(node: Any) -> ApiServer:
         execs=FakeExecs(),
     )
     return ApiServer(sources)
+
+
+async def test_over_http_a_dry_run_refuses_what_the_form_of_the_cluster_has_no_room_for(world: Any, tmp_path: Path) -> None:
+    crowded = a_workload()
+    crowded["metadata"]["labels"] = dict.fromkeys("abcdefghijklmnop", "x")
+    crowded["spec"]["paused"] = True
+    server = api_of(world.first)
+    await server.listen_unix(tmp_path / "s")
+    try:
+        async with ApiClient(unix_config(tmp_path / "s")) as client:
+            with pytest.raises(LimitExceeded, match="at most 15 labels"):
+                await client.apply(WORKLOADS, crowded, manager="veil", dry_run=True)
+            await world.first.chain.set_policy(write_policy(NEW_CLUSTER))
+            await world.settle()
+            tried = await client.apply(WORKLOADS, crowded, manager="veil", dry_run=True)
+            assert tried["metadata"]["labels"] == crowded["metadata"]["labels"]
+            assert await client.find(WORKLOADS, "hello", "default") is None
+    finally:
+        await server.close()
 
 
 async def test_over_http_a_workload_lives_from_creation_to_deletion(world: Any, tmp_path: Path) -> None:
