@@ -88,7 +88,7 @@ class Demands:
     async def create(self, envelope: DemandEnvelope) -> Generation:
         """Sends the demand of an object that is on its way itself, once; returns its generation, for :meth:`take_back`.
 
-        Raises Refused (also when there is any other, which may belong to whoever was faster), Unavailable: then it is a matter
+        Raises Refused (also when there is any other, which may belong to a faster node), Unavailable: then it is a matter
         of :meth:`anchor`, once the object is there.
         """
         where = demand_id(ObjectId(envelope.object_id), envelope.epoch)

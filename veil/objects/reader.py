@@ -40,7 +40,7 @@ PLACEMENTS_SHOWN = 64
 """How many appends of one shard the API shows; all of them are on the chain."""
 
 FETCHES_AT_ONCE = 64
-"""For how many objects parts are fetched at a time and written together: a missing part holds up no more than these."""
+"""How many objects have their parts fetched at a time and are written together: a missing part holds up no more than these."""
 
 LOOK_AGAIN_S = 10.0
 """How often all objects are looked at though nothing has changed that is known to change them."""

@@ -24,9 +24,7 @@ log = logging.getLogger(__name__)
 
 
 class Resealing:
-    """Seals objects anew by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered. :meth:`sync`
-    is level-triggered.
-    """
+    """Seals objects anew by the writer's ``apply``, to the present home nodes; :meth:`sync` is level-triggered."""
 
     def __init__(
         self,

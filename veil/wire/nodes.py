@@ -21,7 +21,7 @@ INFO_MAX_BYTES = 1024
 """What the registry takes of a node's info, with its signature."""
 
 JOURNALS_MAX = 8
-"""For how many epochs a node's info can name a journal: it names those that are not retired."""
+"""How many epochs a node's info can name a journal for: those that are not retired."""
 
 
 class NodeInfo(ExtensibleMessage, frozen=True, tag="veil/node-info.4"):

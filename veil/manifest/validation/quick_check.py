@@ -88,6 +88,6 @@ _CHECKS: dict[str, tuple[tuple[type, ...], Callable[[Any, Any, Schema], bool]]] 
     "minProperties": ((dict,), lambda value, wanted, part: len(value) >= wanted),
     "maxProperties": ((dict,), lambda value, wanted, part: len(value) <= wanted),
 }
-"""For each keyword, this has the types of values that it speaks of, and what it asks of them."""
+"""Gives each keyword the types of values that it speaks of, and what it asks of them."""
 
 _UNKNOWN = (_ANY, lambda value, wanted, part: False)

@@ -461,7 +461,7 @@ class CommitteeMember:
         )
 
     def _transcript(self, entry: Request, release: Release) -> Keep:
-        """Returns what this member evaluated and said, for whoever checks the decision later."""
+        """Returns what this member evaluated and said, for a later audit."""
         round = RoundId(entry.open.round)
         transcript = Transcript(
             open=entry.request.open,

@@ -148,7 +148,7 @@ class ShardAppends:
         self._queue = [w for w in self._queue if w.base == self.news and not self._expired(w, EXPIRY_MARGIN_S)]
         sequence = max(last_seen, self.last_own) + 1
         if self.is_closed or self.local.view.log_at(self.shard, sequence) is not None:
-            return []  # somebody's turn, or an append that was not taken into account yet
+            return []  # a node's turn, or an append that was not taken into account yet
         batch, self._queue = self._queue[:LEAVES_MAX], self._queue[LEAVES_MAX:]
         if not batch:
             return []

@@ -25,7 +25,7 @@ DRAWS_AHEAD_MAX = 3
 """Draws that a coordinator may be ahead of the decisions that a member has seen: other members may have seen more."""
 
 DECISIONS_COUNT_S = TERM_S
-"""For how long a decision lets its workload's coordinator go on to another draw."""
+"""How long a decision lets its workload's coordinator go on to another draw."""
 
 LOT_BYTES = 32
 

@@ -76,7 +76,7 @@ class _Progress:
     keyless_since_s: float | None = None
     """Since when only the key of a confidential template is missing."""
     tenure: Tenure | None = None
-    """For how long this node may run it; None until it is bound."""
+    """How long this node may run it; None until it is bound."""
 
 
 class Holdings:

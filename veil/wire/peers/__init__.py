@@ -1,1 +1,1 @@
-"""The messages that nodes exchange besides placement rounds."""
+"""Holds the messages that nodes exchange besides placement rounds."""

@@ -1,4 +1,4 @@
-"""Asking an operator for its signature that a node is dead: the member whose turn it is → every other one."""
+"""Lets the member whose turn it is ask every other one for its operator's signature that a node is dead."""
 
 from typing import Annotated
 
@@ -12,16 +12,16 @@ SIGNATURE_MAX_BYTES = 65
 
 
 class MarkDownQuestion(Message, frozen=True, tag="veil/mark-down-question.1"):
-    """Does the receiver, too, hold ``peer`` dead in this incarnation?"""
+    """Asks whether the receiver, too, holds ``peer`` dead in this incarnation."""
 
     peer: Bytes32
     incarnation: UInt
 
 
 class MarkDownAnswer(Message, frozen=True, tag="veil/mark-down-answer.1"):
-    """Its operator's signature for the registry's markDown, or why there is none."""
+    """Carries the signature of the receiver's operator for the registry's markDown, or why there is none."""
 
     signature: Annotated[bytes, Meta(max_length=SIGNATURE_MAX_BYTES)]
-    """Empty for none."""
+    """The operator's signature; empty for none."""
     reason: Annotated[str, Meta(max_length=32)]
-    """Empty for none."""
+    """Why there is no signature; empty for no reason."""

@@ -1,4 +1,4 @@
-"""A command in a container, spoken with from a home node: home node → winner, a sequence of requests."""
+"""Lets a home node speak with a command in a winner's container, by a sequence of requests."""
 
 from typing import Annotated
 
@@ -17,13 +17,13 @@ Cells = Annotated[int, Meta(ge=0, le=10_000)]
 
 
 class ExecOpen(Message, frozen=True, tag="veil/exec-open.1"):
-    """Begin. ``container`` may be empty for the only one."""
+    """Starts a command in a container. ``container`` may be empty for the only one."""
 
     session: Bytes16
-    """Chosen by the asker: names this session in what follows."""
+    """The asker chooses this name for the session, and uses it in what follows."""
     object_id: Bytes32
     generation: UInt
-    """The template's, as in the replica's leaf."""
+    """The template's generation, as in the replica's leaf."""
     replica: Index
     command: Annotated[
         tuple[Annotated[str, Meta(max_length=WORD_MAX_CHARS)], ...], Meta(min_length=1, max_length=COMMAND_MAX_WORDS)
@@ -33,7 +33,7 @@ class ExecOpen(Message, frozen=True, tag="veil/exec-open.1"):
 
 
 class PortOpen(Message, frozen=True, tag="veil/port-open.1"):
-    """Begin with a connection to a port, which is spoken with as a command is."""
+    """Opens a connection to a port, which is spoken with as a command is."""
 
     session: Bytes16
     object_id: Bytes32
@@ -43,7 +43,7 @@ class PortOpen(Message, frozen=True, tag="veil/port-open.1"):
 
 
 class RestartOne(Message, frozen=True, tag="veil/restart-one.1"):
-    """Begin a replica anew where it is. The session, which is spoken with as a command is, ends when the old one has."""
+    """Restarts a replica where it is. The session, which is spoken with as a command is, ends when the old one has."""
 
     session: Bytes16
     object_id: Bytes32
@@ -54,7 +54,10 @@ class RestartOne(Message, frozen=True, tag="veil/restart-one.1"):
 
 
 class ExecInput(Message, frozen=True, tag="veil/exec-input.1"):
-    """Input, its end, a terminal's new size (0 for none), or the end of the session. Answered when the command has taken it."""
+    """Carries input, its end, a terminal's new size (0 for none), or the end of the session.
+
+    It is answered when the command has taken it.
+    """
 
     session: Bytes16
     data: Annotated[bytes, Meta(max_length=EXEC_CHUNK_MAX_BYTES)] = b""
@@ -65,13 +68,13 @@ class ExecInput(Message, frozen=True, tag="veil/exec-input.1"):
 
 
 class ExecNext(Message, frozen=True, tag="veil/exec-next.1"):
-    """More output, waited for."""
+    """Asks for more output, and waits for it."""
 
     session: Bytes16
 
 
 class ExecOutput(Message, frozen=True, tag="veil/exec-output.1"):
-    """Winner → home node, in answer to each of the others: the next output, empty while there is none; at the end the exit code.
+    """Answers each request of the home node with the next output, empty while there is none, and at the end the exit code.
 
     ``error`` is the class of an error of the house, with what it says: the mesh carries no errors.
     """

@@ -1,4 +1,4 @@
-"""Which contents a member keeps."""
+"""Lets a node ask which contents a member keeps."""
 
 from typing import Annotated
 
@@ -8,10 +8,10 @@ from veil.wire.codec import Message
 from veil.wire.scalars import Bytes32
 
 KEPT_MAX = 4096
-"""Looked up on the disk in 20 ms; whoever has more to ask asks again."""
+"""How many digests one question has: they are looked up on the disk in 20 ms, and a node that has more asks again."""
 
 
 class KeptContents(Message, frozen=True, tag="veil/kept.1"):
-    """Asked, contents by their digests; answered, those among them that the member keeps."""
+    """Lists contents by digest: in a question those that are asked for, in the answer those that the member keeps."""
 
     digests: Annotated[tuple[Bytes32, ...], Meta(max_length=KEPT_MAX)]

@@ -1,4 +1,4 @@
-"""Reading a container's log from the node that runs it: home node → winner."""
+"""Lets a home node read a container's log from the winner that runs it."""
 
 from typing import Annotated
 
@@ -13,13 +13,13 @@ LOG_CHUNK_MAX_BYTES = 256 * 1024
 
 
 class LogOpen(Message, frozen=True, tag="veil/log-open.2"):
-    """Begin reading. ``tail_lines`` and ``since_s`` of -1 mean no limit; ``container`` may be empty for the only one."""
+    """Begins to read a log. ``tail_lines`` and ``since_s`` of -1 mean no limit; ``container`` may be empty for the only one."""
 
     reader: Bytes16
-    """Chosen by the asker: names this reading in LogNext."""
+    """The asker chooses this name for the reading, and uses it in LogNext."""
     object_id: Bytes32
     generation: UInt
-    """The template's, as in the replica's leaf."""
+    """The template's generation, as in the replica's leaf."""
     replica: Index
     container: Annotated[str, Meta(max_length=63)] = ""
     follow: bool = False
@@ -27,7 +27,7 @@ class LogOpen(Message, frozen=True, tag="veil/log-open.2"):
     since_s: Annotated[int, Meta(ge=-1, lt=2**40)] = -1
     timestamps: bool = False
     previous: bool = False
-    """Of the run before the container's last restart."""
+    """True for the log of the run before the container's last restart."""
 
     @property
     def options(self) -> LogOptions:
@@ -42,7 +42,7 @@ class LogOpen(Message, frozen=True, tag="veil/log-open.2"):
 
 
 def log_open(reader: bytes, key: ReplicaKey, options: LogOptions) -> LogOpen:
-    """The request for a replica's log."""
+    """Returns the request for a replica's log."""
     return LogOpen(
         reader=reader,
         object_id=key.object_id,
@@ -58,13 +58,13 @@ def log_open(reader: bytes, key: ReplicaKey, options: LogOptions) -> LogOpen:
 
 
 class LogNext(Message, frozen=True, tag="veil/log-next.1"):
-    """More of it."""
+    """Asks for more of the log."""
 
     reader: Bytes16
 
 
 class LogChunk(Message, frozen=True, tag="veil/log-chunk.1"):
-    """Winner → home node: the next bytes, in order; empty while nothing new was written."""
+    """Carries the next bytes from the winner to the home node, in order; empty while nothing new was written."""
 
     data: Annotated[bytes, Meta(max_length=LOG_CHUNK_MAX_BYTES)]
     end: bool

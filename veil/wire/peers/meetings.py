@@ -1,7 +1,7 @@
-"""How nodes whose services cannot be dialled are reached all the same: they wait for the others where these get to.
+"""Nodes whose services cannot be dialled are reached all the same: they wait at a place that the others can reach.
 
-Who wants to get to one asks it over the mesh to wait (ServiceWanted): at the asker's own door, or at that of a third that both
-reach and that has agreed (ServiceMeetingAsked). The third sees ciphertext alone.
+A node that wants to reach one asks it over the mesh to wait (ServiceWanted): at the asker's own port, or at that of a third that
+both reach and that has agreed (ServiceMeetingAsked). The third sees ciphertext alone.
 """
 
 from typing import Annotated
@@ -17,7 +17,7 @@ TOKEN_MAX_BYTES = 512
 
 
 class ServiceMeeting(Message, frozen=True, tag="veil/service-meeting.1"):
-    """The word of the node at whose door they meet, signed by it and sealed to it: others pass it on and read nothing."""
+    """Grants a meeting, signed by the node that hosts it and sealed to that node: others pass it on and read nothing."""
 
     seeker: Bytes32
     waiter: Bytes32
@@ -25,7 +25,7 @@ class ServiceMeeting(Message, frozen=True, tag="veil/service-meeting.1"):
 
 
 class MeetingPlace(Message, frozen=True, tag="veil/meeting-place.1"):
-    """The door of ``at``, at its published addresses, for those two who have the token."""
+    """Names a port of the node ``at``, at its published addresses, for the two nodes that have the token."""
 
     at: Bytes32
     port: Port
@@ -33,18 +33,21 @@ class MeetingPlace(Message, frozen=True, tag="veil/meeting-place.1"):
 
 
 class ServiceMeetingAsked(Message, frozen=True, tag="veil/service-meeting-asked.1"):
-    """A seeker → a third: may it meet ``waiter`` there? Answered by a MeetingPlaces, empty for no."""
+    """A seeker asks a third node whether it may meet ``waiter`` there. The answer is a MeetingPlaces, empty for no."""
 
     waiter: Bytes32
 
 
 class MeetingPlaces(Message, frozen=True, tag="veil/meeting-places.1"):
-    """In the order in which they are preferred."""
+    """Lists meeting places in the order in which they are preferred."""
 
     places: Annotated[tuple[MeetingPlace, ...], Meta(max_length=PLACES_MAX)]
 
 
 class ServiceWanted(Message, frozen=True, tag="veil/service-wanted.1"):
-    """A seeker → the node that it cannot dial: wait for me at one of these. Answered by the MeetingPlaces that it took."""
+    """A seeker asks a node that it cannot dial to wait at one of these places.
+
+    The answer is the MeetingPlaces that it accepted.
+    """
 
     places: Annotated[tuple[MeetingPlace, ...], Meta(max_length=PLACES_MAX)]

@@ -1,4 +1,4 @@
-"""What coordinators tell home nodes of a workload's rounds."""
+"""Describes what coordinators tell home nodes of a workload's rounds."""
 
 from typing import Annotated
 
@@ -9,7 +9,7 @@ from veil.wire.placement.rounds import CANDIDATES_MAX, REPLICAS_PER_ROUND_MAX, I
 from veil.wire.scalars import Bytes16, Bytes32, UInt
 
 NOTES_MAX = 64
-"""The newest rounds of one workload."""
+"""How many rounds of one workload are reported: the newest."""
 
 Word = Annotated[str, Meta(max_length=63)]
 
@@ -19,7 +19,7 @@ class RoundsQuestion(Message, frozen=True, tag="veil/rounds-question.1"):
 
 
 class RoundNote(Message, frozen=True, tag="veil/round-note.1"):
-    """See :class:`veil.placement.coordinator.notes.Noted`."""
+    """Describes one round, as :class:`veil.placement.coordinator.notes.Noted` does."""
 
     round: Bytes16
     generation: UInt

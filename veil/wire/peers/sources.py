@@ -1,4 +1,4 @@
-"""How GitSources are, and what happened to them: a home node → the one that acts for the namespace's sources."""
+"""Lets a home node ask the node that acts for a namespace's GitSources how they are, and what happened to them."""
 
 from typing import Annotated
 
@@ -8,36 +8,36 @@ from veil.wire.codec import Message
 from veil.wire.scalars import Bytes16, Bytes32
 
 SOURCES_MAX = 1024
-"""Of one namespace."""
+"""How many sources of one namespace an answer has."""
 
 STATUS_MAX_BYTES = 64 * 1024
 
 EVENTS_MAX = 256
-"""Of one namespace: the newest."""
+"""How many events of one namespace are reported: the newest."""
 
 EVENT_MAX_BYTES = 8 * 1024
 
 
 class SourcesQuestion(Message, frozen=True, tag="veil/sources-question.1"):
-    """All sources of a namespace."""
+    """Asks for all sources of a namespace."""
 
     namespace: Bytes16
 
 
 class SourceStatus(Message, frozen=True, tag="veil/source-status.1"):
-    """One source's status as JSON text, without what the chain holds of it."""
+    """Holds one source's status as JSON text, without what the chain holds of it."""
 
     object_id: Bytes32
     status: Annotated[bytes, Meta(max_length=STATUS_MAX_BYTES)]
 
 
 class SourcesAnswer(Message, frozen=True, tag="veil/sources-answer.1"):
-    """In no order."""
+    """Lists the sources' statuses, in no order."""
 
     sources: Annotated[tuple[SourceStatus, ...], Meta(max_length=SOURCES_MAX)]
 
 
 class SourceEvents(Message, frozen=True, tag="veil/source-events.1"):
-    """Each as JSON text, the newest last."""
+    """Lists the sources' events, each as JSON text, the newest last."""
 
     events: Annotated[tuple[Annotated[bytes, Meta(max_length=EVENT_MAX_BYTES)], ...], Meta(max_length=EVENTS_MAX)]

@@ -1,4 +1,4 @@
-"""Looking at what is sealed to a namespace's home nodes: a node whose operator may view it → a home node."""
+"""Lets a node whose operator may view a namespace ask a home node for what is sealed to the home nodes."""
 
 from typing import Annotated
 
@@ -9,14 +9,14 @@ from veil.wire.placement.rounds import AnyBound, Index, InstanceStatus
 from veil.wire.scalars import Bytes16, Bytes32, OptionalDigest, UInt
 
 KEYS_MAX = 2
-"""Of one workload: to its resources, and to its template where that is confidential."""
+"""How many keys one workload has: to its resources, and to its template where that is confidential."""
 
 VIEW_REPLICAS_MAX = 4096
-"""Of one workload, of all its generations together."""
+"""How many replicas of one workload are reported, of all its generations together."""
 
 
 class ViewQuestion(Message, frozen=True, tag="veil/view-question.1"):
-    """The workloads of a namespace, a page at a time."""
+    """Asks for the workloads of a namespace, a page at a time."""
 
     namespace: Bytes16
     after: OptionalDigest = b""
@@ -26,7 +26,7 @@ class ViewQuestion(Message, frozen=True, tag="veil/view-question.1"):
 
 
 class ViewedReplica(Message, frozen=True, tag="veil/viewed-replica.1"):
-    """What the home node last heard of one replica."""
+    """Holds what the home node last heard of one replica."""
 
     generation: UInt
     replica: Index
@@ -35,16 +35,16 @@ class ViewedReplica(Message, frozen=True, tag="veil/viewed-replica.1"):
 
 
 class ViewedWorkload(Message, frozen=True, tag="veil/viewed-workload.1"):
-    """The keys to its sealed parts, and its replicas."""
+    """Holds the keys to a workload's sealed parts, and its replicas."""
 
     object_id: Bytes32
     keys: Annotated[tuple[tuple[Bytes32, Bytes32], ...], Meta(max_length=KEYS_MAX)]
-    """By the digest of the SealedPart; whoever has that can tell whether a key opens it."""
+    """The keys, by the digest of their SealedPart; a node that has the part can tell whether a key opens it."""
     replicas: Annotated[tuple[ViewedReplica, ...], Meta(max_length=VIEW_REPLICAS_MAX)]
 
 
 class ViewAnswer(Message, frozen=True, tag="veil/view-answer.1"):
-    """One page, in the order of ids; ``workloads`` is None where it is the known one."""
+    """Carries one page, in the order of ids; ``workloads`` is None where it is the known one."""
 
     workloads: tuple[ViewedWorkload, ...] | None
     more: bool

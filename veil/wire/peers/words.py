@@ -1,4 +1,4 @@
-"""Why replicas do not run, in full: asked by home nodes of the winners, as logs are.
+"""Lets home nodes ask the winners for the full reason why replicas do not run, as they ask for logs.
 
 A status goes to coordinators, too, and names nothing of a template that is sealed.
 """
@@ -12,20 +12,20 @@ from veil.wire.placement.rounds import REASON_MAX_CHARS, Index
 from veil.wire.scalars import Bytes32, UInt
 
 OBJECTS_MAX = 1024
-"""Workloads in one question."""
+"""How many workloads one question may name."""
 
 REPLICAS_MAX = 4096
-"""Replicas in one answer: what one node runs."""
+"""How many replicas one answer may have: what one node runs."""
 
 
 class WordsQuestion(Message, frozen=True, tag="veil/words-question.1"):
-    """Of all replicas of these workloads that the one who is asked is to run."""
+    """Asks for the full reasons of all replicas of these workloads that the receiver is to run."""
 
     objects: Annotated[tuple[Bytes32, ...], Meta(max_length=OBJECTS_MAX)]
 
 
 class ReplicaWords(Message, frozen=True, tag="veil/replica-words.1"):
-    """What goes for the message of a status with ``reason``."""
+    """Holds the words that stand for the message of a status with ``reason``."""
 
     object_id: Bytes32
     generation: UInt
@@ -35,6 +35,6 @@ class ReplicaWords(Message, frozen=True, tag="veil/replica-words.1"):
 
 
 class WordsAnswer(Message, frozen=True, tag="veil/words-answer.1"):
-    """Only of workloads that the asker may read the logs of."""
+    """Lists the full reasons, only for workloads whose logs the asker may read."""
 
     replicas: Annotated[tuple[ReplicaWords, ...], Meta(max_length=REPLICAS_MAX)]

@@ -1,1 +1,1 @@
-"""The messages of placement: rounds, pads, renewals, holdings."""
+"""Holds the messages of placement: rounds, pads, renewals, holdings."""

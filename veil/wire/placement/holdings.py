@@ -1,4 +1,4 @@
-"""What a node holds of a shard, asked for by a coordinator that has just begun to act."""
+"""Lets a coordinator that has just begun to act ask what a node holds of a shard."""
 
 from typing import Annotated
 
@@ -12,22 +12,25 @@ from veil.wire.signed import Signed
 
 
 class ShardEnd(Message, frozen=True, tag="veil/shard-end.1"):
-    """A shard's log as the asker sees it: the sequence of its last append, 0 for none."""
+    """Says where a shard's log ends as the asker sees it: the sequence of its last append, 0 for none."""
 
     shard: Annotated[int, Meta(ge=0, lt=SHARDS)]
     sequence: UInt
 
 
 class HoldingsQuestion(Message, frozen=True, tag="veil/holdings-question.1"):
-    """Coordinator → node: what do you hold of these shards?"""
+    """A coordinator asks a node what it holds of these shards."""
 
     shards: Annotated[tuple[ShardEnd, ...], Meta(min_length=1, max_length=SHARDS)]
 
 
 class HoldingsAnswer(Message, frozen=True, tag="veil/holdings-answer.1"):
-    """The answer. A shard is missing while the node looks for a leaf of its own among the appends that were named."""
+    """Answers a HoldingsQuestion.
+
+    A shard is missing while the node looks for a leaf of its own among the appends that were named.
+    """
 
     shards: Annotated[tuple[ShardEnd, ...], Meta(max_length=SHARDS)]
-    """Of these ``renewals`` has all that the node holds."""
+    """The shards of which ``renewals`` has all that the node holds."""
     renewals: Annotated[tuple[Signed, ...], Meta(max_length=RENEWALS_MAX)]
-    """Each a Signed Renew."""
+    """Each item is a Signed Renew."""

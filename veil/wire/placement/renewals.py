@@ -1,4 +1,4 @@
-"""Many renewals in one message, and what is answered to each (:class:`veil.wire.placement.rounds.Renew`)."""
+"""Carries many renewals in one message, and what is answered to each (:class:`veil.wire.placement.rounds.Renew`)."""
 
 from typing import Annotated
 
@@ -9,17 +9,17 @@ from veil.wire.placement.rounds import RenewReply
 from veil.wire.signed import Signed
 
 RENEWALS_MAX = 256
-"""In one message: about 200 KB."""
+"""How many renewals one message may have: about 200 KB."""
 
 
 class Renewals(Message, frozen=True, tag="veil/renewals.1"):
-    """Winner → whoever should hear of what it holds."""
+    """A winner sends its renewals to a node that should hear of what it holds."""
 
     renewals: Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=RENEWALS_MAX)]
-    """Each a Signed Renew."""
+    """Each item is a Signed Renew."""
 
 
 class RenewReplies(Message, frozen=True, tag="veil/renew-replies.1"):
-    """The answer, in the same order."""
+    """Answers renewals, in their order."""
 
     replies: Annotated[tuple[RenewReply, ...], Meta(min_length=1, max_length=RENEWALS_MAX)]

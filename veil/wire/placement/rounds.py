@@ -1,4 +1,4 @@
-"""The messages of a placement round (DESIGN section 4), in the order in which they are sent.
+"""Defines the messages of a placement round (DESIGN section 4), in the order in which they are sent.
 
 All travel sealed to their receiver and signed by their author. ``round`` binds each to one round; a message whose round is
 unknown, over or spent is dropped.
@@ -17,35 +17,38 @@ from veil.wire.signed import Signed
 
 CANDIDATES_MAX = 64
 REPLICAS_PER_ROUND_MAX = 32
-"""Replicas of one workload that one round places: its decision orders all candidates, so that more cost only offers."""
+"""How many replicas of one workload one round places: its decision orders all candidates, so that more cost only offers."""
 
 REASON_MAX_CHARS = 200
 
 Reason = Annotated[str, Meta(max_length=REASON_MAX_CHARS)]
 Index = Annotated[int, Meta(ge=0, lt=1000)]
 Replicas = Annotated[tuple[Index, ...], Meta(min_length=1, max_length=REPLICAS_PER_ROUND_MAX)]
-"""Ascending."""
+"""The numbers of a round's replicas, ascending."""
 
 Place = Annotated[int, Meta(ge=0, lt=CANDIDATES_MAX)]
 """Where a candidate stands in the order that the round decided, from 0."""
 
 
 class Open(Message, frozen=True, tag="veil/open.2"):
-    """Coordinator → candidates and committee: a round begins, for replicas of one workload. Times are Unix seconds."""
+    """The coordinator tells candidates and committee that a round begins, for replicas of one workload.
+
+    Times are Unix seconds.
+    """
 
     round: Bytes16
     shard: Annotated[int, Meta(ge=0, lt=16)]
     term: UInt
     object_id: Bytes32
     generation: UInt
-    """The template's: the one in which what runs, or where it may run, last changed."""
+    """The template's generation: the one in which what runs, or where it may run, last changed."""
     replicas: Replicas
     epoch: UInt
     circuit: str
     demand: Bytes32
     """Digest of the Demand blob, as anchored."""
     candidates: Annotated[tuple[Bytes32, ...], Meta(min_length=1, max_length=CANDIDATES_MAX)]
-    """In the order of the beacon: position in the circuit, and the order in which ties are broken (not so in a DrawnOpen)."""
+    """The candidates in the beacon's order, which sets their circuit positions and breaks ties (not so in a DrawnOpen)."""
     expires_s: UInt
     excluded: Annotated[tuple[Bytes32, ...], Meta(max_length=CANDIDATES_MAX)] = ()
     """Active nodes left out; members are told why (:class:`Exclusions`), others only that they are."""
@@ -53,12 +56,12 @@ class Open(Message, frozen=True, tag="veil/open.2"):
     """Candidates round what they have free up by one size, because nobody fitted otherwise. They still check exactly."""
 
     def key_of(self, replica: int) -> ReplicaKey:
-        """The key of one of its replicas."""
+        """Returns the key of one of its replicas."""
         return ReplicaKey(ObjectId(self.object_id), Generation(self.generation), replica)
 
 
 class DrawnOpen(Open, frozen=True, tag="veil/open.3"):
-    """As :class:`Open`, in clusters whose least version is 0.3.0 or later: its coordinator can choose nothing to its advantage.
+    """Opens a round in clusters whose least version is 0.3.0 or later: its coordinator can choose nothing to its advantage.
 
     ``round`` is :func:`round_name`. Candidates stand in the order in which they were drawn, which says who is asked and no more.
     Their places in the circuit, and so who is first where several tie, follow from the telemetry that all of them reveal.
@@ -69,14 +72,14 @@ class DrawnOpen(Open, frozen=True, tag="veil/open.3"):
 
 
 class Commit(Message, frozen=True, tag="veil/commit.1"):
-    """Candidate → coordinator: the digest of its telemetry, before any telemetry moves."""
+    """A candidate sends the coordinator the digest of its telemetry, before any telemetry moves."""
 
     round: Bytes16
     telemetry: Bytes32
 
 
 class MissingContents(Message, frozen=True, tag="veil/missing.1"):
-    """What has not come and may be with, or be got by, the receiver: a committee member.
+    """Tells a committee member what has not come, which that member may have or get.
 
     Of commitments, by the round's coordinator: the member asks those candidates too, and passes on what they answer. Of
     telemetry, by another member: it passes on what it has.
@@ -88,13 +91,13 @@ class MissingContents(Message, frozen=True, tag="veil/missing.1"):
 
 
 class Passed(Message, frozen=True, tag="veil/passed.1"):
-    """Committee member → candidate, coordinator or member: an Open, Commit, Inputs or Telemetry that somebody else signed."""
+    """A committee member passes another node's Open, Commit, Inputs or Telemetry on to a candidate, coordinator or member."""
 
     message: Signed
 
 
 class Inputs(Message, frozen=True, tag="veil/inputs.1"):
-    """Coordinator → candidates and committee: all commits (each a Signed Commit, in the order of ``Open.candidates``).
+    """The coordinator sends candidates and committee all commits, each a Signed Commit, in the order of ``Open.candidates``.
 
     A candidate that committed nothing in time is absent; its cells are padded with an infeasible constant.
     """
@@ -104,20 +107,20 @@ class Inputs(Message, frozen=True, tag="veil/inputs.1"):
 
 
 class Telemetry(Message, frozen=True, tag="veil/telemetry.1"):
-    """Candidate → each committee member: ONE fresh ciphertext of constant size, the content of its Commit."""
+    """A candidate sends each committee member ONE fresh ciphertext of constant size, the content of its Commit."""
 
     round: Bytes16
     epoch: UInt
     vector: bytes
-    """Opaque: described by the epoch's encoding."""
+    """The vector is opaque here: the epoch's encoding describes it."""
 
 
 class Exclusion(Message, frozen=True, tag="veil/exclusion.1"):
-    """Why a round leaves out one node that could be a candidate."""
+    """Says why a round leaves out one node that could be a candidate."""
 
     peer: Bytes32
     reason: Reason
-    """Of a closed list (:mod:`veil.placement.committee.exclusions`)."""
+    """The reason comes from a closed list (:mod:`veil.placement.committee.exclusions`)."""
     round: Annotated[bytes, Meta(max_length=16)] = b""
     """The earlier round of the same workload in which the node showed the reason; empty for ``Gone``."""
     word: Signed | None = None
@@ -126,14 +129,17 @@ class Exclusion(Message, frozen=True, tag="veil/exclusion.1"):
 
 
 class Exclusions(Message, frozen=True, tag="veil/exclusions.1"):
-    """Coordinator → committee members: a reason for each of ``Open.excluded``, in that order. Kept with the transcript."""
+    """The coordinator gives committee members a reason for each of ``Open.excluded``, in that order.
+
+    It is kept with the transcript.
+    """
 
     round: Bytes16
     exclusions: Annotated[tuple[Exclusion, ...], Meta(max_length=CANDIDATES_MAX)] = ()
 
 
 class ReleaseRequest(Message, frozen=True, tag="veil/release-request.2"):
-    """Coordinator → committee member: everything that the member must check before it decrypts its part."""
+    """The coordinator sends a committee member everything that the member must check before it decrypts its part."""
 
     open: Signed
     inputs: Signed
@@ -146,7 +152,7 @@ class ReleaseRequest(Message, frozen=True, tag="veil/release-request.2"):
 
 
 class Partial(Message, frozen=True, tag="veil/partial.1"):
-    """A committee member's partial decryption of the result it evaluated itself; small, so that others can be shown it."""
+    """Holds a committee member's partial decryption of the result it evaluated itself; it is small, so others can be shown it."""
 
     round: Bytes16
     member: Annotated[int, Meta(ge=1, le=64)]
@@ -154,12 +160,12 @@ class Partial(Message, frozen=True, tag="veil/partial.1"):
     evaluation: Bytes32
     """SHA-256 of the result ciphertexts."""
     transcript: Bytes32
-    """Of the signed opening, the signed inputs and ``evaluation``: ties the partial to what its author checked."""
+    """The digest of the signed opening, the signed inputs and ``evaluation``: it ties the partial to what its author checked."""
     partial: bytes
 
 
 class Release(Message, frozen=True, tag="veil/release.1"):
-    """Committee member → coordinator: its signed Partial, and what it decrypts."""
+    """A committee member sends the coordinator its signed Partial, and what that decrypts."""
 
     partial: Signed
     result: bytes
@@ -167,7 +173,7 @@ class Release(Message, frozen=True, tag="veil/release.1"):
 
 
 class Withheld(Message, frozen=True, tag="veil/withheld.1"):
-    """Committee member → coordinator: it does not release, and why (a stable reason, then words)."""
+    """A committee member tells the coordinator that it does not release, and why (a stable reason, then words)."""
 
     round: Bytes16
     reason: Reason
@@ -177,7 +183,7 @@ class Withheld(Message, frozen=True, tag="veil/withheld.1"):
 
 
 class Over(Message, frozen=True, tag="veil/over.1"):
-    """Coordinator → committee member that was asked and has not answered: nobody waits for its part any more.
+    """The coordinator tells a member that was asked and has not answered that it no longer waits for its part.
 
     It saves work and a decision, nothing depends on it: a node that does not know the message drops it.
     """
@@ -186,21 +192,21 @@ class Over(Message, frozen=True, tag="veil/over.1"):
 
 
 class Offer(Message, frozen=True, tag="veil/offer.3"):
-    """Coordinator → a node that the round chose: some of the round's replicas."""
+    """The coordinator offers some of the round's replicas to a node that the round chose."""
 
     open: Signed
     transcript: Bytes32
     place: Place
     replicas: Replicas
     checked: bool
-    """Whether more key holders than needed agreed on the decision."""
+    """True if more key holders than needed agreed on the decision."""
     held: bool = False
     """Another node still runs the replicas and wants to be rid of them: they start here when the coordinator says that it has
     stopped (``informed``)."""
 
 
 class ContentKeyShare(Message, frozen=True, tag="veil/key-share.1"):
-    """Committee member → winner: its share of a sealed part's content key."""
+    """A committee member sends the winner its share of a sealed part's content key."""
 
     round: Bytes16
     piece: Literal["resources", "template"]
@@ -210,18 +216,21 @@ class ContentKeyShare(Message, frozen=True, tag="veil/key-share.1"):
 
 
 class Accept(Message, frozen=True, tag="veil/accept.2"):
-    """Winner → coordinator: capacity is reserved until ``expires_s`` for these of the replicas offered, not for the others."""
+    """A winner tells the coordinator that it has reserved capacity until ``expires_s`` for these of the offered replicas only."""
 
     round: Bytes16
     offered: Replicas
     replicas: Replicas
     salts: Annotated[tuple[Bytes32, ...], Meta(min_length=1, max_length=REPLICAS_PER_ROUND_MAX)]
-    """One for each of ``replicas``: blinds its leaf for everybody else."""
+    """Each of ``replicas`` has one salt, which blinds its leaf for all other nodes."""
     expires_s: UInt
 
 
 class Decline(Message, frozen=True, tag="veil/decline.2"):
-    """Winner → coordinator: it does not take, or no longer holds, the replicas. ``reason`` is stable and has no figures."""
+    """A winner tells the coordinator that it does not accept, or no longer holds, the replicas.
+
+    ``reason`` is stable and has no figures.
+    """
 
     round: Bytes16
     replicas: Replicas
@@ -229,23 +238,23 @@ class Decline(Message, frozen=True, tag="veil/decline.2"):
 
 
 class Leaf(Message, frozen=True, tag="veil/leaf.2"):
-    """One placement: the preimage of a leaf of the shard's log. Known to winner and coordinator (and their auditors)."""
+    """Holds one placement: the preimage of a leaf of the shard's log. Known to winner and coordinator (and their auditors)."""
 
     salt: Bytes32
     object_id: Bytes32
     generation: UInt
-    """The template's, as in Open."""
+    """The template's generation, as in Open."""
     replica: Index
     round: Bytes16
     epoch: UInt
     transcript: Bytes32
     peer: Bytes32
     checked: bool
-    """As the winner was offered it."""
+    """True if the decision was checked, as the winner's offer said."""
 
 
 class Bound(Message, frozen=True, tag="veil/bound.2"):
-    """Coordinator → winner: the leaf is appended; here is its proof."""
+    """The coordinator tells the winner that its leaf is appended, and gives it the proof."""
 
     leaf: Leaf
     shard: Annotated[int, Meta(ge=0, lt=16)]
@@ -255,7 +264,7 @@ class Bound(Message, frozen=True, tag="veil/bound.2"):
 
 
 class Countersign(Message, frozen=True, tag="veil/countersign.1"):
-    """Coordinator → the shard's other coordinators, where the cluster has a state channel: sign these leaves too.
+    """A coordinator asks the shard's other coordinators to sign these leaves too, where the cluster has a state channel.
 
     The other fields prove that the round chose ``winner``, as those of a KeyRequest do.
     """
@@ -272,17 +281,17 @@ class Countersign(Message, frozen=True, tag="veil/countersign.1"):
 
 
 class Countersignature(Message, frozen=True, tag="veil/countersignature.1"):
-    """What a coordinator signs: it has signed no other leaf for any of these replicas in this term."""
+    """A coordinator states that it has signed no other leaf for any of these replicas in this term."""
 
     shard: Annotated[int, Meta(ge=0, lt=16)]
     term: UInt
     after: UInt
     root: Bytes32
-    """Over the leaves, as over those of an append."""
+    """The Merkle root over the leaves, as over those of an append."""
 
 
 class Countersigned(Message, frozen=True, tag="veil/countersigned.1"):
-    """Coordinator → winner: two of the shard's coordinators have signed the leaf, so that it counts before it is appended."""
+    """The coordinator tells the winner that two coordinators have signed its leaf, which so counts before it is appended."""
 
     leaf: Leaf
     shard: Annotated[int, Meta(ge=0, lt=16)]
@@ -292,7 +301,7 @@ class Countersigned(Message, frozen=True, tag="veil/countersigned.1"):
     proof: Annotated[tuple[Bytes32, ...], Meta(max_length=16)]
     signers: tuple[Bytes32, Bytes32]
     signatures: tuple[Bytes64, Bytes64]
-    """Of the Countersignature with the same values, by ``signers``."""
+    """The signatures of ``signers`` under the Countersignature with the same values."""
 
 
 AnyBound = Bound | Countersigned
@@ -300,7 +309,7 @@ AnyBound = Bound | Countersigned
 
 
 class KeyRequest(Message, frozen=True, tag="veil/key-request.2"):
-    """Coordinator → committee members: release the content key's share to the chosen node.
+    """The coordinator asks committee members to release the content key's share to the chosen node.
 
     ``partials`` prove the choice: a member combines them itself and checks that the decision names ``winner``. It needs no
     memory of the round for that, so that one which restarted, or was not asked to decrypt, can answer.
@@ -318,7 +327,7 @@ class KeyRequest(Message, frozen=True, tag="veil/key-request.2"):
 
 
 class LeafBatch(Message, frozen=True, tag="veil/leaf-batch.1"):
-    """The data of one append (``dataDigest``): leaf hashes in order. A blob."""
+    """Holds the data of one append (``dataDigest``): its leaf hashes in order. It is a blob."""
 
     shard: Annotated[int, Meta(ge=0, lt=16)]
     sequence: UInt
@@ -326,7 +335,7 @@ class LeafBatch(Message, frozen=True, tag="veil/leaf-batch.1"):
 
 
 class Transcript(Message, frozen=True, tag="veil/round-transcript.2"):
-    """What its author keeps of one round, so that the decision can be checked afterwards. Never sent by itself.
+    """Holds what its author keeps of one round, so that the decision can be checked afterwards. Never sent by itself.
 
     A coordinator has all partials and the result, a committee member its own partial and the telemetry that it evaluated.
     """
@@ -337,7 +346,7 @@ class Transcript(Message, frozen=True, tag="veil/round-transcript.2"):
     evaluation: Bytes32
     """SHA-256 of the result ciphertexts, as its author had them."""
     partials: Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=64)]
-    """Each a Signed Partial."""
+    """Each item is a Signed Partial."""
     result: bytes = b""
     """The result ciphertexts; empty at a committee member, which can evaluate again."""
     telemetry: Annotated[tuple[bytes, ...], Meta(max_length=CANDIDATES_MAX)] = ()
@@ -345,7 +354,7 @@ class Transcript(Message, frozen=True, tag="veil/round-transcript.2"):
 
 
 class InstanceStatus(Message, frozen=True, tag="veil/instance-status.1"):
-    """What the winner (or, before there is one, the coordinator) says of one replica. No figures of capacity or demand."""
+    """Holds what the winner (or, before there is one, the coordinator) says of one replica. No figures of capacity or demand."""
 
     phase: Literal["Pending", "Creating", "Running", "Succeeded", "Failed", "Terminating"]
     reason: Reason = ""
@@ -358,7 +367,10 @@ class InstanceStatus(Message, frozen=True, tag="veil/instance-status.1"):
 
 
 class Renew(Message, frozen=True, tag="veil/renew.3"):
-    """Winner → coordinator, first stand-in and home nodes, at a constant cadence: it holds this replica, in this state."""
+    """A winner reports at a constant cadence that it holds this replica, in this state.
+
+    It goes to the coordinator, the first stand-in and the home nodes.
+    """
 
     bound: AnyBound
     status: InstanceStatus
@@ -367,7 +379,7 @@ class Renew(Message, frozen=True, tag="veil/renew.3"):
 
 
 class RenewReply(Message, frozen=True, tag="veil/renew-reply.2"):
-    """Coordinator → winner: keep it, or stop it (superseded, scaled down, deleted, another generation)."""
+    """The coordinator tells the winner to keep or stop the replica (superseded, scaled down, deleted, another generation)."""
 
     keep: bool
     reason: Reason = ""
@@ -377,17 +389,17 @@ class RenewReply(Message, frozen=True, tag="veil/renew-reply.2"):
 
 
 class PendingReason(Message, frozen=True, tag="veil/pending.1"):
-    """Coordinator → home nodes: what keeps a replica unplaced, in the words of a condition. Never a figure."""
+    """The coordinator tells home nodes what keeps a replica unplaced, in the words of a condition. Never a figure."""
 
     object_id: Bytes32
     generation: UInt
-    """The template's, as in Open."""
+    """The template's generation, as in Open."""
     replica: Index
     status: InstanceStatus
 
 
 def read_bound(content: bytes) -> AnyBound:
-    """Either kind, as a node's journal has it. Raises WireInvalid."""
+    """Returns a proof of either kind, as a node's journal has it. Raises WireInvalid."""
     try:
         return decode(content, Bound)
     except WireInvalid:
@@ -395,10 +407,10 @@ def read_bound(content: bytes) -> AnyBound:
 
 
 def round_name(opened: Open, coordinator: PeerId) -> RoundId:
-    """The name of the round that ``coordinator`` opens so: other contents, or another author, make another round."""
+    """Returns the name of the round that ``coordinator`` opens so: other contents, or another author, make another round."""
     return RoundId(sha256(b"veil/round.3" + coordinator + encode(replace(opened, round=bytes(16))))[:16])
 
 
 def transcript_root(opened: Signed, inputs: Signed, evaluation: Digest) -> Digest:
-    """What a leaf says about its round: digest over the signed opening, the signed inputs and the evaluation."""
+    """Returns what a leaf says about its round: digest over the signed opening, the signed inputs and the evaluation."""
     return sha256(b"veil/transcript.1" + sha256(encode(opened)) + sha256(encode(inputs)) + evaluation)

@@ -1,4 +1,4 @@
-"""The forms in which releases up to 0.3.0 wrote envelopes, resources, node infos and the policy.
+"""Holds the forms in which releases up to 0.3.0 wrote envelopes, resources, node infos and the policy.
 
 These forms have no room for another field, so some fields travel in them as labels or as containers. This package alone knows
 how. :func:`veil.wire.codec.decode` turns each form into today's message, for good; :mod:`veil.wire.forms` writes them while the

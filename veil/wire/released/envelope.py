@@ -1,4 +1,4 @@
-"""The released envelope: a Workload's steering is among its labels, and its runtime class is in its node selector."""
+"""In the released envelope, a Workload's steering is among its labels, and its runtime class is in its node selector."""
 
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Annotated
@@ -34,7 +34,7 @@ STEERING_LABELS = {**_FLAGS, **_NUMBERS, _ENDED: "ended", _DATA: "places"}
 """The fields of :class:`Steering` by the labels that stand for them."""
 
 PLACES_MAX = 16
-"""Replicas with data whose places one label holds."""
+"""How many replicas with data have room for their places in one label."""
 
 _NOWHERE = "0"
 

@@ -1,4 +1,4 @@
-"""The released node info: the node's host name and what it offers are among its labels."""
+"""In the released node info, the node's host name and what it offers are among its labels."""
 
 import re
 from typing import TYPE_CHECKING, Annotated

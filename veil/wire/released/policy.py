@@ -1,4 +1,7 @@
-"""The released forms of the cluster's policy. Each added fields, and nodes of the releases before it read no policy then."""
+"""Holds the released forms of the cluster's policy.
+
+Each added fields, and nodes of the releases before it read no policy then.
+"""
 
 from typing import Annotated, Literal
 
@@ -54,4 +57,4 @@ class PolicyV7(PolicyV5, frozen=True, tag="veil/cluster-policy.7"):
 
 
 POLICY_FORMS = (PolicyV2, PolicyV3, PolicyV4, PolicyV5, PolicyV6, PolicyV7)
-"""From the oldest, which every node reads, to the newest."""
+"""The forms stand in order from the oldest, which every node reads, to the newest."""

@@ -1,4 +1,4 @@
-"""The released resources: the room for a replica's data and each need of the machine are entries among the containers.
+"""In the released resources, the room for a replica's data and each need of the machine are entries among the containers.
 
 No container's name is empty or begins with a colon. Each such entry asks for one byte of memory, because a container without any
 gets the default.
