@@ -49,7 +49,10 @@ def _typed_by_field(text: str | bytes) -> Iterator[tuple[int, str]]:
 
 
 def _at(value: Any, path: Path) -> Any:
-    """What a merge key brings is in the mapping that has it. Text where nothing is."""
+    """Returns the value at ``path``, or text where nothing is; what a merge key brings is in the mapping that has it.
+
+    Text where nothing is.
+    """
     for step in path:
         if isinstance(value, list) and isinstance(step, int):
             value = value[step]

@@ -71,4 +71,4 @@ def _numbers(text: str) -> Iterator[int]:
 
 
 NUMBERS_MAX = 1000
-"""No work has more pods."""
+"""How many numbers a range yields beyond its first: no work has more pods."""

@@ -122,6 +122,6 @@ async def _fetch(mesh: Mesh, digest: Digest) -> bytes:
 
 
 def _bound(cache: dict[Digest, Any]) -> None:
-    """Drop the oldest entries past CACHE_MAX."""
+    """Drops the oldest entries past CACHE_MAX."""
     while len(cache) > CACHE_MAX:
         cache.pop(next(iter(cache)))

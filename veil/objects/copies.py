@@ -154,7 +154,7 @@ class Copies:
         return True
 
     async def _spread(self, digests: Sequence[Digest], peers: Sequence[PeerId], wanted: int) -> tuple[int, list[Unavailable]]:
-        """Push to the first ``wanted`` of ``peers`` that take all of it; how many did, and what kept others from it."""
+        """Pushes to the first ``wanted`` of ``peers`` that take all of it; returns how many did, and why others failed."""
         waiting, taken, failures = list(peers), 0, []
         while waiting and taken < wanted:
             batch, waiting = waiting[: wanted - taken], waiting[wanted - taken :]

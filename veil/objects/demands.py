@@ -172,7 +172,10 @@ class Demands:
             return await self._anchor_together(made, len(wanted), group)
 
     async def _anchor_together(self, made: "asyncio.Queue[_Made | None]", left: int, group: asyncio.TaskGroup) -> int:
-        """What is sent in one moment shares a transaction, so that demands wait for those that are nearly made. How many were."""
+        """Anchors demands as they are made, and returns how many.
+
+        What is sent in one moment shares a transaction, so demands wait for those that are nearly made.
+        """
         anchoring, ready = [], list[_Made]()
         while left:
             with contextlib.suppress(TimeoutError):

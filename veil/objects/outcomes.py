@@ -62,7 +62,7 @@ class Sight:
 
 
 def _told(error: VeilError, message: str, hint: str) -> VeilError:
-    """An error of its own: many objects of one transaction are given the same one."""
+    """Returns a new error, because many objects of one transaction are given the same one."""
     kind = next(kind for kind in type(error).__mro__ if kind.__init__ is VeilError.__init__)  # type: ignore[misc]
     told: VeilError = kind(message, hint=hint)
     return told

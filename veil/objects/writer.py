@@ -107,7 +107,7 @@ class ChainWriter:
         """The Demand objects, for the node's loop that completes missing ones."""
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
-        """See :class:`veil.api.ports.ObjectWriter`."""
+        """Checks that the stored form has room for an object, see :class:`veil.api.ports.ObjectWriter`."""
         self._enveloping.check(wanted, live)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
@@ -292,7 +292,7 @@ class ChainWriter:
         return Admitted(replace(parts, body=Body(spec=public.spec | {"images": images})), wanted.spec)
 
     def _keeps(self, wanted: Admitted, live: Obj, before: Envelope) -> bool:
-        """Whether the sealed parts of before are also those of the new generation, whatever epoch they were sealed in.
+        """True if the sealed parts of before are also those of the new generation, whatever epoch they were sealed in.
 
         What the present epoch lacks of them is added outside the generation (:mod:`veil.objects.demands`): a key rotation and a
         change of replicas after it are no rollout.

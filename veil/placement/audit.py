@@ -73,7 +73,7 @@ class Evidence:
     evaluation: Digest | None = None
     """The digest of what this node's evaluator computes now from ``member``'s telemetry."""
     verified: bool | None = None
-    """Whether the contract itself verifies the leaf's Merkle proof; None when it was not asked."""
+    """True if the contract itself verifies the leaf's Merkle proof; None when it was not asked."""
     gaps: Mapping[str, str] = field(default_factory=dict)
     """Says why something is not there, by the name of its field."""
 
@@ -253,7 +253,7 @@ def _left_out(case: _Case) -> Result | None:
 
 
 def _one_story(case: _Case) -> Result | None:
-    """What the coordinator sent this member is what it kept itself."""
+    """Checks that what the coordinator sent this member is what it kept itself."""
     kept, own = case.evidence.coordinator, case.evidence.member
     if kept is None or own is None or case.coordinator is None:
         return None
@@ -269,7 +269,7 @@ def _one_story(case: _Case) -> Result | None:
 
 
 def _named(case: _Case) -> Result | None:
-    """The leaf is of this round, this workload, this decision."""
+    """Checks that the leaf is of this round, this workload, this decision."""
     opened, transcript, leaf = case.opened, case.transcript, case.leaf
     if opened is None or transcript is None or leaf is None or case.coordinator is None:
         return None
@@ -290,7 +290,7 @@ def _named(case: _Case) -> Result | None:
 
 
 def _demand(case: _Case) -> Result | None:
-    """The opening's demand is the workload's, as far as the chain still has it."""
+    """Checks that the opening's demand is the workload's, as far as the chain still has it."""
     opened = case.opened
     if opened is None or case.coordinator is None:
         return None

@@ -246,7 +246,7 @@ class Core:
         return self._shown(self.holdings.evict(key, at_once=at_once))
 
     def _shown(self, effects: Effects) -> Effects:
-        """Report here what is to be shown, and pass it on to the home nodes."""
+        """Reports here what is to be shown, and passes it on to the home nodes."""
         out: Effects = []
         for effect in effects:
             if isinstance(effect, Show):

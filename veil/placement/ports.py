@@ -41,7 +41,7 @@ class Asker:
     accounts: frozenset[Address] = frozenset()
     """The owners of the workload's namespace: one account, or the holders of the owning role and what stands for that role."""
     free: bool = False
-    """The registry lets one of them ask any node alone, and as often as it likes."""
+    """True if the registry lets one of the accounts ask any node alone, and as often as it likes."""
 
 
 class ClusterView(Protocol):

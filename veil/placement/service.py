@@ -289,7 +289,7 @@ class PlacementService:
         self._woken.set()
 
     async def _turn(self) -> None:
-        """Let time pass: at every tick, and at once when something has changed."""
+        """Lets time pass: at every tick, and at once when something has changed."""
         backoff = Backoff(most_s=FAILED_TURN_MAX_S)
         while True:
             try:
@@ -314,7 +314,7 @@ class PlacementService:
                 await asyncio.sleep(pause_s)
 
     def _stir(self) -> None:
-        """There is something to do: look now, and often for a while."""
+        """Looks now, and often for a while, because there is something to do."""
         self._stirred_s = self._local.now()
         self._woken.set()
 
@@ -476,7 +476,7 @@ class PlacementService:
         self._perform(self._core.on_content(digest, content))
 
     async def _append(self, effect: Append) -> None:
-        """Whatever comes of it is told, so that it is tried again."""
+        """Sends an append, and reports whatever comes of it, so that it is tried again."""
         outcome = "unknown"
         try:
             digest = await self._mesh.put(effect.data)
@@ -522,7 +522,7 @@ class PlacementService:
             log.warning("a transcript is not kept: %s", error.message)
 
     async def _push(self, digest: Digest, holders: Iterable[PeerId]) -> None:
-        """The leaves to the winners first, so that they find theirs even if this node dies after the append."""
+        """Pushes the leaves to the winners first, so that they find theirs even if this node dies after the append."""
         others = [peer for peer in holders if peer != self._local.peer]
         pushes = (self._mesh.push(digest, peer, deadline_s=PUSH_DEADLINE_S) for peer in others)
         for result in await asyncio.gather(*pushes, return_exceptions=True):

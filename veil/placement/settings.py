@@ -10,13 +10,13 @@ from dataclasses import dataclass
 from veil.errors import ConfigInvalid
 
 COORDINATORS = 3
-"""Ranks of a shard whose appends count: the coordinator and two stand-ins."""
+"""How many ranks of a shard have appends that count: the coordinator and two stand-ins."""
 
 OFFERS_MAX = 3
-"""Nodes that may see a single replica's exact resources in one round; each further replica lets one more see them."""
+"""How many nodes may see a single replica's exact resources in one round; each further replica lets one more see them."""
 
 ROUNDS_AT_ONCE = 2
-"""Undecided rounds of a coordinator, at most: one is evaluated while the other is prepared. More only make inputs older."""
+"""How many undecided rounds a coordinator may have: one is evaluated while the other is prepared. More only make inputs older."""
 
 WAIT_SHARE = 0.5
 """The share of ``release_s`` that a round may wait for the evaluations before it.
@@ -25,29 +25,37 @@ The rest is for its own, for estimates that are wrong, and for coordinators that
 """
 
 ROUNDS_HELD_MAX = 64
-"""Rounds that a member or a candidate remembers; the oldest is forgotten."""
+"""How many rounds a member or a candidate remembers; the oldest is forgotten."""
 
 ROUNDS_PER_CANDIDATE_MAX = 16
-"""Telemetry that a member holds of one candidate, so that nobody fills its memory; beside that, what coordinators still wait
-for, of ROUNDS_HELD_MAX rounds at most."""
+"""How many rounds' telemetry a member holds of one candidate, so that no node fills its memory.
+
+Beside that it holds what coordinators still wait for, of ROUNDS_HELD_MAX rounds at most.
+"""
 
 TELEMETRY_PASSED_MAX = 128
-"""Signed telemetry that a member keeps to pass on to another member that lacks it (17 KB each): that of the rounds under way."""
+"""How many signed telemetry messages a member keeps for members that lack them (17 KB each): those of rounds under way."""
 
 DISPUTES_MAX = 3
-"""Attempts in a row that a coordinator makes because members dispute whom it leaves out, before it waits."""
+"""How many attempts in a row a coordinator makes because members dispute whom it leaves out, before it waits."""
 
 DIGESTS_REMEMBERED_MAX = 65_536
-"""Telemetry digests that a member remembers to refuse copies (32 bytes each, the oldest is forgotten)."""
+"""How many telemetry digests a member remembers to refuse copies (32 bytes each, the oldest is forgotten)."""
 
 UNHEARD_LEASES = 2
-"""Leases for a winner that is alive and was never heard: its reservation is over after one, and it says so when asked."""
+"""How many leases a winner gets that is alive and was never heard.
+
+Its reservation is over after one, and it says so when asked.
+"""
 
 CLOCKS_APART_MAX_S = 60
 """How far a coordinator's clock may be ahead: a round that would end later than that allows is none."""
 
 SILENT_LEASES = 3
-"""Leases without a renewal before a node that SWIM holds alive is given up: it answers others, so it may well be running."""
+"""How many leases may pass without a renewal before a node that SWIM holds alive is given up.
+
+It answers others, so it may well be running.
+"""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

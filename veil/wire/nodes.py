@@ -154,7 +154,7 @@ class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
 
     epoch: UInt
     mode: Literal["threshold", "designated"]
-    """``designated``: one node holds the whole key; there is nobody to check it."""
+    """In the mode ``designated`` one node holds the whole key, and no other can check it."""
     parameters: Literal["plain", "flooded"]
     threshold: Annotated[int, Meta(ge=1, le=64)]
     committee: Annotated[tuple[Bytes32, ...], Meta(max_length=64)]

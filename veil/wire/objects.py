@@ -246,7 +246,7 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
     """Memory that the released form counts and no container gets. The demand was encrypted with it, and winners check that."""
 
     def total(self, *, overhead_bytes: int = 0) -> Figures:
-        """What one replica is promised in all: what it asks for, and MEMORY_DEFAULT_BYTES for a container that names no memory.
+        """Returns what one replica is promised: what it asks for, and MEMORY_DEFAULT_BYTES for a container that names no memory.
 
         It is encrypted as the workload's demand, and the winner checks it exactly, with the ``overhead_bytes`` of memory that
         each container takes there besides.

@@ -27,7 +27,9 @@ from veil.wire.placement.rounds import ContentKeyShare, KeyRequest, Open, transc
 log = logging.getLogger(__name__)
 
 DECISIONS_REMEMBERED_MAX = 4096
-"""Decisions that a member remembers to have given keys for (64 bytes each): more than are made while an append becomes final."""
+"""How many decisions a member remembers to have given keys for (64 bytes each): more than are made while an append becomes
+final.
+"""
 
 
 @dataclass(frozen=True, slots=True)

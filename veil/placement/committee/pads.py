@@ -26,7 +26,7 @@ CHECKED_WITHIN_S = 3600.0
 """One node has at most CHECKED_MAX batches checked in that time: 15 s of a core. A node that restarts each minute is served."""
 
 WANTED_MAX = 2
-"""Batches of one node that are on their way at one time."""
+"""How many batches of one node may be on their way at one time."""
 
 WANTED_S = 60.0
 """After this a batch that nobody gave is not fetched any more, unless its maker asks again."""
@@ -67,7 +67,7 @@ class _Wanted:
     epoch: int
     until_s: float
     is_here: bool = False
-    """It is being checked."""
+    """True while the batch is being checked."""
 
 
 class HeldPads:

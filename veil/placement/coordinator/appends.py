@@ -21,11 +21,13 @@ from veil.wire.merkle import leaf_hash, root_of
 from veil.wire.placement.rounds import AnyBound, Bound, LeafBatch
 
 LEAVES_MAX = 1024
-"""Leaves in one append: what a LeafBatch takes."""
+"""How many leaves one append may have: what a LeafBatch takes."""
 
 LOST_MAX = 3
-"""Appends and rounds in a row that another's append made void, before a turn is asked for. Coordinators that take over from each
-other meet once or twice."""
+"""How many appends and rounds in a row another node's append may void before this node asks for a turn.
+
+Coordinators that take over from each other meet once or twice.
+"""
 
 EXPIRY_MARGIN_S = 1
 """A reservation that ends sooner than this is not worth an append: the winner would have let it go."""
@@ -38,7 +40,7 @@ class WaitingLeaf:
     accepted: Accepted
     base: int
     held: bool = False
-    """Another node holds the replica until this one is ready to take it over."""
+    """True if another node holds the replica until this winner is ready to take it over."""
 
     @property
     def key(self) -> ReplicaKey:

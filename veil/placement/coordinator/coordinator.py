@@ -347,7 +347,7 @@ class Coordinator:
         )
 
     def _after(self, round: Round) -> Effects:
-        """Take over what nodes have accepted; and the end of the round, when it is over."""
+        """Takes over what nodes have accepted, and ends the round when it is over."""
         effects: Effects = []
         appends, won = self._shard(round.shard), dict[bytes, list[WaitingLeaf]]()
         for accepted in round.accepted():
@@ -400,15 +400,15 @@ class Coordinator:
         return self._postpone(group, condition_of(failed.reason), failed.message)
 
     def _is_free(self, key: ReplicaKey) -> bool:
-        """Nobody holds it, and nothing is under way for it."""
+        """True if no node holds the replica, and nothing is under way for it."""
         return self.leases.get(key) is None and self._may_place(key)
 
     def _may_place(self, key: ReplicaKey) -> bool:
-        """Nobody holds it who wants to keep it, and nothing is under way for it."""
+        """True if no node holds the replica and wants to keep it, and nothing is under way for it."""
         return self._is_unheld(key) and key not in self._under_way()
 
     def _is_unheld(self, key: ReplicaKey) -> bool:
-        """Nobody holds it who wants to keep it."""
+        """True if no node holds the replica and wants to keep it."""
         lease = self.leases.get(key)
         return lease is None or lease.moving
 
@@ -421,7 +421,10 @@ class Coordinator:
         return self.leases.get(entry.wanted.key) is not None
 
     def _forget(self, key: ReplicaKey, *, moving: bool = False) -> None:
-        """Take it out of rounds, and its leaf back if it is not under way. ``moving``: not out of what is to follow a holder."""
+        """Takes a replica out of rounds, and its leaf back if that is not under way.
+
+        With ``moving`` it stays in what is to follow a holder.
+        """
         for round in [round for round in self._rounds.values() if key in round.keys and not (moving and round.held)]:
             self._parting += round.withdraw(key)
             if round.over:
@@ -463,7 +466,7 @@ class Coordinator:
             self._shard(shard).add(waiting)
 
     def _landed(self, shard: Shard, appended: Appended | None) -> Effects:
-        """Tell the winners, and begin the next append."""
+        """Tells the winners, and begins the next append."""
         if appended is None:
             return []
         effects: Effects = []

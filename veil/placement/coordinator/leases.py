@@ -29,7 +29,7 @@ class Lease:
     renewed: bool
     status: InstanceStatus
     moving: bool = False
-    """Its holder wants to be rid of it."""
+    """True if the holder wants to be rid of the replica."""
     hindrance: str = ""
     """Says why no other node has taken over what is moving."""
 

@@ -43,7 +43,7 @@ class RoundFailure:
     disputed: frozenset[PeerId] = frozenset()
     """Nodes that it left out for a reason that committee members know to be wrong: the next round asks them."""
     turned_away: bool = False
-    """The committee said at once that it has too much to do: no attempt of the workload's, and nothing was spent."""
+    """True if the committee said at once that it is too busy: that counts as no attempt, and nothing was spent."""
 
 
 def key_request(

@@ -282,7 +282,7 @@ class Round:
         return self._request(self._quorum.asked, evaluation)
 
     def _request(self, members: Collection[int], evaluation: bytes) -> Effects:
-        """Ask ``members``, who are all of the quorum or some."""
+        """Asks ``members``, who are all of the quorum or some."""
         assert self._signed_inputs is not None
         self._release_until_s = self.local.now() + self.local.settings.release_s
         request = ReleaseRequest(
@@ -305,7 +305,7 @@ class Round:
         return [self.local.send(self._peer(member), Over(round=self.open.round)) for member in waited_for]
 
     def _consider(self, *, waited: bool = False) -> Effects:
-        """Wait on, ask one member more, open what is there, or give up."""
+        """Waits on, asks one member more, opens what is there, or gives up."""
         quorum = self._quorum
         if quorum.missing and not waited:
             return []
@@ -330,7 +330,7 @@ class Round:
         )
 
     def _unanswered(self) -> RoundFailure:
-        """Too few answers in time, and no reason given: are there too few members, or have they too much to do?"""
+        """Says why too few members answered in time without giving a reason: they are too few, or too busy."""
         missing = {member for member in self._quorum.missing if not self.local.is_gone(self._peer(member))}
         if len(missing | set(self._quorum.agreeing)) >= self._quorum.threshold:
             return RoundFailure(reasons.COMMITTEE_BUSY, "committee members are there, and did not answer in time")
@@ -411,7 +411,7 @@ class Round:
         return effects
 
     def _ask_for_keys(self, decided: Decided, peer: PeerId) -> Effects:
-        """Have committee members give ``peer`` the key of what it is offered."""
+        """Has committee members give ``peer`` the key of what it is offered."""
         decided.keys_asked_s = self.local.now()
         proof = decided.proof(peer)
         request = key_request(proof, peer, "resources")

@@ -17,8 +17,10 @@ from veil.wire.placement.rounds import AnyBound, Bound, Countersignature, Counte
 from veil.wire.signed import verify_signature
 
 SIGNED_TERMS = 28
-"""Terms after which signatures alone bind nobody any more: a good day of hours. Half of it is for everything to be appended
-together, the other half for a chain that takes nothing."""
+"""How many terms signatures alone bind a replica for: a good day of hours.
+
+Half of it is for everything to be appended together, the other half for a chain that takes nothing.
+"""
 
 
 def is_bound(local: Local, bound: AnyBound, *, final: bool = False) -> bool:

@@ -8,7 +8,7 @@ from veil.wire.merkle import is_in, leaf_hash, proof_of, root_of
 from veil.wire.placement.rounds import Bound, Leaf, PendingReason
 
 PROOFS_REMEMBERED = 8192
-"""Leaves and proofs whose hashes are not computed again."""
+"""How many leaves and proofs have their hashes remembered."""
 
 
 def key_of(said: Leaf | PendingReason) -> ReplicaKey:

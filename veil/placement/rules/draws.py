@@ -22,7 +22,7 @@ from veil.wire.placement.rounds import DrawnOpen, Open
 from veil.wire.policy import STRICT_SINCE
 
 DRAWS_AHEAD_MAX = 3
-"""Draws that a coordinator may be ahead of the decisions that a member has seen: other members may have seen more."""
+"""How many draws a coordinator may be ahead of the decisions that a member has seen: other members may have seen more."""
 
 DECISIONS_COUNT_S = TERM_S
 """How long a decision lets its workload's coordinator go on to another draw."""

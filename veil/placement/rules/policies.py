@@ -67,7 +67,7 @@ class Traits:
     latencies_ms: Mapping[str, float] = field(default_factory=dict)
     """The node's latency to each region; a region that is not here is the farthest."""
     quota: int = 0
-    """Replicas of one owner that this node takes; 0 for any number."""
+    """How many replicas of one owner this node takes; 0 for any number."""
     owners: frozenset[str] = frozenset()
     """The accounts whose workloads the node accepts, as the chain has them; empty for all. Empty for everybody's."""
     gives: Callable[[ObjectId, MachineNeeds], bool] = lambda workload, needs: True
@@ -87,7 +87,7 @@ class CandidateState:
     holds_same: bool
     """True if it holds a replica of this generation of the workload already."""
     held_of_owner: int
-    """Replicas of the workload's owner that it holds."""
+    """How many replicas of the workload's owner the node holds."""
     owner: str = ""
     """The account that owns the workload."""
     closed: bool = False

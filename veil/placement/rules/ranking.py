@@ -17,7 +17,7 @@ from veil.types import SHARDS, ClusterId, ObjectId, PeerId, Shard, Term
 ACTIVE = "Active"
 
 REMEMBERED = 4096
-"""Hashes and orders that are asked for at every tick."""
+"""How many hashes and orders are remembered: they are asked for at every tick."""
 
 
 @lru_cache(maxsize=REMEMBERED)

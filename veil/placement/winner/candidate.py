@@ -199,7 +199,9 @@ class Candidate:
             self._counters.raise_to(EVICTED + object_id.hex(), self.local.wall_s() + EVICTED_FOR_S)
 
     def _since_last_s(self, owner: str) -> float:
-        """By the wall clock, because a turn outlives this process."""
+        """Returns the seconds since this node last took a replica of ``owner``, by the wall clock: a turn outlives this
+        process.
+        """
         last_s = self._counters.value(TAKEN + owner)
         return max(0.0, self.local.wall_s() - last_s) if last_s else float("inf")
 

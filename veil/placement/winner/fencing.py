@@ -16,12 +16,17 @@ from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, Body
 
 FENCE_LEASES = 2
-"""Leases that a replica goes on for after another node may have been given it, and so the longest that it runs twice (its
-grace period comes on top). A coordinator that has just begun listens for one before it gives its word."""
+"""How many leases a replica goes on for after another node may have been given it.
+
+That is the longest that it runs twice (its grace period comes on top). A coordinator that has just begun listens for one before
+it gives its word.
+"""
 
 START_LEASES = 3
-"""Leases after its start in which a node ends nothing: where all members start at once, coordinators need the first to load their
-keys and meet, and the second to listen."""
+"""How many leases after its start a node ends nothing.
+
+Where all members start at once, coordinators need the first to load their keys and meet, and the second to listen.
+"""
 
 Permit = Literal["start", "go on", "end"]
 """Says what a node may do with a replica that is bound to it: run and start it; leave running what runs; neither."""

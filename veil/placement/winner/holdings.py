@@ -46,7 +46,7 @@ FENCE_LOOK_S = 1.0
 """How long to wait between two looks for replicas to end, while the chain says nothing new."""
 
 SEARCHED_AFTER_RESTART = 32
-"""Appends of a shard that are searched for a reservation's leaf after a restart."""
+"""How many appends of a shard are searched for a reservation's leaf after a restart."""
 
 
 @dataclass(slots=True)
@@ -60,8 +60,10 @@ class _Progress:
     signed: Countersigned | None = None
     """What bound it before it was appended: counts again if the chain takes the append back."""
     denied: bool = False
-    """Whether this node has told anybody that it does not hold what it has reserved, or has forgotten whether it did: then only
-    the log binds it."""
+    """True if this node has told any node that it does not hold what it has reserved, or has forgotten whether it did.
+
+    Then only the log binds it.
+    """
     content: Digest | None = None
     sealed: SealedPart | None = None
     shares: dict[int, bytes] = field(default_factory=dict)
@@ -285,7 +287,7 @@ class Holdings:
         return effects + self._renewals.due(self._held.values())
 
     def _fence(self, *, view_changed: bool) -> None:
-        """End what another node may run by now, and let go on what nobody can have taken over."""
+        """Ends what another node may run by now, and lets go on what no other node can have taken over."""
         now, settings = self.local.now(), self.local.settings
         if not view_changed and now < self._fence_due_s:
             return
@@ -446,7 +448,7 @@ class Holdings:
     # contents
 
     def _on_batch(self, key: ReplicaKey, wanted: Digest, content: bytes) -> None:
-        """Make the proof out of an append's leaves, if ours is among them."""
+        """Makes the proof out of an append's leaves, if ours is among them."""
         try:
             batch = decode(content, LeafBatch)
         except WireInvalid:
@@ -464,7 +466,7 @@ class Holdings:
             progress.proof = Bound(leaf=leaf, shard=batch.shard, sequence=batch.sequence, root=row.root, proof=proof)
 
     def _want_template(self, key: ReplicaKey, binding: Binding) -> Effects:
-        """Ask for what is to be run: a public body, or the sealed template (whose key comes after the append)."""
+        """Asks for what is to be run: a public body, or the sealed template (whose key comes after the append)."""
         progress = self._progress[key]
         if binding.template or progress.sealed is not None:
             return []
