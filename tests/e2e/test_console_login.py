@@ -28,9 +28,9 @@ def play(method: str, params: list[str]) -> Any:
 
 
 async def test_a_wallet_leads_in_and_a_token_back(tmp_path: Path) -> None:
-    async with opened(tmp_path) as door, chromium() as browser:
-        door.grant(Right.VIEW)
-        address = await door.door.open()
+    async with opened(tmp_path) as scene, chromium() as browser:
+        scene.grant(Right.VIEW)
+        address = await scene.listener.open()
         context = await browser.new_context(ignore_https_errors=True)
         page = await context.new_page()
         await page.expose_function("playWallet", play)
@@ -43,7 +43,7 @@ async def test_a_wallet_leads_in_and_a_token_back(tmp_path: Path) -> None:
 
         key = "{ headers: { 'X-Veil-Key': localStorage.getItem('veil.key') }, method: 'DELETE' }"
         await page.evaluate(f"fetch('/session', {key})")
-        own, other = (KubeConfig(server="https://node:1", token=token) for token in (door.endpoint.token(), Secret(b"x" * 64)))
+        own, other = (KubeConfig(server="https://node:1", token=token) for token in (scene.endpoint.token(), Secret(b"x" * 64)))
         (tmp_path / "kubeconfig").write_text(dump({"other": other, "own": own}, "other"))
         await page.get_by_label("Kubeconfig").set_input_files(tmp_path / "kubeconfig")
         await expect(page.get_by_role("dialog")).to_have_count(0)

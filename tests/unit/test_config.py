@@ -7,6 +7,7 @@ import pytest
 from veil.config import MeshLimits, load_settings, settings_by_variable, unknown_variables, write_settings
 from veil.errors import ConfigInvalid
 from veil.node.runtimes import make_runtime
+from veil.setting_values import RUNTIMES_MAX
 
 NEEDED = {"VEIL_NODE_NAME": "a", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x0"}
 
@@ -84,7 +85,9 @@ def test_runtime_classes_say_what_runs_them(tmp_path: Path) -> None:
     given = "runc, gvisor=/usr/bin/runsc, kata=io.containerd.kata.v2"
     found = load_settings(tmp_path, NEEDED | {"VEIL_RUNTIMES": given}).runtimes
     assert found == (("runc", ""), ("gvisor", "/usr/bin/runsc"), ("kata", "io.containerd.kata.v2"))
-    for wrong in ("gvisor", "gvisor=runsc", "gvisor=", "Kata=/kata", "runc,runc", "=/a", "a=/1,b=/1,c=/1,d=/1,e=/1"):
+    most = ",".join(f"class{number}=/1" for number in range(RUNTIMES_MAX))
+    assert len(load_settings(tmp_path, NEEDED | {"VEIL_RUNTIMES": most}).runtimes) == RUNTIMES_MAX
+    for wrong in ("gvisor", "gvisor=runsc", "gvisor=", "Kata=/kata", "runc,runc", "=/a", f"{most},last=/1"):
         with pytest.raises(ConfigInvalid, match="VEIL_RUNTIMES"):
             load_settings(tmp_path, NEEDED | {"VEIL_RUNTIMES": wrong})
 

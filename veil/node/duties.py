@@ -20,7 +20,6 @@ from veil.node.hours import is_within
 from veil.node.instances.desired_instances import desired_instances
 from veil.node.instances.wanted_replicas import drop_foreign_instances, ending_replicas, wanted_replicas
 from veil.node.loop import LevelLoop
-from veil.node.membership import members_of
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.circles import Duty
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
@@ -139,7 +138,7 @@ class Duties:
     async def _sync_agent(self) -> None:
         base, state, placement = self._parts.base, self._parts.state, self._parts.work.placement
         peer, caught_up = base.identity.peer_id, state.follower.caught_up
-        if caught_up and peer not in members_of(state.projection):
+        if caught_up and peer not in state.projection.members():
             placement.give_up()
         bindings = placement.bindings()
         desired = desired_instances(

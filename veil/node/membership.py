@@ -43,11 +43,6 @@ def is_dev_chain(cluster: ClusterId, registry: Address) -> bool:
     return cluster in [cluster_id(chain, registry) for chain in DEV_CHAINS]
 
 
-def members_of(projection: Projection) -> dict[PeerId, NodeRow]:
-    """Returns the nodes that may be in the mesh: proven, and Active or Cordoned."""
-    return {row.peer: row for row in projection.nodes() if row.is_member}
-
-
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Introduction:
     """Holds what a node tells the other members of itself."""
@@ -115,7 +110,7 @@ class Membership:
 
     async def sync(self) -> None:
         """Opens the gate for exactly the registered members, and publishes a changed NodeInfo."""
-        allowed = {peer: self._addresses_of(row) for peer, row in members_of(self._projection).items()}
+        allowed = {peer: self._addresses_of(row) for peer, row in self._projection.members().items()}
         if allowed != self._allowed:
             self._mesh.allow(dict(allowed))
             self._allowed = allowed

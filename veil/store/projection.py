@@ -304,6 +304,10 @@ class Projection:
 
     # nodes, epochs, policy
 
+    def members(self) -> dict[PeerId, NodeRow]:
+        """Returns the nodes that may be in the mesh: proven, and Active or Cordoned."""
+        return {row.peer: row for row in self.nodes() if row.is_member}
+
     def nodes(self) -> list[NodeRow]:
         """Every peer ever registered, in the order of registration. Only proven ones are eligible for anything."""
 

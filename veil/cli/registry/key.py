@@ -139,11 +139,10 @@ async def _ceremony(
     from veil.ceremony.epoch_files import check_empty
     from veil.dev.steps import Steps
     from veil.fhe.evaluation.probe import reachable_classes
-    from veil.node.membership import members_of
 
     steps = Steps()
     async with registry_read(directory, None) as (chain, projection):
-        committee = read_committee(committee_file, chain.cluster, members_of(projection))
+        committee = read_committee(committee_file, chain.cluster, projection.members())
         epoch = next_number(projection, number)
     plan = plan.for_committee(len(committee.peers))
     where = out or Path.cwd() / f"epoch-{epoch}"

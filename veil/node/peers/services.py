@@ -25,7 +25,6 @@ from veil.manifest.network.services import Listed, listed, node_ports_of, opens_
 from veil.mesh.ports import PeerState
 from veil.node.instances import name_conditions
 from veil.node.instances.reports import InstanceReports
-from veil.node.membership import members_of
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.state import Replica, Service, ServiceBackend, Space
@@ -161,7 +160,7 @@ class ServiceDirectory:
         await asyncio.to_thread(
             self._carrier.learn,
             cluster=self._cluster,
-            members=[*members_of(self._projection)],
+            members=[*self._projection.members()],
             spaces=[self._space(name) for name in names],
             services=services,
             peer_addresses=addresses,
