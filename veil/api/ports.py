@@ -13,7 +13,7 @@ class ObjectWriter(Protocol):
     """Writes objects whose truth is on the chain. Implemented by :class:`veil.objects.writer.ChainWriter`."""
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
-        """Raises what :meth:`apply` would for the form in which the cluster stores objects: LimitExceeded, Unavailable."""
+        """Raises what :meth:`apply` would for the form in which the cluster stores objects: ManifestInvalid, Unavailable."""
         ...
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:

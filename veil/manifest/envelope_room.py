@@ -1,5 +1,6 @@
 """Checks whether an object's public part fits on the chain, whatever its digests and its status turn out to be. Pure."""
 
+from veil.errors import FieldError, LimitExceeded, ManifestInvalid
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.runtime_class import class_of
@@ -25,10 +26,13 @@ def require_room(obj: Obj, *, extensible: bool) -> None:
 
 
 def require_released_room(obj: Obj) -> None:
-    """Raises LimitExceeded unless ``obj``, and the runs of a CronJob, fit in a cluster that still writes the released form."""
-    require_room(obj, extensible=False)
-    if obj["kind"] == "CronJob":
-        require_room(cronjobs.workload_for(obj, WIDEST_RUN_NAME), extensible=False)
+    """Raises ManifestInvalid unless ``obj``, and the runs of a CronJob, fit in a cluster that still writes the released form."""
+    try:
+        require_room(obj, extensible=False)
+        if obj["kind"] == "CronJob":
+            require_room(cronjobs.workload_for(obj, WIDEST_RUN_NAME), extensible=False)
+    except LimitExceeded as error:
+        raise ManifestInvalid([FieldError("", error.message)], hint=error.hint) from error
 
 
 def _widest(obj: Obj) -> Envelope:

@@ -35,7 +35,7 @@ class Enveloping:
         return reads_extensible(self._projection.policy())
 
     def check(self, wanted: Admitted, live: Obj | None) -> None:
-        """Raises LimitExceeded for what the cluster's form has no room for, MeshUnavailable while a write would lose lists."""
+        """Raises ManifestInvalid for what the cluster's form has no room for, MeshUnavailable if a write would lose lists."""
         parts = wanted.parts
         if "labels" in withheld_from(live):
             raise MeshUnavailable(

@@ -9,7 +9,7 @@ from msgspec.structs import replace
 
 from tests.doubles.api import a_workload
 from tests.unit.objects.world import EPOCH, HELLO, Node, World, cluster, envelope_of, valid
-from veil.errors import InvalidInput, LimitExceeded, MeshUnavailable, WireInvalid
+from veil.errors import InvalidInput, ManifestInvalid, MeshUnavailable, WireInvalid
 from veil.identity import Identity
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
@@ -100,7 +100,7 @@ def a_cronjob() -> Obj:
 async def test_a_cluster_with_older_nodes_refuses_with_the_next_step_and_takes_it_after_that(obj: Obj, said: str) -> None:
     async with cluster() as world:
         blocks = len(world.ledger.blocks)
-        with pytest.raises(LimitExceeded, match=said) as raised:
+        with pytest.raises(ManifestInvalid, match=said) as raised:
             await world.first.writer.apply(valid(obj), None)
         assert "`veil policy set --least-version 0.4.0`" in raised.value.hint
         assert len(world.ledger.blocks) == blocks

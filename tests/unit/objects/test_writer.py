@@ -29,6 +29,7 @@ from veil.errors import (
     Forbidden,
     InvalidInput,
     LimitExceeded,
+    ManifestInvalid,
     MeshUnavailable,
     NotSeenYet,
     Untrusted,
@@ -502,7 +503,7 @@ async def test_over_http_a_dry_run_refuses_what_the_form_of_the_cluster_has_no_r
     await server.listen_unix(tmp_path / "s")
     try:
         async with ApiClient(unix_config(tmp_path / "s")) as client:
-            with pytest.raises(LimitExceeded, match="at most 15 labels"):
+            with pytest.raises(ManifestInvalid, match="at most 15 labels"):
                 await client.apply(WORKLOADS, crowded, manager="veil", dry_run=True)
             await world.first.chain.set_policy(write_policy(NEW_CLUSTER))
             await world.settle()

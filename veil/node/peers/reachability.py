@@ -16,7 +16,7 @@ from veil.services.state import ServiceAddress
 from veil.store.projection import Projection
 from veil.types import Clock, PeerId
 from veil.wire.codec import decode, encode
-from veil.wire.peers.services import ServiceDoor
+from veil.wire.peers.services import ServicePortReply
 
 log = logging.getLogger(__name__)
 
@@ -124,7 +124,7 @@ class Reachability:
         return await self._is_open(await self.found(peer), port)
 
     async def _port_of(self, peer: PeerId) -> int:
-        return decode(await self._mesh.request(peer, SERVICE_PORT, b"", deadline_s=ASK_DEADLINE_S), ServiceDoor).port
+        return decode(await self._mesh.request(peer, SERVICE_PORT, b"", deadline_s=ASK_DEADLINE_S), ServicePortReply).port
 
     async def _is_open(self, hosts: Iterable[str], port: int) -> bool:
         return any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))
@@ -148,7 +148,7 @@ class Reachability:
         return row.info.name if row is not None and row.info is not None else peer_id_text(peer)[-8:]
 
     async def _serve(self, _: PeerId, payload: bytes) -> bytes:
-        return encode(ServiceDoor(port=self._port()))
+        return encode(ServicePortReply(port=self._port()))
 
 
 async def _nobody(_: PeerId) -> None:

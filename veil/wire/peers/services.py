@@ -109,7 +109,7 @@ class ServiceTicket(Message, frozen=True, tag="veil/service-ticket.1"):
     until_s: UInt
 
 
-class ServiceDoor(Message, frozen=True, tag="veil/service-door.1"):
+class ServicePortReply(Message, frozen=True, tag="veil/service-door.1"):
     """Tells a member where a node accepts connections: at its published addresses, at this port; 0 for nowhere."""
 
     port: Annotated[int, Meta(ge=0, le=65535)]
