@@ -163,6 +163,32 @@ async def test_a_nonce_that_nobody_uses_is_filled(pool: Pool) -> None:
     assert await pool.nonce() == 2
 
 
+async def test_a_nonce_of_our_own_is_not_filled_when_the_pool_overlooks_its_transaction(
+    pool: Pool, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """anvil does that if a transaction arrives while the one before it is mined: it goes on waiting for that nonce."""
+    sign = pool.signer.sign_transaction
+
+    async def sign_while_nonce_0_is_free(transaction: dict[str, Any]) -> bytes:
+        await pool.rpc.find(object, "anvil_setNonce", pool.signer.address, "0x0")
+        return await sign(transaction)
+
+    clock = HandClock(0.0)
+    sender = pool.sender(check_every_s=0.01, replace_after_s=1.0, clock=clock)
+    await pool.rpc.find(object, "anvil_setNonce", pool.signer.address, "0x1")
+    with monkeypatch.context() as patch:
+        patch.setattr(pool.signer, "sign_transaction", sign_while_nonce_0_is_free)
+        sending = asyncio.gather(sender.send(NOBODY, b"\1"), sender.send(NOBODY, b"\2"))
+        await pool.until_waiting(2)
+    await pool.rpc.find(object, "anvil_setNonce", pool.signer.address, "0x1")
+    await pool.rpc.find(object, "evm_setAutomine", True)
+    assert await pool.nonce("pending") == 1, "the pool has both, and counts neither"
+    clock.step_s = 0.02
+    async with asyncio.timeout(30):
+        await sending
+    assert await pool.nonce() == 3, "both were mined, and nothing else"
+
+
 async def test_a_used_nonce_is_not_waited_for(pool: Pool) -> None:
     """Another program replaced ours: it is sent again with the next nonce."""
     sending = asyncio.create_task(pool.sender(check_every_s=0.2).send(NOBODY, b"\1"))

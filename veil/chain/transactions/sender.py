@@ -222,10 +222,12 @@ class Sender:
         except (EndpointBehind, VeilError) as error:
             logger.info("transaction %s is not taken once more, and may be mined all the same: %s", flight.hash, error)
             return True
-        # Seen twice, because the sender that has that nonce sends it again by itself.
-        if free < flight.nonce and free == flight.gap_seen and flight.gap_fills < GAP_FILLS_MAX:
-            await self._fill(free, flight)
-        flight.gap_seen = free if free < flight.nonce else None
+        # A nonce of our own is no gap: its transaction is sent again and replaced, and would lose its place to the filler.
+        gap = free if free < flight.nonce and free not in self._waiting else None
+        # Seen twice, because another program that has that nonce sends it again by itself.
+        if gap is not None and gap == flight.gap_seen and flight.gap_fills < GAP_FILLS_MAX:
+            await self._fill(gap, flight)
+        flight.gap_seen = gap
         return True
 
     async def _nonces(self) -> tuple[int, int]:
