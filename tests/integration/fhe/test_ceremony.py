@@ -84,7 +84,7 @@ def test_a_share_of_another_ceremony_is_refused(world) -> None:
 
 
 def test_the_node_side_does_not_import_concrete() -> None:
-    parts = "encryptor decryptor combiner evaluator ceremony sharing material"
+    parts = "encryptor decryption.decryptor decryption.combiner evaluation.evaluator keys.ceremony sharing material"
     code = (
         "import sys\n"
         + "".join(f"import veil.fhe.{part}\n" for part in parts.split())
