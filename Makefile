@@ -232,7 +232,7 @@ test-upgrade: setup ## a cluster of each released version, opened and gone on wi
 	@EVERY_TURN=1 $(SUITE) upgrade
 
 .PHONY: test-side-by-side
-test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes)
+test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)
 	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
 
 storms: setup ## random faults under a cluster for less than three minutes, judged by what runs (SEED= replays; root)

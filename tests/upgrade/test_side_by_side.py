@@ -20,7 +20,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import processes_of
-from tests.upgrade.released import ReleasedCluster, check_out
+from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
 from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, node_dir, workload
 
 pytestmark = [
@@ -29,7 +29,7 @@ pytestmark = [
     pytest.mark.skipif(not os.environ.get("VEIL_TEST_SIDE_BY_SIDE"), reason="`make test-side-by-side` runs it"),
 ]
 
-LAST = "0.2.0"
+LAST = os.environ.get("RELEASE") or list(RELEASES)[-1]
 REPLICAS = len(NODES)
 PORT = 8080
 GREET = f"echo $0 $TOKEN; mkdir -p /www; hostname > /www/index.html; exec httpd -f -p {PORT} -h /www"

@@ -6,6 +6,7 @@ spec:
   homePeers: [12D3KooWGEB1UYeJm7suaWyWkErRECWtp7P3m3mzW9Vau6SULaBR]
   editors: ["0x1111111111111111111111111111111111111111"]
   viewers: ["0x2222222222222222222222222222222222222222"]
+  unlistedPorts: Closed
 ---
 apiVersion: veil.dev/v1alpha1
 kind: Workload
