@@ -3,12 +3,12 @@
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
-from veil.api.bodies import API_BODY_MAX_BYTES
 from veil.api.routes.backend import Backend
 from veil.api.routes.documents import DocumentRoutes
 from veil.api.routes.objects import ObjectRoutes
 from veil.api.routes.replies import as_status, timed, with_remarks
 from veil.api.routes.reports import ReportRoutes
+from veil.api.routes.requests import API_BODY_MAX_BYTES
 
 
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:

@@ -11,7 +11,7 @@ from pathlib import Path
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
 from veil.loops import Backoff
-from veil.node.instances.wanted_replicas import Coordinates, object_of
+from veil.node.instances.replicas import Coordinates, object_of
 from veil.types import Address, Obj
 
 log = logging.getLogger(__name__)

@@ -17,8 +17,7 @@ from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.gitops.sources import SOURCES_S
 from veil.node.hours import is_within
-from veil.node.instances.desired_instances import desired_instances
-from veil.node.instances.wanted_replicas import drop_foreign_instances, ending_replicas, wanted_replicas
+from veil.node.instances.replicas import desired_instances, drop_foreign_instances, ending_replicas, wanted_replicas
 from veil.node.loop import LevelLoop
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.circles import Duty

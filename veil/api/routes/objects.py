@@ -6,7 +6,7 @@ from functools import partial
 
 from aiohttp import web
 
-from veil.api import bodies, watches
+from veil.api import watches
 from veil.api.access.guests import Guest
 from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER
@@ -15,7 +15,7 @@ from veil.api.kubernetes.views import identity_of, served
 from veil.api.routes.backend import Backend
 from veil.api.routes.pages import page_of
 from veil.api.routes.replies import SUCCESS, TARGET, not_allowed, reply
-from veil.api.routes.requests import object_in, options_of
+from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.routes.subresources import Subresources
 from veil.api.targets import Options, RequestTarget, is_true, parse_target
 from veil.api.verbs import Written
@@ -56,7 +56,7 @@ class ObjectRoutes:
                 written = await self._verbs.update(self._caller, target, await object_in(request), options_of(request))
                 return self._written(request, target.kind, written)
             case ("PATCH", True):
-                form, change = bodies.media_type(request), await bodies.read(request)
+                form, change = media_type(request), await body_of(request)
                 written = await self._verbs.patch(self._caller, target, form, change, options_of(request))
                 return self._written(request, target.kind, written)
             case ("DELETE", _):
@@ -67,7 +67,7 @@ class ObjectRoutes:
         """Pods are only shown, but for those that nobody owns: people write them."""
         if target.kind != POD or request.method == "GET" or target.subresource:
             return target
-        is_new = request.method == "POST" or (request.method == "PATCH" and bodies.media_type(request) == APPLY)
+        is_new = request.method == "POST" or (request.method == "PATCH" and media_type(request) == APPLY)
         if is_new and self._verbs.instance_of(target) is None:
             return replace(target, kind=BARE_POD)
         return self._verbs.bare_pod(target) or target
@@ -97,7 +97,7 @@ class ObjectRoutes:
         return reply(listed)
 
     async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
-        options, asked = options_of(request), await bodies.read(request)
+        options, asked = options_of(request), await body_of(request)
         asked = _grace(request.query) | (asked if isinstance(asked, dict) else {})
         if asked.get("dryRun") == ["All"]:
             options = replace(options, dry_run=True)

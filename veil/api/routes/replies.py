@@ -9,7 +9,7 @@ from aiohttp import web
 from aiohttp.typedefs import Handler
 
 from veil import metrics
-from veil.api import bodies
+from veil.api.routes.requests import API_BODY_MAX_BYTES
 from veil.api.status import Rejected, code_and_reason, status_of
 from veil.api.targets import RequestTarget
 from veil.channel.remarks import remarks_heard
@@ -40,7 +40,7 @@ async def as_status(request: web.Request, handler: Handler) -> web.StreamRespons
     except VeilError as error:
         return _failure(request, error)
     except web.HTTPRequestEntityTooLarge:
-        limit = f"API_BODY_MAX_BYTES={bodies.API_BODY_MAX_BYTES}"
+        limit = f"API_BODY_MAX_BYTES={API_BODY_MAX_BYTES}"
         return _failure(request, Rejected(413, "RequestEntityTooLarge", f"the body is over {limit}"))
     except web.HTTPNotFound:
         return _failure(request, Rejected(404, "NotFound", "the server could not find the requested resource"))

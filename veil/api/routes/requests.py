@@ -1,16 +1,54 @@
-"""Several routes read the same two things from a request."""
+"""Reads the options and the body of a request: JSON, YAML for apply patches, or one of the few protobuf messages of kubectl."""
 
+from typing import Any
+
+import msgspec
 from aiohttp import web
 
-from veil.api import bodies
+from veil.api.kubernetes import protobuf
 from veil.api.targets import Options, parse_options
 from veil.errors import InvalidInput
 from veil.types import Obj
 
+API_BODY_MAX_BYTES = 1024 * 1024
+"""The largest request body: a workload's body twice (kubectl keeps a copy in an annotation) and room to spare."""
+
+
+def media_type(request: web.Request) -> str:
+    return request.headers.get("Content-Type", "application/json").split(";", 1)[0].strip().lower()
+
+
+async def body_of(request: web.Request) -> Any:
+    """Returns the value that the body encodes; None when there is no body. Raises InvalidInput."""
+    form = media_type(request)
+    raw = await request.read()
+    if form == protobuf.MEDIA_TYPE:
+        return protobuf.decode(raw) if raw else None
+    if not raw.strip():
+        return None
+    try:
+        return msgspec.json.decode(raw)
+    except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
+        if form.endswith("yaml"):
+            return _yaml(raw)
+        raise InvalidInput(f"the body is not JSON: {error}") from error
+
+
+def _yaml(raw: bytes) -> Any:
+    from veil.manifest.parse import load
+
+    try:
+        documents = load(raw.decode(), "")
+    except UnicodeDecodeError as error:
+        raise InvalidInput(f"the body is not UTF-8: {error}") from error
+    if len(documents) != 1:
+        raise InvalidInput(f"the body has {len(documents)} documents, one is expected")
+    return documents[0].value
+
 
 async def object_in(request: web.Request) -> Obj:
     """Returns the request's body. Raises InvalidInput if that is no object."""
-    body = await bodies.read(request)
+    body = await body_of(request)
     if not isinstance(body, dict):
         raise InvalidInput("the body must be a JSON object")
     return body

@@ -5,12 +5,11 @@ from functools import partial
 
 from aiohttp import web
 
-from veil.api import bodies
 from veil.api.access import rights
 from veil.api.kubernetes.scales import change_of, scale_of
 from veil.api.routes.backend import Backend
 from veil.api.routes.replies import SUCCESS, not_allowed, reply
-from veil.api.routes.requests import object_in, options_of
+from veil.api.routes.requests import body_of, media_type, object_in, options_of
 from veil.api.streams import execs, forwards, logs
 from veil.api.streams.attach import attach
 from veil.api.targets import AUDITS, EVICTION, SPOKEN, RequestTarget, is_true
@@ -129,6 +128,6 @@ class Subresources:
             wanted = await object_in(request)
         else:
             strategic = target.kind.resource.group != GROUP
-            wanted = patched(bodies.media_type(request), shown, await bodies.read(request), strategic=strategic)
+            wanted = patched(media_type(request), shown, await body_of(request), strategic=strategic)
         written = await self._verbs.patch(self._caller, target, MERGE, change_of(wanted), options_of(request))
         return reply(scale_of(written.object))

@@ -17,9 +17,8 @@ from veil.identity import Identity
 from veil.manifest.schemas import schema
 from veil.node.controllers import visible_to_controllers
 from veil.node.instances import reports
-from veil.node.instances.desired_instances import desired_instances
+from veil.node.instances.replicas import desired_instances, drop_foreign_instances, ending_replicas, wanted_replicas
 from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
-from veil.node.instances.wanted_replicas import drop_foreign_instances, ending_replicas, wanted_replicas
 from veil.placement.settings import LAN
 from veil.rollout.instance import STOPPED, new_instance
 from veil.rollout.lives import changed, ended

@@ -11,7 +11,7 @@ from tests.unit.node.world import World
 from veil.errors import Conflict
 from veil.identity import Identity, peer_id_text
 from veil.manifest.kubernetes.volume_claims import KIND, asked_of
-from veil.node.instances.desired_instances import desired_instances
+from veil.node.instances.replicas import desired_instances
 from veil.node.records.claim_places import ClaimPlaces
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId

@@ -1,4 +1,4 @@
-"""Turns bindings into what the agent runs.
+"""Turns Instance objects into the replicas that placement is asked for, and bindings into the Instances that the agent runs.
 
 A binding in the journal has everything that its replica needs (template and exact resources), so a node that comes back without
 a mesh, or after the workload moved on to another template, still knows what its containers are. Until the projection has
@@ -6,7 +6,7 @@ caught up with the chain, a workload that is not in it may only be unread: nothi
 """
 
 import logging
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from veil.agent.plan.builds import by_digest
@@ -15,14 +15,61 @@ from veil.agent.plan.references import in_place
 from veil.errors import WireInvalid
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
+from veil.placement.ports import WantedReplica
 from veil.placement.winner.fencing import Permit
 from veil.store.envelopes import envelope_of
 from veil.store.journal import Binding
+from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import ObjectId, ReplicaKey
+from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
 from veil.wire.steering import same_place
+
+Coordinates = Callable[[ObjectId], bool]
+"""True if this node coordinates an object's shard right now."""
+
+
+def object_of(obj: dict[str, Any]) -> ObjectId:
+    """Returns the ID of a Workload, or of an Instance's Workload."""
+    metadata = obj["metadata"]
+    name = metadata["name"] if obj["kind"] == "Workload" else obj["spec"]["workload"]
+    return object_id(metadata.get("namespace", ""), name)
+
+
+def wanted_replicas(store: ObjectStore, coordinates: Coordinates) -> list[WantedReplica]:
+    """Returns every replica with an Instance object here, of the shards coordinated here, but for those that end."""
+    return [one for one, ends in _replicas(store, coordinates) if not ends]
+
+
+def ending_replicas(store: ObjectStore, coordinates: Coordinates) -> list[ReplicaKey]:
+    """Returns the replicas whose objects were deleted and stay until nothing of them runs: their successors wait for that."""
+    return [one.key for one, ends in _replicas(store, coordinates) if ends]
+
+
+def _replicas(store: ObjectStore, coordinates: Coordinates) -> Iterator[tuple[WantedReplica, bool]]:
+    for instance in store.list("Instance"):
+        of, spec, metadata = object_of(instance), instance["spec"], instance["metadata"]
+        if coordinates(of):
+            generation = Generation(spec["generation"])
+            replica = WantedReplica(of, generation, int(spec["replica"]), metadata["namespace"], metadata["name"])
+            yield replica, "deletionTimestamp" in metadata
+
+
+def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home: Callable[[ObjectId], bool]) -> None:
+    """Forgets Instances that are neither this node's to place nor its users' to see: another node coordinates them now.
+
+    Whether one is to end is that node's affair, too.
+    """
+    for instance in store.list("Instance"):
+        of, metadata = object_of(instance), instance["metadata"]
+        if not coordinates(of) and not is_home(of):
+            store.delete("Instance", metadata["namespace"], metadata["name"])
+        elif not coordinates(of) and "deletionTimestamp" in metadata:
+            store.put(
+                {**instance, "metadata": {name: value for name, value in metadata.items() if not name.startswith("deletion")}}
+            )
+
 
 log = logging.getLogger(__name__)
 
