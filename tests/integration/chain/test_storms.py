@@ -21,7 +21,7 @@ from veil.chain.endpoints.rpc import RpcRefused
 from veil.chain.events import ranges
 from veil.chain.events.history import read_registry
 from veil.chain.events.projector import follow
-from veil.errors import Refused, VeilError
+from veil.errors import DeadlineExceeded, Refused, VeilError
 from veil.store.projection import Projection
 from veil.types import Digest, Generation, PeerId, Shard
 from veil.wire.objects import object_id
@@ -55,15 +55,26 @@ def _is_at(projection: Projection, head: tuple[int, bytes]) -> bool:
     return projection.head() == head
 
 
+def _has(projection: Projection, wanted: dict[str, Any]) -> bool:
+    return tables(projection) == wanted
+
+
 async def equals_a_replay(projection: Projection, truth: RegistryChain) -> None:
-    """anvil mines on after a reorg has been answered: the head has to be the same before the replay and after it."""
+    """anvil mines on after a reorg has been answered: the head has to be the same before the replay and after it.
+
+    Two branches can have the same head, so a projection that has reached it may still have a rollback before it.
+    """
     before = None
     while before != (head := await truth.head()):
         before, expected = head, (head.rv, head.accumulator)
         await projection.wait_until(partial(_is_at, projection, expected), 30)
         fresh = await read_registry(truth)
-        found = tables(projection), tables(fresh)
+        replayed = tables(fresh)
         fresh.close()
+        if await truth.head() == head:
+            with suppress(DeadlineExceeded):  # the assertion shows the difference
+                await projection.wait_until(partial(_has, projection, replayed), 30)
+        found = tables(projection), replayed
     assert found[0] == found[1]
 
 
