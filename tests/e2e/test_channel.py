@@ -53,6 +53,7 @@ def running(cluster: Cluster) -> int:
 @pytest.mark.skipif("VEIL_TEST_CHANNEL" not in os.environ, reason="it has a slow chain of its own: `make test-channel`")
 def test_workloads_run_before_the_next_block_and_stay_when_the_channel_goes(slow: Cluster, manifest: Callable[..., Path]) -> None:
     path = manifest("web", replicas=3)
+    path.write_text(path.read_text().replace("  template:\n", "  template:\n    network: none\n"))  # else it warns of that
     began_s = time.monotonic()
     assert "warning" not in slow.veil("apply", "-f", str(path)).stderr
     eventually(lambda: running(slow) == 3, what="three replicas run")

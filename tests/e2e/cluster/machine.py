@@ -10,6 +10,7 @@ from pathlib import Path
 
 import psutil
 
+from tests.first_process import first_process
 from veil.runtime.machine.detached import read_record
 from veil.runtime.machine.leftovers import cgroup_roots, remove_cgroups
 from veil.runtime.machine.mounts import unmount_below
@@ -45,8 +46,9 @@ def _tasks(node: Path) -> dict[str, int]:
                 pids = [int(pid) for pid in file.read_text().split()]
             except OSError:
                 continue
-            if pids and file.parent.name != "services" and not _is_prepared(min(pids)):
-                found[file.parent.name] = min(pids)
+            first = first_process(pids)
+            if first is not None and file.parent.name != "services" and not _is_prepared(first):
+                found[file.parent.name] = first
     return found
 
 

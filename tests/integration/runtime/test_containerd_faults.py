@@ -10,6 +10,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.first_process import first_process
 from veil.errors import RuntimeUnavailable
 from veil.runtime import daemon
 from veil.runtime.containerd import ContainerdRuntime, driver
@@ -135,8 +136,8 @@ def _pid_of(node: Node, id: str) -> int:
     """The init of a container, found without containerd: by its cgroup."""
     for root in leftovers.cgroup_roots():
         procs = root / node.daemon.cgroup_parent.lstrip("/") / id / "cgroup.procs"
-        if procs.exists() and (pids := procs.read_text().split()):
-            return min(int(pid) for pid in pids)
+        if procs.exists() and (first := first_process(map(int, procs.read_text().split()))):
+            return first
     raise AssertionError(f"no cgroup of {id}")
 
 

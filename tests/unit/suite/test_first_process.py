@@ -1,0 +1,13 @@
+"""A container's first process is found by its age."""
+
+import pytest
+
+from tests.first_process import first_process
+from veil.runtime.machine.detached import ProcessId
+
+
+def test_a_later_process_with_a_lower_id_is_not_the_first(monkeypatch: pytest.MonkeyPatch) -> None:
+    processes = {32000: ProcessId(32000, start_ticks=10), 301: ProcessId(301, start_ticks=500)}
+    monkeypatch.setattr("tests.first_process.identify", processes.get)
+    assert first_process([300, 301, 32000]) == 32000
+    assert first_process([300]) is None
