@@ -45,6 +45,7 @@ def test_veil_image_load(
     """The machine's busybox, and what `ctr` exported of another machine, into the containerd of a node."""
     monkeypatch.setenv("VEIL_CONTAINERD_SOCKET", str(private.socket))
     monkeypatch.setenv("VEIL_CONTAINERD_SNAPSHOTTER", private.snapshotter)
+    monkeypatch.setenv("VEIL_CGROUP_PARENT", private.cgroup_parent)
     write_settings(
         tmp_path, {"VEIL_NODE_NAME": "n1", "VEIL_CHAIN_RPC": "http://127.0.0.1:1", "VEIL_CONTRACT_ADDRESS": "0x" + "11" * 20}
     )
