@@ -47,7 +47,7 @@ demo: setup ## a 3-node cluster on this machine, a workload placed under encrypt
 
 # ------------------------------------------------------------------ proving it
 PYTEST := $(BIN)/python -m pytest -q
-# What fails runs once more, and the end of each run lists it. With SECOND_TRY=tells the run has failed all the same.
+# What fails runs once more, which only tells a race from a fault: the run has failed. With SECOND_TRY=counts such a pass counts.
 SUITE := $(BIN)/python -m tests.suite
 PARTS := $(filter-out fhe __pycache__,$(notdir $(patsubst %/,%,$(wildcard tests/integration/*/))))
 

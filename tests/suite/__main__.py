@@ -16,7 +16,7 @@ from tests.suite.lanes import Lanes, PartRun
 from tests.suite.parts import part
 from tests.suite.verdict import SecondTry, judge
 
-SECOND_TRY = SecondTry.COUNTS
+SECOND_TRY = SecondTry.TELLS
 """What counts unless the environment's SECOND_TRY says otherwise."""
 
 
