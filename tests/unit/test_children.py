@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 import veil
+from tests.syntax import parsed
 from veil.child import OUTSIDE, environment
 
 SOURCES = Path(veil.__file__).parent
@@ -23,7 +24,7 @@ def starts() -> Iterator[tuple[str, ast.Call]]:
         name = str(path.relative_to(SOURCES))
         if name.startswith((*PEOPLES, MESHD)):
             continue
-        for call in (node for node in ast.walk(ast.parse(path.read_text())) if isinstance(node, ast.Call)):
+        for call in (node for node in ast.walk(parsed(path.read_text())) if isinstance(node, ast.Call)):
             called = ast.unparse(call.func)
             if called in ("subprocess.run", "subprocess.Popen", "asyncio.create_subprocess_exec", "spawn"):
                 yield f"{name}:{call.lineno}", call

@@ -6,6 +6,8 @@ from collections.abc import Iterator, Mapping
 from functools import cache
 from pathlib import Path
 
+from tests.syntax import parsed
+
 ROOT = Path(__file__).parents[2]
 
 FILES_MAX = 25
@@ -23,9 +25,6 @@ def modules(*folders: str) -> list[str]:
 @cache
 def product() -> dict[str, str]:
     return {name: (ROOT / name).read_text() for name in modules("veil", "controllers")}
-
-
-parsed = cache(ast.parse)
 
 
 def crowded(names: list[str]) -> dict[str, int]:

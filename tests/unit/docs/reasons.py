@@ -4,12 +4,14 @@ import ast
 import re
 from pathlib import Path
 
+from tests.syntax import parsed
+
 ROOT = Path(__file__).parents[3]
 
 
 def reasons(source: str) -> set[str]:
     """The upper-case module constants whose value is an identifier in CamelCase."""
-    tree = ast.parse((ROOT / source).read_text())
+    tree = parsed((ROOT / source).read_text())
     values = [
         node.value.value
         for node in tree.body

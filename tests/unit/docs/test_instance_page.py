@@ -7,6 +7,7 @@ from typing import Any
 
 import yaml
 
+from tests.syntax import parsed
 from tests.unit.docs.proofs import missing
 from tests.unit.docs.reasons import reasons
 from veil.manifest.schemas import schema
@@ -68,7 +69,7 @@ def test_every_test_that_is_named_exists() -> None:
 def _source(file: str, name: str) -> str:
     """Returns the source of one test, with its decorators."""
     text = (ROOT / file).read_text()
-    for node in ast.walk(ast.parse(text)):
+    for node in ast.walk(parsed(text)):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef) and node.name == name:
             first = min([node.lineno, *(decorator.lineno for decorator in node.decorator_list)])
             return "\n".join(text.splitlines()[first - 1 : node.end_lineno])

@@ -7,6 +7,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.syntax import parsed
+
 TESTS = Path(__file__).parents[2]
 DETOURS = {"sys.path", "spec_from_file_location", "syspath_prepend", "run_path"}
 EXCEPTIONS = {("e2e/test_clients.py", "sys.path")}
@@ -30,7 +32,7 @@ def names(node: ast.AST) -> Iterator[str]:
 def detours(source: str) -> set[str]:
     """Returns the names by which ``source`` imports a test file or a conftest, or finds a module by its path."""
     found = set()
-    for node in ast.walk(ast.parse(source)) if SUSPECT.search(source) else ():
+    for node in ast.walk(parsed(source)) if SUSPECT.search(source) else ():
         for name in names(node):
             parts = name.split(".")
             is_import = isinstance(node, ast.Import | ast.ImportFrom)

@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload, an_instance
+from tests.syntax import parsed
 from tests.unit.cli.invocation import Veil
 from veil.cli.diagnosis.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
 from veil.cli.diagnosis.why import (
@@ -33,7 +34,7 @@ PAGE = (ROOT / "docs" / "reference" / "conditions.md").read_text()
 
 
 def reasons(source: str) -> set[str]:
-    tree = ast.parse((ROOT / source).read_text())
+    tree = parsed((ROOT / source).read_text())
     values = [
         node.value.value
         for node in tree.body
