@@ -249,7 +249,7 @@ contracts: setup ## compile the contracts and write their reference; both are co
 	@$(BIN)/python contracts/reference.py
 
 docs: setup ## write the reference pages that are made from the code
-	@$(BIN)/python docs/reference/generate.py
+	@$(BIN)/python -m docs.reference.generate
 
 format: setup ## put the sources into the house's shape
 	@$(BIN)/ruff check --fix -q . ; $(BIN)/ruff format -q .

@@ -8,16 +8,13 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Any
 
-import click
-
+from docs.reference import cli_page
+from docs.reference.markdown import MADE, cell
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
-from veil.cli.main import veil
 from veil.manifest.schemas import schema
 
 FOLDER = Path(__file__).parent
 MANIFESTS = FOLDER.parents[1] / "manifests"
-_SENTENCE_END = re.compile(r"(?<!e\.g)\. ")
-MADE = "`make docs` writes this page from the code."
 
 WORKLOAD = """# Workload
 
@@ -103,7 +100,7 @@ def pages() -> dict[str, str]:
     return {
         "../../README.md": _with_tables("../../README.md", {"What is hidden from whom": _readers()}),
         "readers.md": _with_tables("readers.md", {"Who reads what": _readers(), "By which question": _questions()}),
-        "cli.md": _commands(),
+        "cli.md": cli_page.page(),
         "workload.md": _kind("Workload", WORKLOAD, "hello.yaml", without="spec.template"),
         "cronjob.md": _kind("CronJob", CRONJOB, "cronjob.yaml", without="spec.workload"),
         "service.md": _kind("Service", SERVICE, "service.yaml"),
@@ -142,76 +139,6 @@ def _questions() -> list[list[str]]:
     return [*rows, ["whether the message was taken", taken, "–"]]
 
 
-# commands
-
-
-def _commands() -> str:
-    context = click.Context(veil, info_name="veil", **veil.context_settings)
-    found = dict(_below(veil, context))
-    contents = ["| command | what it does |", "|---|---|"]
-    contents += [f"| [`{path}`](#{path.replace(' ', '-')}) | {_first_sentence(command)} |" for path, command in found.items()]
-    introduction = f"""# Commands
-
-{MADE} `veil COMMAND --help` shows the same.
-
-`veil` talks to the node that the kubeconfig names: `--kubeconfig`, else `VEIL_KUBECONFIG`, else `~/.veil/config`. `--context`
-chooses one of its contexts. Both stand before the command. `-o json` gives what a program can read.
-
-| exit code | means |
-|---|---|
-| 0 | done |
-| 1 | what was given is wrong, or the answer is "no" |
-| 2 | a part is down or was too slow: the same command may succeed later |
-| 3 | something is not what it claims to be: a signature, a digest, a certificate |
-"""
-    sections = [_command(path, command, context) for path, command in found.items()]
-    return "\n".join([introduction, *contents, "", *sections])
-
-
-def _below(group: click.Group, context: click.Context) -> Iterator[tuple[str, click.Command]]:
-    """All commands that do something, by their path."""
-    for name in group.list_commands(context):
-        command = group.get_command(context, name)
-        assert command is not None, name
-        below = click.Context(command, info_name=name, parent=context, **command.context_settings)
-        if isinstance(command, click.Group):
-            yield from _below(command, below)
-        elif not command.hidden:
-            yield below.command_path, command
-
-
-def _command(path: str, command: click.Command, context: click.Context) -> str:
-    usage = " ".join([path, *command.collect_usage_pieces(click.Context(command, info_name=path, **command.context_settings))])
-    text = [f"## {path}", "", f"    {usage}", "", _paragraphs(command.help or ""), ""]
-    options = [option for option in command.params if isinstance(option, click.Option) and not option.hidden]
-    if options:
-        text += ["| option | |", "|---|---|", *(_option(option, context) for option in options), ""]
-    return "\n".join(text)
-
-
-def _option(option: click.Option, context: click.Context) -> str:
-    names, text = option.get_help_record(context) or ("", "")
-    return f"| `{_cell(names)}` | {_cell(text)} |"
-
-
-def _first_sentence(command: click.Command) -> str:
-    return _cell(_SENTENCE_END.split(_paragraphs(command.help or "").split("\n")[0])[0].rstrip("."))
-
-
-def _paragraphs(text: str) -> str:
-    """Each on one line; what click is told to leave alone (\\b) as it is."""
-    paragraphs = [part.strip("\n") for part in text.replace("\r", "").split("\n\n")]
-    kept = [
-        "\n".join("    " + line.strip() for line in part.splitlines()[1:]) if part.startswith("\b") else " ".join(part.split())
-        for part in paragraphs
-    ]
-    return "\n\n".join(kept)
-
-
-def _cell(text: str) -> str:
-    return " ".join(text.split()).replace("|", "\\|")
-
-
 # kinds
 
 
@@ -226,7 +153,7 @@ def _kind(kind: str, introduction: str, manifest: str, without: str = "") -> str
 def _fields(part: dict[str, Any], path: str, without: str) -> Iterator[str]:
     for name, below in part.get("properties", {}).items():
         here = f"{path}.{name}"
-        yield f"| `{here}` | {_type(below)} | {_cell(_said(below))} |"
+        yield f"| `{here}` | {_type(below)} | {cell(_said(below))} |"
         if here != without and name != "conditions":
             yield from _fields(below, here, without)
 
