@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import NodeConnection, namespace_option, parse_duration
+from veil.cli.groups import CommandGroup
 from veil.cli.objects.diff import DIFFERENT, Comparing, show
 from veil.cli.output import columns, dump, progress, without_notes
 
@@ -18,7 +19,7 @@ WAIT_FOR_A_WORD = ("PruneNeedsConfirmation", "RewriteNeedsConfirmation")
 _SHORT = 7
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def gitops() -> None:
     """Follow Git repositories: see how GitSources are, ask for a sync, suspend and resume them."""
 

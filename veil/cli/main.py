@@ -9,121 +9,91 @@ import sys
 from collections.abc import Sequence
 from importlib import import_module
 from pathlib import Path
-from typing import NamedTuple
 
 import click
 
 from veil import screen
+from veil.cli.groups import CommandGroup
 from veil.cli.output import print_error
 from veil.errors import ConfigInvalid, VeilError
 
+SECTIONS = {
+    "Run workloads": {
+        "apply": ("objects.apply", "create or change objects from manifests"),
+        "diff": ("objects.diff", "show what manifests would change"),
+        "delete": ("objects.delete", "delete objects"),
+        "get": ("objects.get", "list objects"),
+        "describe": ("objects.describe", "show an object in detail"),
+        "edit": ("objects.edit", "change an object in an editor"),
+        "scale": ("objects.scale", "change how many replicas a workload has"),
+        "label": ("objects.label", "set or remove labels"),
+        "annotate": ("objects.annotate", "set or remove annotations"),
+        "rollout": ("instances.rollout", "roll out a new template, follow it, undo it"),
+        "restart": ("instances.restart", "restart an instance on its node"),
+        "convert": ("objects.convert", "turn a compose file into manifests"),
+        "gitops": ("gitops", "follow Git repositories"),
+    },
+    "See what happens": {
+        "why": ("diagnosis.why", "explain why something waits, and what to do"),
+        "logs": ("instances.logs", "print the logs of an instance or a workload"),
+        "top": ("instances.top", "show the CPU and memory that instances use"),
+        "wait": ("objects.wait", "wait for a condition or a deletion"),
+        "exec": ("instances.exec", "run a command in a container"),
+        "cp": ("instances.cp", "copy files to and from containers"),
+        "port-forward": ("instances.port_forward", "reach an instance's ports from this machine"),
+        "explain": ("objects.explain", "show the fields of a kind"),
+        "audit": ("registry.audit", "check that a placement was correct"),
+        "ui": ("ui", "open the console in a browser"),
+    },
+    "Run a node": {
+        "node": ("nodes.node", "set up, run, register and retire a node"),
+        "image": ("nodes.image", "load container images into a node"),
+        "evaluator": ("nodes.evaluator", "install what key committee members need"),
+        "doctor": ("diagnosis.doctor", "check a node and its machine"),
+        "kubeconfig": ("kubeconfig", "print a kubeconfig for kubectl and others"),
+    },
+    "Run a cluster": {
+        "registry": ("registry.registry", "deploy and govern the registry contract"),
+        "policy": ("registry.policy", "show and change the cluster's rules"),
+        "key": ("registry.key", "create and rotate the cluster's keys"),
+        "namespace": ("registry.namespace", "share a namespace with other accounts"),
+        "dispute": ("registry.dispute", "accuse a node, and decide accusations"),
+    },
+    "This machine": {
+        "dev": ("dev", "run a whole cluster on this machine"),
+        "version": ("version", "show the versions of veil and of the node"),
+        "completion": ("completion", "print the completion for bash, zsh or fish"),
+    },
+}
+"""The headings of `veil --help`. Each command has its module below ``veil.cli``, and its line in the list."""
 
-class Section(NamedTuple):
-    """One heading of `veil --help`, with its commands and the package that holds their modules."""
-
-    title: str
-    package: str
-    commands: dict[str, str]
-
-
-SECTIONS = (
-    Section(
-        "Objects",
-        "veil.cli.objects",
-        {
-            "apply": "create or change objects from manifests",
-            "get": "list objects",
-            "describe": "show an object in detail: conditions, instances, placement",
-            "diff": "show what manifests would change",
-            "edit": "change an object in an editor",
-            "label": "set labels of objects",
-            "annotate": "set notes of objects",
-            "scale": "change how many replicas a workload has",
-            "wait": "wait for a condition or for a deletion",
-            "delete": "delete objects",
-            "explain": "show the fields of a kind",
-            "convert": "print a compose file as manifests",
-        },
-    ),
-    Section(
-        "Instances",
-        "veil.cli.instances",
-        {
-            "logs": "show the logs of an instance or of all replicas of a workload",
-            "exec": "run a command in a container",
-            "cp": "copy files to and from containers",
-            "port-forward": "reach ports of an instance from this machine",
-            "top": "show what instances use",
-            "restart": "restart an instance on the node where it runs",
-            "rollout": "replace a workload's instances, and see how far that is",
-        },
-    ),
-    Section(
-        "Diagnosis",
-        "veil.cli.diagnosis",
-        {
-            "why": "explain why something waits, and what to do",
-            "doctor": "check a node and its surroundings",
-        },
-    ),
-    Section(
-        "Nodes",
-        "veil.cli.nodes",
-        {
-            "node": "run and register nodes",
-            "image": "container images of a node",
-            "evaluator": "install what members of a key committee need",
-        },
-    ),
-    Section(
-        "Registry",
-        "veil.cli.registry",
-        {
-            "cluster": "deploy and administer a cluster",
-            "policy": "what the cluster has agreed on",
-            "key": "keys and key epochs",
-            "role": "who may administer the registry",
-            "rights": "who may do what in a namespace",
-            "audit": "check a placement afterwards, and say who lied",
-            "dispute": "accuse a node over what is on chain, and decide",
-        },
-    ),
-    Section(
-        "Other commands",
-        "veil.cli",
-        {
-            "dev": "a whole cluster on this machine",
-            "gitops": "follow Git repositories",
-            "ui": "open the console in a browser",
-            "kubeconfig": "print the kubeconfig for kubectl and other tools",
-            "completion": "print the completion for bash, zsh or fish",
-            "version": "show the versions of veil and of the node",
-        },
-    ),
-)
+_MODULES = {name: module for commands in SECTIONS.values() for name, (module, _) in commands.items()}
+_OLD_NAMES = {"cluster": "registry.registry", "role": "registry.role", "rights": "registry.rights"}
 
 INTERRUPTED = 130
 
 
-class Commands(click.Group):
-    """Finds each command in the module of its name, in the package of its section."""
+class Commands(CommandGroup):
+    """Imports a command when it is used. The command has the name of its module."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        return [name for section in SECTIONS for name in section.commands]
+        return list(_MODULES)
+
+    def old_names(self) -> list[str]:
+        return list(_OLD_NAMES)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        package = next((section.package for section in SECTIONS if cmd_name in section.commands), None)
-        if package is None:
+        module = _MODULES.get(cmd_name) or _OLD_NAMES.get(cmd_name)
+        if module is None:
             return None
-        module = cmd_name.replace("-", "_")
-        command: click.Command = getattr(import_module(f"{package}.{module}"), module)
+        command: click.Command = getattr(import_module(f"veil.cli.{module}"), module.rpartition(".")[2])
         return command
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        width = max(map(len, self.list_commands(ctx)))
-        for section in SECTIONS:
-            with formatter.section(section.title):
-                formatter.write_dl([(name.ljust(width), text) for name, text in section.commands.items()])
+        width = max(map(len, _MODULES))
+        for title, commands in SECTIONS.items():
+            with formatter.section(title):
+                formatter.write_dl([(name.ljust(width), text) for name, (_, text) in commands.items()])
 
 
 @click.command(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})

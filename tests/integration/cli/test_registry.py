@@ -465,4 +465,4 @@ def test_every_command_that_signs_can_print_its_call() -> None:
 
     sign = {name: {option for one in command.params for option in one.opts} for name, command in commands(veil, "veil")}
     without = {name for name, options in sign.items() if "--keystore" in options and "--print-call" not in options}
-    assert without == {"veil cluster deploy", "veil node init"}
+    assert without == {"veil registry deploy", "veil node init"}

@@ -25,14 +25,14 @@ def test_every_verb_and_group_is_there_and_has_help() -> None:
 
     listed = CliRunner().invoke(veil, ["--help"])
     assert listed.exit_code == 0
-    names = [name for section in SECTIONS for name in section.commands]
+    names = [name for commands in SECTIONS.values() for name in commands]
     for name in names:
         assert name in listed.output
         shown = CliRunner().invoke(veil, [name, "--help"])
         assert (shown.exit_code, "Usage:" in shown.output) == (0, True)
-    groups = {"dev", "node", "key", "evaluator", "image", "policy", "cluster", "dispute", "gitops", "rights", "role", "rollout"}
+    groups = {"dev", "node", "key", "evaluator", "image", "policy", "registry", "dispute", "gitops", "namespace", "rollout"}
     assert groups <= set(names)
-    assert all(f"{section.title}:" in listed.output.splitlines() for section in SECTIONS)
+    assert all(f"{title}:" in listed.output.splitlines() for title in SECTIONS)
 
 
 def test_a_valid_manifest_needs_no_heavy_library() -> None:

@@ -6,6 +6,7 @@ import click
 
 from tests.unit.surface.entries import Entries, Facts, Name, facts
 from veil.api.status import code_and_reason
+from veil.cli.groups import CommandGroup
 from veil.cli.main import INTERRUPTED, veil
 from veil.cli.registry.audit import EXIT_CODES
 from veil.errors import VeilError
@@ -28,7 +29,8 @@ def _command(command: click.Command, context: click.Context) -> Entries:
         for word in [*parameter.opts, *parameter.secondary_opts] if isinstance(parameter, click.Option) else ():
             found[Name("commands", path, word)] = _option(known, word)
     if isinstance(command, click.Group):
-        for name in command.list_commands(context):
+        old_names = command.old_names() if isinstance(command, CommandGroup) else []
+        for name in [*command.list_commands(context), *old_names]:
             below = command.get_command(context, name)
             assert below is not None, name
             found[Name("commands", path, name)] = {}

@@ -7,6 +7,7 @@ import click
 
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
+from veil.cli.groups import CommandGroup
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -16,7 +17,7 @@ RESTARTED_AT = "veil.dev/restartedAt"
 """This annotation makes the template another one."""
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def rollout() -> None:
     """Replace the instances of workloads, see how far that is, and take it back."""
 

@@ -7,13 +7,14 @@ import sys
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.errors import ConfigInvalid, Unavailable
 from veil.fhe.evaluation import installed
 
 OPTIONS = ("--no-deps", "--require-hashes", "-r")
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def evaluator() -> None:
     """Install what evaluates: for members of a key committee, and for machines that make keys."""
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.cli.output import progress
 from veil.cli.registry.administration import directory_option
 
@@ -16,7 +17,7 @@ if TYPE_CHECKING:
 BUSYBOX = "busybox"
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def image() -> None:
     """Manage the container images of a node."""
 

@@ -10,12 +10,14 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import parse_duration
+from veil.cli.groups import CommandGroup
 from veil.cli.nodes.cordon import cordon, drain, uncordon
 from veil.cli.nodes.evict import evict
 from veil.cli.nodes.init import init
 from veil.cli.nodes.mark_down import mark_down
-from veil.cli.nodes.node_accounts import operator, payee
+from veil.cli.nodes.node_accounts import set_operator, set_payee
 from veil.cli.registry.administration import directory_option, keystore_option, output_option, registry, registry_read
+from veil.cli.registry.key import node_key
 from veil.cli.registry.registration import holds_a_share, own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, CONTENT, ETHER, PEER, ether
 
@@ -28,13 +30,15 @@ if TYPE_CHECKING:
 log = logging.getLogger(__name__)
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def node() -> None:
     """Run a node; make it a member, and let it leave."""
 
 
-for command in (init, cordon, uncordon, drain, evict, mark_down, operator, payee):
+for command in (init, cordon, uncordon, drain, evict, mark_down, node_key, set_operator, set_payee):
     node.add_command(command)
+node.add_old_name("operator", set_operator)
+node.add_old_name("payee", set_payee)
 
 
 @node.command()

@@ -1,4 +1,4 @@
-"""Implements `veil node operator` and `payee`: which account speaks for a node, and which one is paid its stake."""
+"""Implements `veil node set-operator` and `set-payee`: which account speaks for a node, and which one is paid its stake."""
 
 import asyncio
 from pathlib import Path
@@ -22,7 +22,9 @@ if TYPE_CHECKING:
 @output_option
 @keystore_option
 @directory_option
-def payee(account: "Address | None", peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def set_payee(
+    account: "Address | None", peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path
+) -> None:
     """Have ACCOUNT paid the node's stake, in place of its operator, whose key is on the node. Without ACCOUNT: say who is.
 
     The operator names the first payee, best before anybody stakes. From then on the payee alone names the next one, and the
@@ -46,7 +48,7 @@ def payee(account: "Address | None", peer: "PeerId | None", output: str, keystor
 @output_option
 @keystore_option
 @directory_option
-def operator(account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def set_operator(account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
     """Have ACCOUNT operate the node of --dir from now on: a new key, or another operator's. What runs on the node stays.
 
     By the node's payee if it has one, else by its present operator. The node signs with ACCOUNT's key once it is started with

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -32,7 +33,7 @@ LEAF = re.compile(r"([0-9]{1,2})-([0-9]{1,18})-([0-9]{1,4})")
 APPEND = re.compile(r"([0-9]{1,2})-([0-9]{1,18})")
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def dispute() -> None:
     """Accuse a node over what is on chain; see, decide and close disputes."""
 

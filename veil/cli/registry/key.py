@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.cli.output import columns
 from veil.cli.registry.administration import (
     PATH,
@@ -27,14 +28,14 @@ if TYPE_CHECKING:
     from veil.wire.nodes import KeyEpoch
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def key() -> None:
     """Manage node keys and key epochs."""
 
 
-@key.command()
+@click.command("key")
 @click.argument("file", type=PATH)
-def generate(file: Path) -> None:
+def node_key(file: Path) -> None:
     """Make a node's key in FILE, and print its peer ID. An existing file is left alone."""
     from veil.errors import AlreadyExists
     from veil.identity import Identity, peer_id_text
@@ -45,6 +46,9 @@ def generate(file: Path) -> None:
     except FileExistsError as error:
         raise AlreadyExists(f"{file} is there already", hint="a node's key is never replaced: name another file") from error
     click.echo(peer_id_text(identity.peer_id))
+
+
+key.add_old_name("generate", node_key)
 
 
 @key.command()

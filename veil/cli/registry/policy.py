@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -56,7 +57,7 @@ class _Channel(click.ParamType[bytes]):
 CHANNEL = _Channel()
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def policy() -> None:
     """The cluster's policy."""
 

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
@@ -25,7 +26,7 @@ NAMES = ("edit", "request", "view")
 RIGHTS = click.argument("rights", type=click.Choice(NAMES), nargs=-1, required=True)
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def rights() -> None:
     """Manage who may do what in a namespace, beside its owner.
 

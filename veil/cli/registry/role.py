@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
     change_fields,
     directory_option,
@@ -26,7 +27,7 @@ if TYPE_CHECKING:
     from veil.types import Address
 
 
-@click.group()
+@click.group(cls=CommandGroup)
 def role() -> None:
     """Manage who may administer the registry. ROLE: NODE_ADMIN, POLICY_ADMIN, …, or a name of your own, such as a team's."""
 

@@ -67,7 +67,7 @@ def unpause(execute: bool, output: str, keystore: "Path | str | None", directory
 @click.command()
 @output_option
 @directory_option
-def scheduled(output: str, directory: Path) -> None:
+def changes(output: str, directory: Path) -> None:
     """Show what the timelock is to do: from when on, and what each thing changes. Until then who disagrees can leave."""
 
     async def read() -> list[dict[str, Any]]:
@@ -133,4 +133,4 @@ def first_block(directory: Path) -> int:
     return load_settings(directory).contract_block
 
 
-VERBS = (pause, unpause, scheduled, execute, cancel)
+VERBS = (pause, unpause, changes, execute, cancel)

@@ -7,7 +7,8 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.registry import timelock, votes
+from veil.cli.groups import CommandGroup
+from veil.cli.registry import administration, timelock, votes
 from veil.cli.registry.administration import (
     KEYSTORE,
     PATH,
@@ -16,10 +17,10 @@ from veil.cli.registry.administration import (
     keystore_option,
     output_option,
     print_fields,
-    registry,
     signer_of,
 )
 from veil.cli.registry.channel import deploy_channel
+from veil.cli.registry.role import role
 from veil.cli.registry.values import ACCOUNTS, ADDRESS, ETHER, ether
 from veil.types import rfc3339
 
@@ -33,13 +34,14 @@ DELAY_S = 10 * 24 * 3600
 """How long a new timelock waits: three days to look at an upgrade, and the seven that it takes to leave with one's stake."""
 
 
-@click.group()
-def cluster() -> None:
+@click.group(cls=CommandGroup)
+def registry() -> None:
     """Deploy and administer a registry."""
 
 
-for command in (*timelock.VERBS, *votes.VERBS, deploy_channel):
-    cluster.add_command(command)
+for command in (*timelock.VERBS, *votes.VERBS, deploy_channel, role):
+    registry.add_command(command)
+registry.add_old_name("scheduled", timelock.changes)
 
 
 class _CallText(click.ParamType[bytes]):
@@ -57,7 +59,7 @@ class _CallText(click.ParamType[bytes]):
 
 
 # Many arguments: click passes one for each option.
-@cluster.command()
+@registry.command()
 @click.option("--rpc", envvar="VEIL_CHAIN_RPC", required=True, help="Ethereum JSON-RPC endpoints, comma separated")
 @click.option("--keystore", type=KEYSTORE, help="who pays: a JSON keystore, a raw key's file, or URL#ADDRESS")
 @click.option("--passphrase-file", type=PATH, envvar="VEIL_KEYSTORE_PASSPHRASE_FILE", help="the keystore's passphrase")
@@ -167,7 +169,7 @@ def _show_deployment(done: "Deployment", rpc: str, finality: str, output: str) -
         click.echo("VEIL_FINALITY=latest", err=True)
 
 
-@cluster.command()
+@registry.command()
 @output_option
 @directory_option
 def status(output: str, directory: Path) -> None:
@@ -179,7 +181,7 @@ def status(output: str, directory: Path) -> None:
     from veil.config import load_settings
 
     async def read() -> "tuple[RegistryChain, Status, dict[str, Any]]":
-        async with registry(directory, None) as chain:
+        async with administration.registry(directory, None) as chain:
             found = await upgrades.status(chain, load_settings(directory).contract_block)
             return chain, found, await _channel_fields(chain, found)
 
@@ -226,7 +228,7 @@ async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, 
     return {"channel": channel, "codeOfThisRelease": [*found.released, *released]}
 
 
-@cluster.command()
+@registry.command()
 @click.option("--execute", "scheduled", type=ADDRESS, help="do what was scheduled: the new code's address")
 @click.option("--only-code", is_flag=True, help="put the new code on the chain, and schedule nothing; any account can")
 @click.option("--code", type=ADDRESS, help="schedule the code that --only-code put there; it is compared with this release's")
@@ -283,7 +285,7 @@ async def _upgrade(
     from veil.chain.governance import upgrades
     from veil.chain.governance.deploy import deploy_code
 
-    async with registry(directory, keystore) as chain:
+    async with administration.registry(directory, keystore) as chain:
         if scheduled is not None:
             operation = await upgrades.execute_upgrade(chain, scheduled, migration)
             return {"state": "Upgraded", "implementation": scheduled, "timelock": operation.timelock}
@@ -301,7 +303,7 @@ async def _upgrade(
         }
 
 
-@cluster.command("pay-pool")
+@registry.command("pay-pool")
 @click.argument("account", type=ADDRESS)
 @click.argument("amount", type=ETHER)
 @execute_option
@@ -314,7 +316,7 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
     async def act() -> dict[str, Any]:
         from veil.chain.governance import upgrades
 
-        async with registry(directory, keystore) as chain:
+        async with administration.registry(directory, keystore) as chain:
             operation = await upgrades.pay_pool(chain, account, amount, execute=execute)
             fields: dict[str, Any] = {"state": "Paid", "account": account}
             if operation is not None and not execute:

@@ -1,0 +1,25 @@
+"""Defines the group of commands that `veil` uses at every level: it knows old names, and suggests the nearest command."""
+
+from typing import Any
+
+import click
+
+
+class CommandGroup(click.Group):
+    """A group whose commands also answer to the names that they were released under.
+
+    Old names are in no list, no completion and no suggestion.
+    """
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        self._old_names: dict[str, click.Command] = {}
+
+    def add_old_name(self, name: str, command: click.Command) -> None:
+        self._old_names[name] = command
+
+    def old_names(self) -> list[str]:
+        return list(self._old_names)
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        return super().get_command(ctx, cmd_name) or self._old_names.get(cmd_name)

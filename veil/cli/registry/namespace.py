@@ -1,0 +1,11 @@
+"""Implements `veil namespace`: what the registry holds about a namespace beside its manifest."""
+
+import click
+
+from veil.cli.groups import CommandGroup
+from veil.cli.registry.rights import rights
+
+
+@click.group(cls=CommandGroup, commands=[rights])
+def namespace() -> None:
+    """Share a namespace with other accounts. To create or list namespaces, use `veil apply` and `veil get namespaces`."""
