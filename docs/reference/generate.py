@@ -9,6 +9,7 @@ from pathlib import Path
 
 from docs.reference import cli_page, kind_pages
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
+from veil.cli.diagnosis.explanations import EXPLANATIONS, gitops, instances, network, placement
 from veil.config import MeshLimits, NodeSettings
 
 FOLDER = Path(__file__).parent
@@ -19,6 +20,7 @@ def pages() -> dict[str, str]:
     tables = {
         "../../README.md": {"What is hidden from whom": _readers()},
         "readers.md": {"Who reads what": _readers(), "By which question": _questions()},
+        "conditions.md": _reasons(),
         "settings.md": {"Settings of a node": _settings(NodeSettings), "What others may cost": _settings(MeshLimits)},
     }
     return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()} | kind_pages.pages()
@@ -47,7 +49,28 @@ def _questions() -> list[list[str]]:
         served = [name for table in (KINDS, SUBRESOURCES, ROUTES) for name, told in table.items() if told is content]
         rows.append([str(content), *(", ".join(f"`{name}`" for name in names) or "–" for names in (asked, served))])
     taken = ", ".join(f"`{name}`" for name, told in REQUESTS.items() if not told)
-    return [*rows, ["whether the message was taken", taken, "–"]]
+    return [*rows, ["whether the message was accepted", taken, "–"]]
+
+
+def _reasons() -> dict[str, list[list[str]]]:
+    """Returns a table for each subject, by its heading. Each reason stands in one of them."""
+    waiting = {reason for reason in placement.NOT_FINAL if reason.startswith("WaitingFor")}
+    subjects = {
+        "A replica waits for a node": {*placement.PLACING},
+        "A replica does not run": {*instances.RUNNING, *instances.HELD, *waiting},
+        "Service": {*network.SERVICES},
+        "Ingress": {*network.SITES},
+        "GitSource": {*gitops.SOURCES},
+        "Inside a placement round": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
+    }
+    subjects["Phases, endings and successes"] = set(EXPLANATIONS).difference(*subjects.values())
+    head = ["reason", "meaning", "what to do"]
+    return {heading: [head, *map(_reason, sorted(reasons))] for heading, reasons in subjects.items()}
+
+
+def _reason(reason: str) -> list[str]:
+    words = EXPLANATIONS[reason]
+    return [f"`{reason}`", words.meaning, words.todo]
 
 
 def _settings(group: type) -> list[list[str]]:

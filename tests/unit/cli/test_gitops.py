@@ -140,7 +140,7 @@ async def test_suspend_and_resume(veil: Veil, served: FakeNode, shop: Path) -> N
 
 
 async def test_why_explains_what_keeps_a_source_back(veil: Veil, served: FakeNode, shop: Path) -> None:
-    assert "Nobody has said anything" in (await veil("why", "gs/shop")).out
+    assert "has no report on it yet" in (await veil("why", "gs/shop")).out
     say(served, "False", "PruneNeedsConfirmation", "commit 4f4f would remove 2 objects")
     out = (await veil("why", "gitsource/shop")).out
     assert "GitSource shop (namespace default), Ready:" in out

@@ -1,4 +1,5 @@
-# Which test shows each field, option, reason and section of docs/reference/instance.md. A unit test checks that the tests exist.
+# Which test shows each field, option and section of docs/reference/template.md, and each reason.
+# A unit test checks that the tests exist.
 containers:
   - tests/unit/agent/test_decisions.py::test_running_needs_every_container
 metadata:

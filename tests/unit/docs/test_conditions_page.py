@@ -5,6 +5,7 @@ import re
 import pytest
 
 from tests.unit.docs.reasons import ROOT, reasons
+from veil.cli.diagnosis.explanations import EXPLANATIONS
 
 PAGE = (ROOT / "docs" / "reference" / "conditions.md").read_text()
 SOURCES = ("veil/placement/reasons.py", "veil/agent/status.py", "veil/rollout/status.py")
@@ -15,6 +16,11 @@ def test_every_reason_is_explained(source: str) -> None:
     found = reasons(source)
     assert len(found) >= 8
     assert not {reason for reason in found if f"`{reason}`" not in PAGE}
+
+
+def test_every_explanation_has_one_row() -> None:
+    tables = PAGE.split("## Reasons")[1].split("## Node")[0]
+    assert sorted(re.findall(r"^\| `(\w+)` \|", tables, re.M)) == sorted(EXPLANATIONS)
 
 
 def test_every_condition_of_a_node_is_explained() -> None:

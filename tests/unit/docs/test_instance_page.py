@@ -1,4 +1,4 @@
-"""The page on Instances names every field, condition and reason, and each has a test in ``instance_proofs.yaml``."""
+"""The manual names every field, condition and reason of Instances, and each has a test in ``instance_proofs.yaml``."""
 
 import ast
 import re
@@ -13,7 +13,8 @@ from tests.unit.docs.reasons import reasons
 from veil.manifest.schemas import schema
 
 ROOT = Path(__file__).parents[3]
-PAGE = (ROOT / "docs" / "reference" / "instance.md").read_text()
+PAGE = (ROOT / "docs" / "reference" / "template.md").read_text()
+CONDITIONS = (ROOT / "docs" / "reference" / "conditions.md").read_text()
 CODE = set(re.findall(r"`([^`]+)`", PAGE))
 PROOFS: dict[str, list[str]] = yaml.safe_load((ROOT / "tests" / "unit" / "docs" / "instance_proofs.yaml").read_text())
 
@@ -38,7 +39,7 @@ def test_every_field_is_there() -> None:
 def test_every_reason_has_a_row_and_a_test() -> None:
     found = reasons("veil/agent/status.py")
     assert len(found) >= 15
-    assert not {reason for reason in found if f"| `{reason}` |" not in PAGE}
+    assert not {reason for reason in found if f"| `{reason}` |" not in CONDITIONS}
     assert not {reason for reason in found if not any("::test_" in proof for proof in PROOFS.get(reason, ()))}
 
 
@@ -57,7 +58,7 @@ def test_every_condition_is_there() -> None:
     source = (ROOT / "veil" / "node" / "instances" / "reports.py").read_text()
     shown = set(re.findall(r'\("(Placed|Ready|\w+Checked)", ', source))
     assert len(shown) == 3
-    assert not {f"| `{name}` |" for name in shown if f"| `{name}` |" not in PAGE}
+    assert not {f"| `{name}` |" for name in shown if f"| `{name}` |" not in CONDITIONS}
 
 
 def test_every_test_that_is_named_exists() -> None:

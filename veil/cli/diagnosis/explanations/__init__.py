@@ -1,7 +1,7 @@
 """Puts every reason into plain words: which class of reason it is, what it means, what to do. No text here has a figure in it.
 
-One table for `veil why`. The reasons themselves are given by placement, by the agent and by the rollout; a test compares this
-table with them and with docs/reference/conditions.md, so that no reason is left without words.
+`veil why`, the console and docs/reference/conditions.md (`make docs`) show this table. Placement, the agent and the rollout give
+the reasons; a test compares the table with them, so that no reason is left without words.
 """
 
 from veil.cli.diagnosis.explanations.causes import SEE_LOGS, WAIT, Cause, Explanation
@@ -14,18 +14,18 @@ __all__ = ["EXPLANATIONS", "SILENT", "UNKNOWN", "Cause", "Explanation", "explana
 
 SILENT = Explanation(
     Cause.IN_PROGRESS,
-    "Nobody has said anything about it to this node yet.",
-    "Wait. If it stays so, ask a home node of the namespace, and see `veil doctor`.",
+    "This node has no report on it yet.",
+    "Wait. If this persists, ask a home node of the namespace, and run `veil doctor`.",
 )
 """This explains what has no reason yet."""
 
 _PHASES: dict[str, Explanation] = {
     "Pending": SILENT,
-    "Creating": Explanation(Cause.IN_PROGRESS, "It is placed, and on its way.", WAIT),
-    "Terminating": Explanation(Cause.ENDING, "It is being stopped.", WAIT),
+    "Creating": Explanation(Cause.IN_PROGRESS, "It is placed, and its containers are not all running yet.", WAIT),
+    "Terminating": Explanation(Cause.ENDING, "Its node is stopping it.", WAIT),
     "Failed": Explanation(Cause.CONTAINER, "It ended with an error.", SEE_LOGS),
     "Running": Explanation(Cause.WELL, "It runs.", "Nothing."),
-    "Succeeded": Explanation(Cause.WELL, "It ended well.", "Nothing."),
+    "Succeeded": Explanation(Cause.WELL, "It succeeded.", "Nothing."),
 }
 """Holds what a condition has in place of a reason while there is none to give."""
 
@@ -41,8 +41,8 @@ EXPLANATIONS: dict[str, Explanation] = (
 
 UNKNOWN = Explanation(
     Cause.UNKNOWN,
-    "This version of `veil` does not know the reason; the node may be newer.",
-    "Compare `veil version` of both sides; the node's message may say more.",
+    "This version of `veil` does not know the reason. The node may be newer.",
+    "Compare `veil version` on both sides. The node's message may say more.",
 )
 
 

@@ -44,4 +44,4 @@ class Explanation(NamedTuple):
 
 
 WAIT = "Nothing: wait."
-SEE_LOGS = "See `veil logs INSTANCE`, correct the workload, apply it again."
+SEE_LOGS = "See `veil logs INSTANCE`, correct the workload, and apply it again."

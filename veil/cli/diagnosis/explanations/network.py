@@ -5,66 +5,71 @@ from veil.cli.diagnosis.explanations.causes import Cause
 SERVICES: dict[str, tuple[Cause, str, str]] = {
     "NoneReady": (
         Cause.CONTAINER,
-        "Nobody is ready behind its name: connections wait for a while, and are reset then.",
-        "See `veil why workload/NAME` of the workload that is to answer.",
+        "No replica behind its name is ready. Connections wait for a while, and are then reset.",
+        "Run `veil why workload/NAME` for the workload that should answer.",
     ),
     "NoneSelected": (
         Cause.SERVICE,
-        "No pods of its namespace have the labels that it selects, so its name leads nowhere.",
-        "Compare spec.selector with `kubectl get pods --show-labels`, correct one of them, apply it again.",
+        "No pod in its namespace has the labels that it selects.",
+        "Compare spec.selector with `kubectl get pods --show-labels`, correct one of them, and apply it again.",
     ),
     "PortNotListed": (
         Cause.SERVICE,
-        "One of its ports leads to a port that the containers do not list, and that nobody reaches therefore.",
-        "Correct its targetPort, or list the port in the container's ports; apply it again.",
+        "One of its ports leads to a port that the containers do not list. Only listed ports can be reached.",
+        "Correct its targetPort, or add the port to the container's ports, and apply it again.",
     ),
     "EntranceTaken": (
         Cause.SERVICE,
-        "Clients from outside do not reach it at this node: another Service or another program has the port.",
-        "Use another port, or end the other program: the port is opened by itself once it is free.",
+        "Outside clients cannot reach it at this node, because another Service or program uses the port.",
+        "Use another port, or stop the other program. The node opens the port once it is free.",
     ),
     "HomesSilent": (
         Cause.NODE_LOST,
-        "No home node of its namespace answers this node. Names go on leading to whom the last one named, for an hour.",
-        "Start a home node again: `veil get namespace NAME -o yaml` names them, `veil get nodes` says who is reached.",
+        "No home node of its namespace answers this node. Names keep leading to the last known replicas for an hour.",
+        "Start a home node. `veil get namespace NAME -o yaml` names them, and `veil get nodes` shows which are reachable.",
     ),
 }
 
 SITES: dict[str, tuple[str, str]] = {
-    "Malformed": ("A program that is not this version of Veil wrote it.", "Write it again with `veil apply`."),
+    "Malformed": (
+        "Another program, or another version of Veil, wrote it in a form that this node cannot read.",
+        "Apply it again with `veil apply`.",
+    ),
     "HostTaken": (
-        "Another namespace of the same home node has the host name: the first one keeps it.",
+        "Another namespace on the same home node used the host name first.",
         "Choose another name, or delete the other Ingress.",
     ),
-    "PathTaken": ("Another Ingress of the namespace has the same path of that host.", "Take it out of one of them."),
+    "PathTaken": ("Another Ingress in the namespace has the same host and path.", "Remove the path from one of them."),
     "BackendMissing": (
-        "It leads to a service that is not there, or to a port that the service does not have.",
+        'Its service does not exist, or lacks the port. Clients get "Service Unavailable".',
         "Apply the service, or name one of its ports: `veil get services -o yaml`.",
     ),
     "CertificateMissing": (
-        "There is no Secret with its certificate, its parts do not fit each other, or an issuer has not answered yet.",
-        "Write a Secret of type kubernetes.io/tls, or wait for the issuer: the message says which.",
+        "Its Secret is missing, the certificate and the key do not match, or the issuer has not answered yet. The message "
+        "says which.",
+        "Apply a Secret of type kubernetes.io/tls, or wait for the issuer.",
     ),
     "CertificateExpired": (
-        "The day until which its certificate is good has passed.",
-        "Write a new one into the Secret, or name an issuer.",
+        "Its certificate has expired.",
+        "Put a new one into the Secret, or name an issuer.",
     ),
     "NoIssuer": (
-        "It asks for a certificate by ACME, and its home node names no server for that.",
-        "Set VEIL_ACME_DIRECTORY on the home node, and start it again.",
+        "It asks for a certificate by ACME, and its home node has no ACME server set.",
+        "Set VEIL_ACME_DIRECTORY on the home node, and restart the node.",
     ),
     "IssuerRefused": (
-        "The issuer of certificates could not prove that the name leads here, or refused for the reason in the message.",
-        "Let the DNS name, and the port for HTTP, lead to the home nodes. It is asked again by itself.",
+        "The issuer could not verify that the name leads here, or refused for the reason in the message.",
+        "Point the DNS name and the HTTP port to the home nodes. The node asks again after a quarter of an hour, then with "
+        "growing pauses.",
     ),
     "NoEntrance": (
-        "Only home nodes that the namespace's owner operates serve its sites, and there is none.",
-        "Make a node of the owner a home node of the namespace (homePeers).",
+        "The namespace's owner operates none of its home nodes. Only the owner's home nodes serve its sites.",
+        "Add a node of the owner to the namespace's homePeers.",
     ),
-    "HaproxyMissing": ("Its home node has no haproxy, which serves all sites.", "Install the package haproxy there."),
+    "HaproxyMissing": ("Its home node needs haproxy to serve sites.", "Install the package haproxy there."),
     "SitePortTaken": (
-        "Another program of its home node has the port for HTTP or HTTPS.",
-        "End that program, or name other ports (VEIL_SITE_PORTS).",
+        "Another program on its home node uses the HTTP or HTTPS port.",
+        "Stop that program, or set other ports in VEIL_SITE_PORTS.",
     ),
     "NotListening": ("Its home node cannot serve it.", "See sites.log in the node's directory."),
 }
