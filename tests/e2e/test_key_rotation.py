@@ -1,4 +1,4 @@
-"""Rotating the keys of a living cluster, as docs/how-to/rotate-keys.md says: nothing that runs is touched."""
+"""Rotating the keys of a living cluster, as docs/how-to/hold-a-ceremony.md says: nothing that runs is touched."""
 
 import json
 from collections.abc import Callable

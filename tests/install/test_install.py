@@ -36,7 +36,7 @@ def interpreter(version: str) -> str:
 
 
 class Environment:
-    """A fresh one, made as docs/how-to/install.md says."""
+    """A fresh one, made as docs/how-to/run-a-node.md says."""
 
     def __init__(self, python: str, directory: Path) -> None:
         self.directory = directory

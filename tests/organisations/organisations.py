@@ -15,8 +15,8 @@ from tests.organisations.operator import Operator
 from tests.storms.cluster import Cluster
 from veil.chain.transactions.signer import LocalSigner
 
-REGISTRY, NODE, CEREMONY, ROTATION = (
-    f"how-to/{name}.md" for name in ("run-a-registry", "run-a-node", "hold-a-ceremony", "rotate-keys")
+REGISTRY, NODE, CEREMONY, UPKEEP = (
+    f"how-to/{name}.md" for name in ("run-a-registry", "run-a-node", "hold-a-ceremony", "look-after-a-node")
 )
 PATIENCE_S = 300.0
 
@@ -95,8 +95,8 @@ class Organisations:
         await one.follow(NODE, "3. Run it")
         await one.machine.until_up()
         # it answers before it has read who is a member
-        await self.until(lambda: one.follow(NODE, "4. See", only=0), lambda said: one.name in said, f"{one.name} runs")
-        await one.follow(NODE, "4. See", only=1)
+        await self.until(lambda: one.follow(NODE, "4. Check it", only=0), lambda said: one.name in said, f"{one.name} runs")
+        await one.follow(NODE, "4. Check it", only=1)
 
     # what others wait for
 

@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 
 from tests.organisations.leftovers import left_behind
-from tests.organisations.organisations import REGISTRY, Organisations
+from tests.organisations.organisations import UPKEEP, Organisations
 from tests.storms.cluster import machines
 
 
@@ -30,6 +30,6 @@ async def _come_and_go(organisations: Organisations) -> None:
         return (await b.types("veil get nodes")).out
 
     await organisations.until(seen_by_b, lambda said: said.count("Active") == 3, "each sees all three")
-    assert "Leaving" in await c.follow(REGISTRY, "7. Leave")
+    assert "Leaving" in await c.follow(UPKEEP, "Leave the cluster")
     await c.ends_node()
     assert not left_behind(c.home, besides=c.machine.containerd.process)

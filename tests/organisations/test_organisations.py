@@ -11,7 +11,7 @@ import pytest
 
 from tests.organisations.leftovers import left_behind
 from tests.organisations.operator import Operator
-from tests.organisations.organisations import CEREMONY, NODE, REGISTRY, ROTATION, Organisations
+from tests.organisations.organisations import CEREMONY, NODE, REGISTRY, UPKEEP, Organisations
 from tests.organisations.pages import blocks
 from tests.storms.cluster import machines
 
@@ -29,7 +29,7 @@ def test_by_the_manual_alone(programs: Path) -> None:
         asyncio.run(story.tell())
         directory = cluster.directory
     assert not left_behind(directory)
-    typed = {str(block) for page in (REGISTRY, NODE, CEREMONY, ROTATION) for block in blocks(page) if block.typed}
+    typed = {str(block) for page in (REGISTRY, NODE, CEREMONY) for block in blocks(page) if block.typed}
     assert typed == {str(block) for operator in story.operators for block in operator.followed}, "blocks that nobody has typed"
 
 
@@ -63,7 +63,7 @@ class Story(Organisations):
         """Logs, at each organisation."""
         names = {one.name for one in self.operators[:3]}
         for one in self.operators[:3]:
-            assert set(re.findall(r"hello from (\S+)", await one.follow(NODE, "See what it says"))) == names
+            assert set(re.findall(r"hello from (\S+)", await one.follow(NODE, "Read its output"))) == names
 
     async def joining(self) -> None:
         await self.join(self.operators[3])
@@ -72,10 +72,10 @@ class Story(Organisations):
         """The fourth takes the third one's place in the committee."""
         a, b, _, d = self.operators
         await self.collect_classes(a, b, d)
-        await a.follow(ROTATION, "1. Make", timeout_s=900)
+        await a.follow(CEREMONY, "Make the next epoch", timeout_s=900)
         prepared = re.compile(r"^2 +Prepared +1/1 +3 ", re.M)
-        await self.until(lambda: a.follow(ROTATION, "2. Wait"), prepared.search, "the next keys are prepared")
-        await a.follow(ROTATION, "3. Let it take over")
+        await self.until(lambda: a.follow(CEREMONY, "Wait until"), prepared.search, "the next keys are prepared")
+        await a.follow(CEREMONY, "Activate it")
 
     async def dying(self) -> None:
         """A machine loses its power, and has it again once what it ran runs elsewhere."""
@@ -88,7 +88,7 @@ class Story(Organisations):
 
     async def leaving(self) -> None:
         a, b, c, d = self.operators
-        await c.follow(REGISTRY, "7. Leave", timeout_s=900)
+        await c.follow(UPKEEP, "Leave the cluster", timeout_s=900)
         await self.runs_on(a, b, d)
         await c.ends_node()
         assert not left_behind(c.home, besides=c.machine.containerd.process), "a node that has left runs something"

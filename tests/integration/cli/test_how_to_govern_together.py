@@ -54,7 +54,7 @@ async def _govern(chain: DevChain, root: Path) -> None:
     await chain.fund(Address(re.findall(r"0x\w{40}", node)[0]))
     peer = re.findall(r"12D3KooW\w+", await third.follow("how-to/run-a-node.md", "2. Register it"))[0]
     for reader in readers:
-        shown = await reader.follow(PAGE, "2. Look at")
+        shown = await reader.follow(PAGE, "2. Check")
         assert re.search(r"codeOfThisRelease: +registry\n +implementation\n +timelock\n", shown)
         assert "operation:" not in shown
         assert shown.count(safe.address) == 6, "NODE_ADMIN, POLICY_ADMIN, KEY_ADMIN; proposes, executes, cancels"
@@ -74,7 +74,7 @@ async def _govern(chain: DevChain, root: Path) -> None:
     await _wait(chain)
     await third.follow(PAGE, "After the delay")
     await safe.make(third.home / "execute.json", *owners[1:])
-    assert owners[0].address in (await third.types("veil role list")).out
+    assert owners[0].address in (await third.types("veil registry role list")).out
 
     code = re.findall(r"implementation: +(0x\w+)", await first.follow(PAGE, "6. Upgrade"))[0]
     second.knows(CODE=code)
@@ -88,9 +88,9 @@ async def _govern(chain: DevChain, root: Path) -> None:
     await _wait(chain)
     await second.follow(PAGE, "Ten days later")
     await safe.make(second.home / "upgraded.json", *owners)
-    assert re.search(rf"implementation: +{code}\n", (await third.types("veil cluster status")).out)
+    assert re.search(rf"implementation: +{code}\n", (await third.types("veil registry status")).out)
 
-    await first.follow(PAGE, "7. Stop everything")
+    await first.follow(PAGE, "7. Pause")
     await safe.make(first.home / "unpause.json", *owners[:2])
     assert await _coming(third) == "the pause ends"
 
@@ -122,7 +122,7 @@ async def _decide(chain: DevChain, root: Path) -> None:
     timelock = re.findall(r"timelock: +(0x\w+)", await first.follow(PAGE, "More than ten"))[0]
     for reader in readers[1:]:
         shutil.copy(first.home / "node.env", reader.home)
-    assert re.search(r"timelock\n +governor\n", await readers[1].follow(PAGE, "2. Look at"))
+    assert re.search(r"timelock\n +governor\n", await readers[1].follow(PAGE, "2. Check"))
     first.knows(TIMELOCK=timelock)
     await _wait(chain, 1)
     proposal = re.findall(r"proposal: +(\w+)", await first.follow(PAGE, "Propose"))[0]
@@ -130,13 +130,13 @@ async def _decide(chain: DevChain, root: Path) -> None:
     for reader in readers:
         reader.knows(PROPOSAL=proposal)
     for reader in readers[1:]:
-        assert (await reader.types("veil cluster vote $PROPOSAL for --keystore voter.key")).code == 0
+        assert (await reader.types("veil registry vote $PROPOSAL for --keystore voter.key")).code == 0
     assert "0 against, 6 for, 0 abstain" in await first.follow(PAGE, "Vote")
     await _wait(chain)
     first.knows(OPERATION=re.findall(r"operation: +(\w+)", await first.follow(PAGE, "After the vote", only=0))[0])
     await _wait(chain)
     await first.follow(PAGE, "After the vote", only=1)
-    assert voters[1].address in (await first.types("veil role list")).out
+    assert voters[1].address in (await first.types("veil registry role list")).out
 
 
 async def _coming(reader: Reader) -> str:
