@@ -101,6 +101,14 @@ def test_from_a_git_url(tmp_path: Path) -> None:
     assert list(environment.directory.glob("lib/*/site-packages/veil/manifests/hello.yaml"))
 
 
+def test_a_release_by_its_commit(tmp_path: Path) -> None:
+    environment = Environment(interpreter(PYTHONS[0]), tmp_path / "release")
+    environment.run("pip", "install", "--no-deps", f"git+file://{ROOT}@75cc57b7")
+    assert "Version: 0.3.0" in environment.run("pip", "show", "veil")
+    environment.run("pip", "install", "--no-deps", "--upgrade", f"git+file://{ROOT}")
+    assert "Version: 0.3.0" not in environment.run("pip", "show", "veil")
+
+
 def test_all_of_a_node_works_without_concrete(wheel: Path, tmp_path: Path) -> None:
     """Its unit tests, on the newest Python."""
     environment = Environment(interpreter(PYTHONS[-1]), tmp_path / "tested")
