@@ -24,7 +24,7 @@ _NONCE = struct.Struct(f">I20s4s{PROOF_BYTES}s")
 """When the text was made, the account, some random bytes, the proof."""
 
 LOOKS = "See what runs here. This signature costs nothing and changes nothing."
-OPERATES = "Operate this node: whoever has this signature may change and run everything on it. It costs nothing."
+OPERATES = "Operate this node: the holder of this signature may change and run everything on it. It costs nothing."
 
 
 class SigningRequest(NamedTuple):

@@ -7,8 +7,8 @@ export const inWords = (spec) => ({
   "A replica starts once its placement is": spec.profile && (spec.finality || "as deep in the chain as each node's own setting says"),
   "Rounds can be audited for": spec.transcriptRetentionSeconds && days(spec.transcriptRetentionSeconds),
   "Decisions about one node in a key epoch": spec.decisionsPerCandidate && `at most ${spec.decisionsPerCandidate}`,
-  "A workload selects of others' nodes": spec.minCandidates && `at least ${spec.minCandidates}`,
-  "Others' nodes are asked about": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of a namespace in an hour` : "any number of replicas"),
+  "Other organisations' nodes that a workload must select": spec.minCandidates && `at least ${spec.minCandidates}`,
+  "Placements on other organisations' nodes": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of a namespace in an hour` : "any number of replicas"),
   "A shard keeps its coordinators for": spec.terms && (spec.terms === "hours" ? "an hour" : "256 blocks"),
   "State channel": spec.channel,
 });

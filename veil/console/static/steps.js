@@ -10,10 +10,10 @@ const NOTED = { Committed: "committed", Decrypted: "decided", Offered: "accepted
 /** The step, what each of PARTIES saw, and the audit's checks that are about it. */
 export const STEPS = [
   ["Opened", [clear("the workload's labels and policy"), clear("the same"), clear("the same"), , ,], ["opening", "left out", "demand"]],
-  ["Committed", [sealed("a hash of each candidate's figures"), sealed("the same"), clear("each its own figures"), , ,], ["inputs", "one story"]],
+  ["Committed", [sealed("a hash of each candidate's figures"), sealed("the same"), clear("only their own figures"), , ,], ["inputs", "one story"]],
   ["Evaluated", [sealed("the result"), sealed("demand and figures, encrypted"), , , ,], ["telemetry", "evaluation"]],
-  ["Decrypted", [clear("the order of those that have room"), sealed("each its own part"), , , ,], ["partials", "decision"]],
-  ["Offered", [clear("who took it"), , , clear("exact resources, the template"), ,], []],
+  ["Decrypted", [clear("the order of the nodes that have room"), clear("the same order"), , , ,], ["partials", "decision"]],
+  ["Offered", [clear("which node accepted"), , , clear("exact resources, the template"), ,], []],
   ["Appended", [clear("the leaf"), , , clear("the leaf"), sealed("a salted hash")], ["log", "leaves", "leaf", "contract", "signed", "named"]],
 ];
 
@@ -26,7 +26,7 @@ export const checksOf = (audit, noted = []) => {
     const after = noted.find(({ step }) => step === NOTED[name])?.afterMilliseconds;
     return { name, after, saw: PARTIES.map((_, party) => saw[party]), checks };
   });
-  return left.size ? [...steps, { name: "Besides", saw: PARTIES.map(() => undefined), checks: [...left.values()] }] : steps;
+  return left.size ? [...steps, { name: "Other checks", saw: PARTIES.map(() => undefined), checks: [...left.values()] }] : steps;
 };
 
 /** Placements, newest first, each with the own instance that it is of: of others there is only a salted hash. */

@@ -34,7 +34,7 @@ export const Apply = ({ rest: [plural, namespace, name], about, go }) => {
     setSaid(found);
   };
   return html`<h1>${name ? `Change ${namespace}/${name}` : "Apply a manifest"}</h1>
-    <label>YAML; what names no namespace goes to <strong>${about.namespace}</strong>
+    <label>YAML; objects without a namespace go to <strong>${about.namespace}</strong>
       <textarea class="text" value=${text} onInput=${({ target }) => write(target.value)} spellcheck=${false}></textarea></label>
     <div class="bar"><button class="main" onClick=${() => send(false)} disabled=${said?.busy || !text.trim()}>Apply</button>
       <button onClick=${() => send(true)} disabled=${said?.busy || !text.trim()}>Check only</button>

@@ -16,6 +16,6 @@ export const Events = ({ go }) => {
   const [filter, found] = useFilter(told, "events", (one) => `${subjectOf(one).text} ${one.of} ${one.type} ${one.reason} ${one.message}`);
   return html`<h1>Events</h1><${Away} of=${events} />
     <div class="bar">${filter}</div><${Table} label="Events" columns=${COLUMNS} rows=${found} open=${(event) => go(...subjectOf(event).to)} empty=${events.whole && "nothing in the last hour"} />
-    <p class="note">What nodes noted in the last hour. What comes and goes between two looks is not among it.</p>
+    <p class="note">What nodes noted in the last hour. States that last only a few seconds can be missing.</p>
     <${Command}>veil get events -A<//>`;
 };

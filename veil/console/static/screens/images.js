@@ -18,7 +18,7 @@ export const Images = ({ policy }) => {
   const add = (event) => {
     event.preventDefault();
     const field = form.current.elements.image, found = field.value.trim().match(DIGEST);
-    if (!found) return setProblem("Name an image by its digest, NAME@sha256:…: a tag can be made to stand for something else.");
+    if (!found) return setProblem("Name an image by its digest, NAME@sha256:…: a tag can be moved to another image.");
     edit({ allow: [...change.allow, found[1]], refuse: change.refuse.filter((one) => one !== found[1]) });
     field.value = "";
   };
@@ -28,7 +28,7 @@ export const Images = ({ policy }) => {
     <form class="say" ref=${form} onSubmit=${add}><input name="image" aria-label="Image by its digest" placeholder="registry.example.org/app:1.2@sha256:…" autocomplete="off" spellcheck=${false} /><button>Allow</button>
       ${manifests.length > 0 && html`<button type="button" onClick=${() => edit({ every: true })}>Allow every image</button>`}</form>
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}
-    ${isDraft && html`<h3>Your draft</h3><p>${empties ? "Without any image on the list every one may run. If you want that, say so." : sentence(wanted.length)}</p>
+    ${isDraft && html`<h3>Your draft</h3><p>${empties ? "An empty list allows every image. Confirm that you want this." : sentence(wanted.length)}</p>
       <ul class="plain">${more.map((one) => html`<li key=${one}><code class="more">${one}</code></li>`)}${less.map((one) => html`<li key=${one}><code class="less">${one}</code></li>`)}</ul>`}
     <${Signing} change=${isDraft && !empties && { images: change }} policy=${policy} signed=${() => edit({})} discard=${() => edit({})} /></section>`;
 };

@@ -7,12 +7,12 @@ const MEANS = { Active: "rounds use it", Next: "prepared, and used once the one 
 const Epoch = ({ epoch: { spec, status }, names }) => html`<section class="card"><h2>Epoch ${spec.epoch}: <${Mark} state=${status.phase} /></h2><p class="note">${MEANS[status.phase]}</p>
   ${spec.committee ? html`<${Facts} facts=${{
     Committee: spec.committee.map((peer) => names.get(peer) ?? peer).join(", "),
-    "A decision is opened by": spec.mode === "designated" ? "one node that has the whole key" : `${spec.threshold} of ${spec.committee.length} together`,
+    "A decision is decrypted by": spec.mode === "designated" ? "one node that has the whole key" : `${spec.threshold} of ${spec.committee.length} together`,
     "Decisions that it allows": spec.maxDecryptions.toLocaleString("en"), Parameters: spec.parameters,
     Circuits: spec.circuits.map(({ name }) => name).join(", "),
-  }} />` : html`<p class="note">What was published of it is not on this node.</p>`}</section>`;
+  }} />` : html`<p class="note">This node does not have the epoch's public keys.</p>`}</section>`;
 
-const OWN = [["KeysReady", "Its keys"], ["NextKeysReady", "Those of the next epoch"], ["BudgetLeft", "Decisions left"]];
+const OWN = [["KeysReady", "Its keys"], ["NextKeysReady", "Keys of the next epoch"], ["BudgetLeft", "Decisions left"]];
 
 export const Keys = () => {
   const epochs = useObjects(`${API}/keyepochs`), nodes = useObjects(`${API}/nodes`), own = ownNode(nodes.list);
@@ -25,6 +25,6 @@ export const Keys = () => {
     ${order.filter(({ status }) => status.phase !== "Retired").map((epoch) => html`<${Epoch} key=${epoch.spec.epoch} epoch=${epoch} names=${names} />`)}
     ${known.length > 0 && html`<section class="card"><h2>On ${own.metadata.name}, which this page asks</h2>
       <${Facts} facts=${Object.fromEntries(known.map(([what, one]) => [what, html`<${Mark} state=${one.status} /> ${one.reason} ${one.message}`]))} /></section>`}
-    ${retired.length > 0 && html`<p class="note">Retired, and not used any more: epoch ${retired.join(", ")}</p>`}
+    ${retired.length > 0 && html`<p class="note">Retired: epoch ${retired.join(", ")}</p>`}
     <${Command}>veil get keyepochs<//>`;
 };

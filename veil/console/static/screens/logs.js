@@ -48,7 +48,7 @@ const Text = ({ namespace, names }) => {
   return html`<div class="bar"><label>Only lines with <input type="search" value=${filter} onInput=${(event) => setFilter(event.target.value)} /></label>
       <span class="note" role="status">${atEnd ? "new lines are shown as they come" : "new lines are below"}</span>${!atEnd && html`<button onClick=${toEnd}>To the newest</button>`}</div>
     ${[...said].map(([name, text]) => html`<p class="note" key=${name}>${name}: ${text}</p>`)}
-    ${log.dropped > 0 && html`<p class="note">${log.dropped} older lines are not shown any more</p>`}
+    ${log.dropped > 0 && html`<p class="note">${log.dropped} older lines are hidden</p>`}
     <div class="text" ref=${box} onScroll=${look} tabindex="0" role="log" aria-label="Log">${shown.map(({ number, source, text }) =>
       html`<div key=${number}>${names.length > 1 && html`<b>${source} </b>`}${text}</div>`)}</div>`;
 };

@@ -34,7 +34,7 @@ const Member = ({ node }) => html`<h1>${node.metadata.name}</h1>
   <${Wide} label="Conditions"><table><thead><tr><th>Condition</th><th>Is</th><th>Reason</th><th>Message</th><th>Since</th></tr></thead>
     <tbody>${(node.status.conditions ?? []).map((one) => html`<tr key=${one.type}><td>${one.type}</td><td><${Mark} state=${one.status} /></td>
       <td>${one.reason}</td><td>${one.message}</td><td>${one.lastTransitionTime && age(one.lastTransitionTime)}</td></tr>`)}</tbody></table><//>
-  <p class="note">What a node has free is nobody else's business: it is not here, because no other node knows it.</p>
+  <p class="note">Free capacity is not shown, because each node knows only its own.</p>
   <${Command}>veil describe node ${node.metadata.name}<//>`;
 
 export const Members = ({ rest: [name], go, words }) => {

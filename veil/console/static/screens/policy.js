@@ -7,7 +7,7 @@ import { Settings } from "./settings.js";
 export const Policy = () => {
   const policies = useObjects("/apis/veil.dev/v1alpha1/clusterpolicies"), [policy] = policies.list;
   return html`<h1>Policy and images</h1><${Away} of=${policies} />
-    ${policy && html`<p>What every node of the cluster applies. It is changed by who has the registry's role POLICY_ADMIN.</p><${Scheduled} />
+    ${policy && html`<p>Every node follows these rules. Accounts with the registry's role POLICY_ADMIN can change them.</p><${Scheduled} />
       ${policy.spec.profile ? html`<section class="card"><h2>Settings</h2><${Facts} facts=${inWords(policy.spec)} /><${Settings} policy=${policy} /></section>` : html`<p role="alert">This node does not understand the cluster's policy: update Veil on it.</p>`}
       <${Images} policy=${policy} />`}
     <${Command}>veil get clusterpolicies -o yaml<//>`;

@@ -4,9 +4,9 @@ import { Table, useFilter } from "../table.js";
 import { Away, Command, Facts, html, useEffect, useMemo, useObjects, usePolled, useState, Wide } from "../ui.js";
 
 const API = "/apis/veil.dev/v1alpha1";
-const SIGNS = { ok: "✓", lie: "✗ a lie:", missing: "not at hand:", skipped: "not looked at:" };
+const SIGNS = { ok: "✓", lie: "✗ a lie:", missing: "missing:", skipped: "skipped:" };
 
-const ofWhat = ({ instance }) => (instance ? `${instance.metadata.namespace}/${instance.metadata.name}` : "not shown to anybody");
+const ofWhat = ({ instance }) => (instance ? `${instance.metadata.namespace}/${instance.metadata.name}` : "hidden");
 
 const COLUMNS = [
   ["Instance", ofWhat],
@@ -20,7 +20,7 @@ const named = ({ node, peer }) => node || peer;
 
 const verdict = ({ verdict, checks, reevaluated, liars }) => {
   if (verdict === "lie") return `a lie${liars.length ? ` by ${liars.map(named).join(", ")}` : ""}`;
-  if (verdict === "incomplete") return "not enough is at hand; nothing that is there is a lie";
+  if (verdict === "incomplete") return "some evidence is missing; the rest agrees";
   return `${checks.length} checks agree${reevaluated ? ", evaluated again here" : ""}`;
 };
 
@@ -28,7 +28,7 @@ const Steps = ({ audit, noted }) => html`<${Wide} label="Steps"><table class="st
   <tbody>${checksOf(audit, noted).map(({ name, after, saw, checks }) => html`<tr key=${name}><th scope="row">${name}${after !== undefined && html`<br /><span class="note">${(after / 1000).toFixed(1)} s</span>`}</th>
     ${saw.map((one, party) => html`<td key=${party}>${one ? html`<span class=${one.as}>${one.what}</span>` : html`<span class="note">–</span>`}</td>`)}
     <td>${checks.map(({ check, state, message, liars }) => html`<div key=${check}>${SIGNS[state]} ${message} ${liars.map(named).join(", ")}</div>`)}</td></tr>`)}</tbody></table><//>
-  <p class="note">◉ in clear, ▒ encrypted or hashed, – nothing. No node has what others have free, or what this workload asks for.</p>`;
+  <p class="note">◉ in clear, ▒ encrypted or hashed, – nothing. The round compares free capacity and demand without decrypting them.</p>`;
 
 const Round = ({ name }) => {
   const [audit, setAudit] = useState(null), [problem, setProblem] = useState("");
@@ -56,7 +56,7 @@ export const Rounds = ({ rest: [name], go }) => {
   if (name) return html`<${Round} name=${name} />`;
   return html`<h1>Rounds</h1><${Away} of=${placements} />
     <p>Each placement was decided on encrypted figures. Open one to see who saw what, and to have it checked. A workload's page also has its rounds that placed nothing.</p>
-    <div class="bar">${filter}<label><input type="checkbox" checked=${all} onChange=${(event) => setAll(event.target.checked)} /> also those of others, of which there is only a hash</label></div>
+    <div class="bar">${filter}<label><input type="checkbox" checked=${all} onChange=${(event) => setAll(event.target.checked)} /> include other namespaces' placements (hashes only)</label></div>
     <${Table} label="Rounds" columns=${COLUMNS} rows=${found} open=${({ metadata }) => go("rounds", metadata.name)} empty=${placements.whole && "none of this node's namespaces"} />
     <${Command}>veil get placements<//>`;
 };

@@ -7,7 +7,7 @@ const LOOK_MS = 60_000;
 export const Scheduled = () => {
   const waiting = usePolled(PATH, LOOK_MS);
   return waiting.length > 0 && html`<section class="card"><h2>Changes that wait</h2>
-    <p class="note">The registry's timelock does them once their time has come. Who disagrees can leave before, with the stake: <code>veil node leave</code></p>
+    <p class="note">These changes can be executed once the timelock's delay is over. Operators who disagree can leave with their stake before then: <code>veil node leave</code></p>
     <ul class="plain">${waiting.map(({ operation, does, readyAt }) => html`<li key=${operation}><span class="wait">
       ${Date.parse(readyAt) <= Date.now() ? "may be done now" : html`from <time datetime=${readyAt}>${new Date(readyAt).toLocaleString()}</time> on`}</span>
       ${does.map((one) => html`<div key=${one}>${one}</div>`)}</li>`)}</ul></section>`;

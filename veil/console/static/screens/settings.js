@@ -10,8 +10,8 @@ const FIELDS = [
   ["finality", "A replica starts once its placement is", { latest: "latest", safe: "safe", finalized: "finalized" }],
   ["transcriptRetentionSeconds", "Hours for which rounds can be audited", 0, HOUR_S],
   ["decisionsPerCandidate", "Decisions about one node in a key epoch, at most", 1, 1],
-  ["minCandidates", "Others' nodes that a workload selects, at least", 1, 1],
-  ["replicasPerHour", "Replicas of a namespace in an hour that others' nodes are asked about (0: any number)", 0, 1],
+  ["minCandidates", "Other organisations' nodes that a workload must select, at least", 1, 1],
+  ["replicasPerHour", "Replicas that a namespace may place on other organisations' nodes in an hour (0: any number)", 0, 1],
 ];
 
 const Field = ({ name, what, choices, unit, value, write }) => {
@@ -33,7 +33,7 @@ export const Settings = ({ policy }) => {
   return html`${!open && html`<p class="bar"><button onClick=${() => setOpen(true)}>Draft a change</button></p>`}
     ${open && html`<dl class="form">${FIELDS.map(([name, what, choices, unit]) =>
       html`<${Field} key=${name} name=${name} what=${what} choices=${choices} unit=${unit} value=${settings[name] ?? spec[name]} write=${write} />`)}</dl>
-      <p class="note">Nodes of earlier releases do not understand each of these: see the versions of the members first.</p>
+      <p class="note">Older nodes may not understand a setting. Check the members' versions first.</p>
       ${found.length > 0 && html`<h3>Your draft</h3><ul class="plain">${found.map(([what, before, after]) => html`<li key=${what}>${what} <span class="less">${before}</span> <span class="more">${after}</span></li>`)}</ul>`}
       ${!found.length && html`<p class="bar"><button onClick=${leave}>Close</button></p>`}`}
     <${Signing} change=${found.length > 0 && { settings }} policy=${policy} signed=${leave} discard=${leave} />`;

@@ -33,7 +33,7 @@ export const Shell = ({ rest: [namespace, name] }) => {
   };
   const { lines, rests } = output.current;
   return html`<h1>Shell in ${namespace}/${name}</h1>
-    <p class="note">${open ? "Each line is run by sh in the container." : "Connecting…"} What draws on the screen needs a terminal: see below.</p>
+    <p class="note">${open ? "Each line is run by sh in the container." : "Connecting…"} Full-screen programs need a terminal: see below.</p>
     <div class="text" ref=${box} onScroll=${look} tabindex="0" role="log" aria-label="Output">${lines.map(({ number, text }) => html`<div key=${number} class=${text.startsWith(PROMPT) ? "typed" : ""}>${text}</div>`)}${rests.get(name)}</div>
     ${ended ? html`<p role="alert">${ended}</p>` : html`<form class="say" onSubmit=${say}><input name="line" aria-label="Command" placeholder="ls -l" autocomplete="off" spellcheck=${false} autofocus /><button class="main" disabled=${!open}>Run</button></form>`}
     <${Command}>veil exec -it ${name} -n ${namespace} -- sh<//>`;

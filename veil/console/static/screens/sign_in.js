@@ -32,8 +32,8 @@ export const SignIn = ({ ways, entered }) => {
   return html`<section class="card signing"><h1>Sign in to ${ways.node}</h1>
     <h2>With a wallet</h2>
     ${wallets.map((wallet) => html`<p key=${wallet.info.uuid}><button class="main" disabled=${busy} onClick=${sign(wallet)}>Sign in with ${wallet.info.name}</button></p>`)}
-    ${!wallets.length && html`<p class="note">This browser has no wallet that announces itself.</p>`}
-    <p class="note">For the node's operator, for accounts that may view a namespace here, and for who holds a role of the registry.</p>
+    ${!wallets.length && html`<p class="note">No wallet was found in this browser.</p>`}
+    <p class="note">For the node's operator, for accounts that may view a namespace here, and for accounts with a role of the registry.</p>
     <h2>With the node's token</h2>
     <p><label>Kubeconfig <input type="file" disabled=${busy} onChange=${read} /></label></p>
     <form class="say" onSubmit=${type}><input type="password" name="token" aria-label="Token" placeholder="or the token itself" autocomplete="off" required /><button disabled=${busy}>Sign in</button></form>

@@ -41,7 +41,7 @@ export const Signing = ({ change, policy: { spec, status }, signed, discard }) =
   const { busy, call, problem, block, drafted, safe } = said;
   return html`${change && html`<div class="bar">${wallets.map((wallet) => html`<button class="main" key=${wallet.info.uuid} disabled=${busy} onClick=${sign(wallet)}>Sign with ${wallet.info.name}</button>`)}
       <button disabled=${busy} onClick=${print}>Print the call for a multisig</button><button disabled=${busy} onClick=${() => (setSaid({}), discard())}>Discard</button></div>
-    ${!wallets.length && html`<p class="note">This browser has no wallet that announces itself. <code>veil policy</code> signs with a key file.</p>`}`}
+    ${!wallets.length && html`<p class="note">No wallet was found in this browser. <code>veil policy</code> signs with a key file.</p>`}`}
     ${busy && html`<p role="status">${busy}</p>`}${call && html`<p class="note">The call: <code>${call.text}</code></p>`}
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}
     ${block && !change && html`<p role="status"><span class="good">In block ${block}.</span> ${says(spec, drafted) ? html`<${Followers} policy=${status?.policy} />` : "This node has not seen the block yet…"}</p>`}

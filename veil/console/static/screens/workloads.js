@@ -70,7 +70,7 @@ const Workload = ({ namespace, name, go, about, words }) => {
   const rounds = usePolled(workload && `${API}/namespaces/${namespace}/workloads/${name}/rounds`);
   const state = workload && fares(workload);
   return html`<h1>${namespace}/${name}</h1><${Away} of=${workloads} />
-    ${workloads.whole && !workload && html`<p role="status">There is no such workload (any more).</p>`}
+    ${workloads.whole && !workload && html`<p role="status">There is no such workload.</p>`}
     ${workload && html`<${Facts} facts=${{ State: html`<${Mark} state=${state.state} /> ${state.message}`, Ready: ready(workload), Image: imagesOf(workload) }} />
       <p class="bar"><a class="button main" href=${`#${logOf(workload)}`}>Log of all replicas</a>${!about.account && html`<a class="button" href=${`#apply/workloads/${namespace}/${name}`}>Change it</a>`}</p>`}
     ${waiting.map((found) => html`<${Why} key=${found.reason} found=${found} words=${words} />`)}
