@@ -28,7 +28,7 @@ export const Images = ({ policy }) => {
     <form class="say" ref=${form} onSubmit=${add}><input name="image" aria-label="Image by its digest" placeholder="registry.example.org/app:1.2@sha256:…" autocomplete="off" spellcheck=${false} /><button>Allow</button>
       ${manifests.length > 0 && html`<button type="button" onClick=${() => edit({ every: true })}>Allow every image</button>`}</form>
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}
-    ${isDraft && html`<h3>Your draft</h3><p>${empties ? "An empty list allows every image. Confirm that you want this." : sentence(wanted.length)}</p>
+    ${isDraft && html`<h3>Your draft</h3><p>${empties ? "An empty list allows every image. To do that, choose “Allow every image”." : sentence(wanted.length)}</p>
       <ul class="plain">${more.map((one) => html`<li key=${one}><code class="more">${one}</code></li>`)}${less.map((one) => html`<li key=${one}><code class="less">${one}</code></li>`)}</ul>`}
     <${Signing} change=${isDraft && !empties && { images: change }} policy=${policy} signed=${() => edit({})} discard=${() => edit({})} /></section>`;
 };
