@@ -19,7 +19,7 @@ def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
         "../../README.md": {"What is hidden from whom": _readers()},
-        "readers.md": {"Who reads what": _readers(), "By which question": _questions()},
+        "readers.md": {"Who reads what": _readers(), "By request": _requests()},
         "conditions.md": _reasons(),
         "settings.md": {"Settings of a node": _settings(NodeSettings), "What others may cost": _settings(MeshLimits)},
     }
@@ -41,8 +41,8 @@ def _readers() -> list[list[str]]:
     return [["", *map(str, Party)], *rows]
 
 
-def _questions() -> list[list[str]]:
-    """By what their answers tell."""
+def _requests() -> list[list[str]]:
+    """Returns the requests and paths, grouped by what their answers reveal."""
     rows = [["what", "requests between nodes", "kinds and paths of the API"]]
     for content in Content:
         asked = [name for name, told in REQUESTS.items() if content in told]

@@ -11,79 +11,79 @@ MANIFESTS = Path(__file__).parents[2] / "manifests"
 
 WORKLOAD = """# Workload
 
-Containers that run in a number of replicas. Veil places each replica on a node by a decision that is computed on ciphertexts.
+A Workload runs containers in a number of replicas. Veil chooses a node for each replica by a computation on encrypted figures.
 
 {example}
 
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete workload/NAME` ends it.
-- [template.md](template.md) has the fields of `spec.template`, and the status of each replica.
-- [conditions.md](conditions.md) has the conditions and reasons of its status. `veil why workload/NAME` explains them.
-- A change of `replicas` leaves running replicas alone. A change of the template replaces them, as `strategy` says.
-- "Public" fields can be read by everybody who reads the chain. The resources are always sealed.
+- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete workload/NAME` deletes it.
+- [template.md](template.md) lists the fields of `spec.template`.
+- [conditions.md](conditions.md) lists the conditions and reasons of its status. `veil why workload/NAME` explains them.
+- A change of `replicas` does not restart running replicas. A change of the template replaces them, as `strategy` says.
+- Every reader of the chain can read the fields marked "Public". The resources are always sealed.
 """
 
 NAMESPACE = """# Namespace
 
-A set of names with an owner. Nobody else may write in it, unless the owner says so.
+A Namespace is a group of objects with an owner. Other accounts can write in it only with the owner's permission.
 
 {example}
 
-- The account that applies a Namespace first owns it. `veil rights transfer` gives it to another account.
-- Its **home nodes** receive the status, logs and sealed parts of everything in it. `veil get` and `veil logs` ask one of them.
-  Name up to three, so that one can be away. Without `homePeers` the node that was asked is the only one.
+- The first account that applies a Namespace owns it. `veil namespace rights transfer` gives it to another account.
+- Its **home nodes** receive the status, logs and sealed parts of all its objects. `veil get` and `veil logs` ask one of them.
+  Name up to three, so that one can be down. Without `homePeers`, the node that you apply it to is the only home node.
 - [Share a namespace](../how-to/share-a-namespace.md) shows how other organisations read and write in it.
 """
 
 
 CRONJOB = """# CronJob
 
-A Workload that is begun again and again, at the times of a schedule. Each run is a Workload of its own, named after the time
-for which it was due.
+A CronJob starts a Workload on a schedule. Each run is a Workload of its own, named after the time at which it was due.
 
 {example}
 
 - `veil apply -f FILE` and `kubectl apply -f FILE` create or change it, also in [Kubernetes'
-  form](../how-to/come-from-kubernetes.md). `veil delete cronjob/NAME` ends it, with its runs.
-- `veil get workloads -l veil.dev/cronjob=NAME` lists the runs, `veil logs workload/RUN` shows what one said.
-- The first home node of the namespace that is alive begins the runs. While none is, none begins; the last one that was missed
-  then begins late, unless `startingDeadlineSeconds` is over.
-- The whole object is sealed to the home nodes. A run is as public as its own Workload says.
+  form](../how-to/come-from-kubernetes.md). `veil delete cronjob/NAME` deletes it and its runs.
+- `veil get workloads -l veil.dev/cronjob=NAME` lists the runs. `veil logs workload/RUN` shows the output of a run.
+- The first home node that is alive starts the runs. While all home nodes are down, no run starts. The last missed run
+  starts late, unless `startingDeadlineSeconds` has passed.
+- The whole object is sealed to the home nodes. A run is as public as any other Workload with the same settings.
 """
 
 SERVICE = """# Service
 
-A name, inside its namespace, that leads to the workloads with certain labels. Kubernetes' own form is taken and shown.
+A Service is a name by which instances of a namespace reach the workloads with certain labels. Veil accepts and shows
+Kubernetes' own form.
 
 {example}
 
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete service/NAME` ends it.
-- A workload whose containers list ports has a name without any Service.
-  [Find a workload by its name](../how-to/find-a-workload-by-name.md) has all names, and how connections go.
+- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete service/NAME` deletes it.
+- A workload whose containers list ports has a name even without a Service.
+  [Connect workloads](../how-to/connect-workloads.md) lists all names and explains how connections are routed.
 - The whole object is sealed to the namespace's home nodes.
 """
 
 INGRESS = """# Ingress
 
-Host names under which clients from outside reach services of its namespace, by HTTP and HTTPS. Kubernetes' own form is
-taken and shown.
+An Ingress lists the host names at which outside clients reach services of its namespace, by HTTP and HTTPS. Veil accepts and
+shows Kubernetes' own form.
 
 {example}
 
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete ingress/NAME` ends it.
-- [Publish a web site](../how-to/publish-a-web-site.md) says who listens, at which ports, and where certificates come from.
+- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete ingress/NAME` deletes it.
+- [Publish a web site](../how-to/publish-a-web-site.md) says which nodes listen, at which ports, and where certificates come from.
 - The whole object is sealed to the namespace's home nodes.
-- Its condition `Ready` says whether all of it is so ([reasons](conditions.md#ingress)).
+- Its condition `Ready` says whether everything that it describes works ([reasons](conditions.md)).
 """
 
 
 NETWORKPOLICY = """# NetworkPolicy
 
-Who may connect to instances of its namespace, and to whom they may. Kubernetes' own form is taken and shown.
+A NetworkPolicy limits the connections to and from instances of its namespace. Veil accepts and shows Kubernetes' own form.
 
 {example}
 
-- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete networkpolicy/NAME` ends it.
-- [Narrow who reaches whom](../how-to/narrow-a-namespace.md) has what differs from Kubernetes, and who decides.
+- `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete networkpolicy/NAME` deletes it.
+- [Connect workloads](../how-to/connect-workloads.md) explains how to use it, and what differs from Kubernetes.
 - The whole object is sealed to the namespace's home nodes.
 """
 

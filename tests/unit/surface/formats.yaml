@@ -1,0 +1,238 @@
+# Every format that Veil stores or sends: the version that the code writes, and the commit or release that brought it.
+# test_formats.py compares this list with the code.
+#
+# How a format changes. Each change brings a test that reads data written by the old version.
+# - Envelopes, resources, node infos and the policy get new fields under their present tag (docs/internals/add-a-field.md).
+#   A node keeps fields that it does not know, and refuses a message with an unknown field whose name begins with "!".
+# - Any other message gets a new tag whenever its fields change: veil/open.3 after veil/open.2. The old type stays, and is read
+#   wherever the new one is.
+# - A request between nodes gets a new name with a new form: renew/2 beside renew/1. A node keeps serving the old name, and uses
+#   it with nodes that lack the new one.
+# - What all nodes read, on the chain or as contents, is written in the old form while a member may run the old version. Nodes
+#   write envelope.4, resources.1, node-info.3 and cluster-policy.2 to .7 until the policy's least version is 0.4.0. These forms
+#   carry newer facts as labels, selectors and containers. A node info.4 that is published too early counts for no node,
+#   because all nodes must find the same candidates for a round.
+# - journal.db and channel-*.db get one more step at the end of MIGRATIONS. A released step is never edited.
+# - The registry's storage grows only as contracts/src/Storage.sol says.
+# - cluster.json and other records get fields that have a default.
+# - Key material gets a new version in its header. The old one is read until no key epoch with it can be active.
+
+# In a node's directory, unless said otherwise.
+files:
+  # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
+  - { name: journal.db, version: 8, since: "19558f8" }
+  # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
+  - { name: channel-….db, version: 1, since: "e95d518" }
+  # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
+  - { name: store.db, version: 8, since: "e1a25ae" }
+  # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
+  - { name: unproven.jsonl, since: "6a52439" }
+  # Ed25519: 64 hexadecimal digits
+  - { name: peer.key, since: "c170f79" }
+  # secp256k1: 64 hexadecimal digits
+  - { name: operator.key, since: "b5913ec" }
+  # Ethereum's JSON keystore
+  - { name: keystores, version: 3, since: "57e8ba4" }
+  # NAME=value lines
+  - { name: node.env, since: "f59ead1" }
+  # contents, each in a file named by its SHA-256
+  - { name: blobs/, since: "c504fd9" }
+  # the SHA-256 of a message, then the message
+  - { name: transcripts/, since: "ed8b8cf" }
+  # other nodes' pads, once checked; what is lost is fetched again
+  - { name: pads/, since: "8958412" }
+  # the bearer token, and certificates in PEM
+  - { name: "api/token, api/*.crt, api/*.key", since: "15b1cb5" }
+  # an emptyDir and the files of config and secret, by instance
+  - { name: volumes/, since: "8b5b72a" }
+  # addresses and published ports of instances
+  - { name: networks/, since: "ca2e61a" }
+  # JSON lines: who did what by this node; access.log.1 … are older
+  - { name: access.log, version: audit.k8s.io/v1, since: "0.3.0" }
+  # the output as it came; beside it .times, records of 16 bytes
+  - { name: logs/, since: "72fd2df" }
+  # veil.dev/…, kept by the runtime: whose container it is, and what it was made from
+  - { name: labels of containers, since: "7657bc6" }
+  # YAML or JSON, by the schemas in schemas/
+  - { name: "manifests, committee files, key plans", version: v1alpha1, since: "ba1e4bc" }
+  # Kubernetes' own format
+  - { name: kubeconfig, version: v1, since: "15b1cb5" }
+  # key-epoch, a digest, and blobs/
+  - { name: what veil key ceremony leaves, since: "9b26ef7" }
+  # JSON: what veil dev up started
+  - { name: cluster.json, since: "377a21d" }
+  # contracts/storage-layout.json
+  - { name: the registry's storage, since: "b8a00be" }
+
+# Contents that a key epoch names, and what is encrypted under it. Circuits and evaluation keys are Concrete's own files (2.11.0).
+key material:
+  - { name: VLPK, version: 1, since: "b7480d2" }  # the public key of earlier epochs
+  - { name: VLPK, version: 2, since: "8bb52f8" }  # the public key and its square
+  - { name: VLKS, version: 2, since: "455d53c" }  # a member's share of the secret key
+  - { name: VLCT, version: 2, since: "d08eec0" }  # telemetry, demands and results, encrypted
+  - { name: VLPD, version: 2, since: "455d53c" }  # a member's partial decryptions
+  - { name: VLPB, version: 1, since: "8958412" }  # a batch of pads of earlier epochs, and its proof
+  - { name: VLPB, version: 2, since: "8bb52f8" }  # a batch of pads and its proof
+  - { name: VLSS, version: 1, since: "b7480d2" }  # shares of the key to a sealed part
+  - { name: tables, version: 4, since: "abd4dfd" }  # JSON with "design":"tables": sizes and levels
+
+# CBOR arrays that begin with their tag. The number after the dot is the version. An extensible form has one map after its tag.
+messages:
+  the chain:
+    veil/envelope.4: "22fa632"
+    veil/demand-envelope.2: "5a355d0"
+    veil/signed.1: "c170f79"
+    veil/possession.1: "c170f79"
+    veil/node-info.3: "2c3f443"
+    veil/node-labels.1: "1ca8985"
+    veil/cluster-policy.2: "a034179"
+    veil/cluster-policy.3: "bddd5a9"
+    veil/cluster-policy.4: "9797026"
+    veil/cluster-policy.5: "e95d518"
+    veil/cluster-policy.6: "e1a25ae"
+    veil/cluster-policy.7: "b194269"
+    veil/envelope.5: "0.4.0"
+    veil/node-info.4: "0.4.0"
+    veil/cluster-policy.8: "0.4.0"
+  contents:
+    veil/resources.2: "0.4.0"
+    veil/annex.1: "0.4.0"
+    veil/body.1: "c170f79"
+    veil/resources.1: "c170f79"
+    veil/container-resources.1: "c170f79"
+    veil/sealed-part.1: "c170f79"
+    veil/demand.1: "c170f79"
+    veil/leaf-batch.1: "c170f79"
+    veil/key-epoch.2: "c6ef1f5"
+    veil/circuit.2: "c6ef1f5"
+    veil/image-list.1: "0d67503"
+    veil/channel-anchor.1: "e95d518"
+    veil/channel-head.1: "e95d518"
+    veil/padded-demand.1: "8bb52f8"
+  committee files:
+    veil/class-report.1: "9b26ef7"
+  journal and transcripts:
+    veil/leaf.2: "219cd81"
+    veil/bound.2: "219cd81"
+    veil/countersigned.1: "19558f8"
+    veil/round-transcript.2: "98452e6"
+  placement rounds:
+    veil/countersign.1: "19558f8"
+    veil/countersignature.1: "19558f8"
+    veil/open.3: "d63b80b"
+    veil/open.2: "219cd81"
+    veil/accept.2: "219cd81"
+    veil/decline.2: "219cd81"
+    veil/key-request.2: "219cd81"
+    veil/commit.1: "c170f79"
+    veil/inputs.1: "c170f79"
+    veil/telemetry.1: "c170f79"
+    veil/partial.1: "c170f79"
+    veil/withheld.1: "c170f79"
+    veil/key-share.1: "c170f79"
+    veil/missing.1: "a8ae4ac"
+    veil/passed.1: "a8ae4ac"
+    veil/exclusion.1: "98452e6"
+    veil/exclusions.1: "98452e6"
+    veil/release-request.2: "98452e6"
+    veil/release.1: "a2309db"
+    veil/over.1: "29f87e8"
+    veil/offer.3: "83805bd"
+    veil/difference.1: "8958412"
+    veil/pads-question.1: "8958412"
+    veil/pads-answer.1: "8958412"
+    veil/pads-answer.2: "8bb52f8"
+    veil/pads-voucher.1: "8bb52f8"
+  leases and statuses:
+    veil/instance-status.1: "c170f79"
+    veil/pending.1: "c170f79"
+    veil/renew.3: "83805bd"
+    veil/renew-reply.2: "1ef033b"
+    veil/renewals.1: "77e9f9a"
+    veil/renew-replies.1: "77e9f9a"
+    veil/shard-end.1: "fe3c66d"
+    veil/holdings-question.1: "fe3c66d"
+    veil/holdings-answer.1: "fe3c66d"
+  requests between nodes:
+    veil/mark-down-question.1: "8b70e16"
+    veil/mark-down-answer.1: "8b70e16"
+    veil/audit-question.1: "b41f7ad"
+    veil/audit-answer.2: "98452e6"
+    veil/view-question.1: "93fe8c6"
+    veil/view-answer.1: "93fe8c6"
+    veil/viewed-workload.1: "93fe8c6"
+    veil/viewed-replica.1: "93fe8c6"
+    veil/sources-question.1: "eca9ab2"
+    veil/source-status.1: "eca9ab2"
+    veil/sources-answer.1: "eca9ab2"
+    veil/source-events.1: "c6dbd84"
+    veil/log-open.2: "72fd2df"
+    veil/log-next.1: "377a21d"
+    veil/log-chunk.1: "377a21d"
+    veil/kept.1: "16240d1"
+    veil/exec-open.1: "a71b67a"
+    veil/exec-input.1: "a71b67a"
+    veil/exec-next.1: "a71b67a"
+    veil/exec-output.1: "a71b67a"
+    veil/port-open.1: "d51c2b1"
+    veil/restart-one.1: "889d845"
+    veil/audit-answer.3: "19558f8"
+    veil/channel-attested.1: "e95d518"
+    veil/channel-update.1: "e95d518"
+    veil/channel-row.1: "e95d518"
+    veil/channel-verdict.1: "e95d518"
+    veil/channel-heads-question.1: "e95d518"
+    veil/channel-heads-answer.1: "e95d518"
+    veil/channel-ledger-question.1: "e95d518"
+    veil/channel-ledger-answer.1: "e95d518"
+    veil/use-question.1: "f098f8e"
+    veil/container-use.1: "f098f8e"
+    veil/use-answer.1: "f098f8e"
+    veil/words-question.1: "d63b80b"
+    veil/replica-words.1: "d63b80b"
+    veil/words-answer.1: "d63b80b"
+    veil/container-figures.1: "d8fd842"
+    veil/instance-use.1: "d8fd842"
+    veil/use-answer.2: "d8fd842"
+    veil/rounds-question.1: "d86ed3f"
+    veil/round-note.1: "d86ed3f"
+    veil/rounds-answer.1: "d86ed3f"
+    veil/services-question.1: "8abd1ac"
+    veil/ready-replica.1: "8abd1ac"
+    veil/service-ticket.1: "8abd1ac"
+    veil/services-answer.2: "76dbfc1"
+    veil/named-service.2: "76dbfc1"
+    veil/service-workload.2: "76dbfc1"
+    veil/port-name.1: "76dbfc1"
+    veil/namespace-policies.1: "76dbfc1"
+    veil/ruled-workload.1: "76dbfc1"
+    veil/read-policy.1: "76dbfc1"
+    veil/policy-rule.1: "76dbfc1"
+    veil/outside-network.1: "76dbfc1"
+    veil/port-range.1: "76dbfc1"
+    veil/service-door.1: "8abd1ac"
+    veil/service-meeting.1: "f34ff0b"
+    veil/meeting-place.1: "f34ff0b"
+    veil/meeting-places.1: "f34ff0b"
+    veil/service-meeting-asked.1: "f34ff0b"
+    veil/service-wanted.1: "f34ff0b"
+  connections to services:
+    veil/service-open.2: "76dbfc1"
+  the mesh:
+    veil/swim-claim.1: "7f5f68d"
+    veil/swim-frame.1: "7f5f68d"
+    veil/request-head.1: "7f5f68d"
+    veil/reply-head.1: "7f5f68d"
+    veil/sealed-request.1: "7f5f68d"
+    veil/sealed-reply.1: "7f5f68d"
+    veil/blob-get.2: "1e7b839"
+    veil/blob-put.2: "1e7b839"
+    veil/blob-reply.2: "1e7b839"
+    veil/bring.1: "d8f0475"
+    veil/wanted.1: "d8f0475"
+    veil/way.1: "d8f0475"
+    veil/try-me.1: "d8f0475"
+    veil/reached.1: "d8f0475"
+    veil/presence.1: "0abdf21"
+    veil/presence.2: "d3750ac"
+    veil/presence.3: "d63b80b"
