@@ -1,74 +1,104 @@
 """Makes cli.md from the commands' help texts."""
 
-import re
+from collections import Counter
 from collections.abc import Iterator
+from typing import NamedTuple
 
 import click
 
 from docs.reference.markdown import MADE, cell
-from veil.cli.main import veil
+from veil.cli.main import SECTIONS, veil
 
-_SENTENCE_END = re.compile(r"(?<!e\.g)\. ")
+SHARED_FROM = 4
+"""An option that this many commands describe alike is explained once."""
+
+INTRODUCTION = f"""# Commands
+
+{MADE} `veil help COMMAND` shows the same, with examples for the most used commands.
+
+Commands with `--dir` work with a node's directory, on its machine. The others ask the node that the kubeconfig names:
+`--kubeconfig`, else `VEIL_KUBECONFIG`, else `~/.veil/config`. `--context` chooses one of its contexts. Both precede the command.
+
+Name an object as `KIND NAME` or `KIND/NAME`. One name alone means a workload, except in `get`, `delete` and `wait --for=delete`.
+
+| exit code | meaning |
+|---|---|
+| 0 | success |
+| 1 | the input is wrong, or the request was refused |
+| 2 | a part is down or too slow: the same command may succeed later |
+| 3 | a signature, a digest or a certificate is wrong |
+
+These names are the same commands:
+
+| name | also works as |
+|---|---|
+| `registry` | `cluster` |
+| `registry changes` | `cluster scheduled` |
+| `registry role` | `role` |
+| `namespace rights` | `rights` |
+| `node set-operator`, `node set-payee` | `node operator`, `node payee` |
+| `node key` | `key generate` |
+"""
+
+
+class OptionHelp(NamedTuple):
+    """An option as the help shows it. ``word`` is its first spelling."""
+
+    word: str
+    names: str
+    text: str
 
 
 def page() -> str:
-    context = click.Context(veil, info_name="veil", **veil.context_settings)
-    found = dict(_below(veil, context))
-    contents = ["| command | what it does |", "|---|---|"]
-    contents += [f"| [`{path}`](#{path.replace(' ', '-')}) | {_first_sentence(command)} |" for path, command in found.items()]
-    introduction = f"""# Commands
-
-{MADE} `veil COMMAND --help` shows the same.
-
-`veil` talks to the node that the kubeconfig names: `--kubeconfig`, else `VEIL_KUBECONFIG`, else `~/.veil/config`. `--context`
-chooses one of its contexts. Both stand before the command. `-o json` gives what a program can read.
-
-| exit code | means |
-|---|---|
-| 0 | done |
-| 1 | what was given is wrong, or the answer is "no" |
-| 2 | a part is down or was too slow: the same command may succeed later |
-| 3 | something is not what it claims to be: a signature, a digest, a certificate |
-"""
-    sections = [_command(path, command, context) for path, command in found.items()]
-    return "\n".join([introduction, *contents, "", *sections])
+    root = click.Context(veil, info_name="veil", **veil.context_settings)
+    sections = {title: [one for name in names for one in _with_those_below(root, name)] for title, names in SECTIONS.items()}
+    shared = _shared([context for contexts in sections.values() for context in contexts])
+    lines = [INTRODUCTION, "## Shared options", "", "| option | meaning |", "|---|---|"]
+    lines += [*(f"| `{cell(option.names)}` | {cell(option.text)} |" for option in shared), ""]
+    for title, contexts in sections.items():
+        lines += [f"## {title}", "", *(line for context in contexts for line in _command(context, shared))]
+    return "\n".join(lines)
 
 
-def _below(group: click.Group, context: click.Context) -> Iterator[tuple[str, click.Command]]:
-    """All commands that do something, by their path."""
-    for name in group.list_commands(context):
-        command = group.get_command(context, name)
-        assert command is not None, name
-        below = click.Context(command, info_name=name, parent=context, **command.context_settings)
-        if isinstance(command, click.Group):
-            yield from _below(command, below)
-        elif not command.hidden:
-            yield below.command_path, command
+def _with_those_below(parent: click.Context, name: str) -> Iterator[click.Context]:
+    """Yields a command and those below it. A group is left out unless its help has more than a summary."""
+    assert isinstance(parent.command, click.Group)
+    command = parent.command.get_command(parent, name)
+    assert command is not None, name
+    context = click.Context(command, info_name=name, parent=parent, **command.context_settings)
+    if not isinstance(command, click.Group) or len(_paragraphs(command)) > 1:
+        yield context
+    for below in command.list_commands(context) if isinstance(command, click.Group) else ():
+        yield from _with_those_below(context, below)
 
 
-def _command(path: str, command: click.Command, context: click.Context) -> str:
-    usage = " ".join([path, *command.collect_usage_pieces(click.Context(command, info_name=path, **command.context_settings))])
-    text = [f"## {path}", "", f"    {usage}", "", _paragraphs(command.help or ""), ""]
-    options = [option for option in command.params if isinstance(option, click.Option) and not option.hidden]
-    if options:
-        text += ["| option | |", "|---|---|", *(_option(option, context) for option in options), ""]
-    return "\n".join(text)
+def _options(context: click.Context) -> list[OptionHelp]:
+    records = ((one, one.get_help_record(context)) for one in context.command.params if isinstance(one, click.Option))
+    return [OptionHelp(option.opts[0], *record) for option, record in records if record]
 
 
-def _option(option: click.Option, context: click.Context) -> str:
-    names, text = option.get_help_record(context) or ("", "")
-    return f"| `{cell(names)}` | {cell(text)} |"
+def _shared(contexts: list[click.Context]) -> list[OptionHelp]:
+    """Returns the most common form of each widely used option."""
+    found: dict[str, OptionHelp] = {}
+    for option, count in Counter(option for context in contexts for option in _options(context)).most_common():
+        if count >= SHARED_FROM:
+            found.setdefault(option.word, option)
+    return list(found.values())
 
 
-def _first_sentence(command: click.Command) -> str:
-    return cell(_SENTENCE_END.split(_paragraphs(command.help or "").split("\n")[0])[0].rstrip("."))
+def _command(context: click.Context, shared: list[OptionHelp]) -> list[str]:
+    usage = " ".join([context.command_path, *context.command.collect_usage_pieces(context)[1:]])
+    options, paragraphs = _options(context), _paragraphs(context.command)
+    if words := [f"`{option.word}`" for option in options if option in shared]:
+        paragraphs[-1] += f" Shared options: {', '.join(words)}."
+    own = "\n".join(f"- `{option.names}`: {' '.join(option.text.split())}" for option in options if option not in shared)
+    return [line for part in (f"### {usage}", *paragraphs, own) if part for line in (part, "")]
 
 
-def _paragraphs(text: str) -> str:
-    """Each on one line; what click is told to leave alone (\\b) as it is."""
-    paragraphs = [part.strip("\n") for part in text.replace("\r", "").split("\n\n")]
-    kept = [
+def _paragraphs(command: click.Command) -> list[str]:
+    """Returns each paragraph on one line. One that click keeps as it is (\\b) becomes a code block."""
+    parts = [part.strip(" \n") for part in (command.help or "").split("\n\n")]
+    return [
         "\n".join("    " + line.strip() for line in part.splitlines()[1:]) if part.startswith("\b") else " ".join(part.split())
-        for part in paragraphs
+        for part in parts
     ]
-    return "\n\n".join(kept)

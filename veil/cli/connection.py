@@ -41,9 +41,9 @@ class NodeConnection:
 
     def client(self) -> "BlockingClient":
         """Returns a client for one thread. Raises ConfigInvalid."""
-        from veil.client.blocking import BlockingClient
+        from veil.cli.command_client import CommandClient
 
-        return BlockingClient(self.config(), warn=self._warn)
+        return CommandClient(self.config(), warn=self._warn)
 
     def _warn(self, text: str) -> None:
         """What the node says of many objects is printed once."""
@@ -61,7 +61,7 @@ class NodeConnection:
 
 
 def namespace_option(function: F) -> F:
-    return click.option("-n", "--namespace", default="", help="the namespace (default: the context's)")(function)
+    return click.option("-n", "--namespace", default="", help="the namespace (default: the kubeconfig's)")(function)
 
 
 def selector_option(function: F) -> F:
@@ -81,18 +81,37 @@ def parse_duration(text: str) -> float:
     return sum(float(number) * units[unit] for number, unit in pieces)
 
 
-def names_of(words: tuple[str, ...]) -> list[tuple[Any, str]]:
-    """Returns resources and names of ``kind name name…`` or ``kind/name kind/name…``; a kind alone has the name "".
-
-    Raises ConfigInvalid.
-    """
+def is_bare_name(words: tuple[str, ...]) -> bool:
+    """True if ``words`` is one word that names no kind."""
     from veil.client.kinds import find
     from veil.errors import ConfigInvalid
 
+    if len(words) != 1 or "/" in words[0] or "," in words[0]:
+        return False
+    try:
+        find(words[0])
+    except ConfigInvalid:
+        return bool(words[0])
+    return False
+
+
+def names_of(words: tuple[str, ...], *, kind_needed: bool = False) -> list[tuple[Any, str]]:
+    """Returns resources and names of ``kind name name…`` or ``kind/name kind/name…``; a kind alone has the name "".
+
+    One name alone means a workload, unless ``kind_needed``: a mistyped kind must not delete one. Raises ConfigInvalid.
+    """
+    from veil.client.kinds import WORKLOADS, find
+    from veil.errors import ConfigInvalid
+
+    if is_bare_name(words):
+        try:
+            return [(find(words[0]) if kind_needed else WORKLOADS, words[0])]
+        except ConfigInvalid as error:
+            raise ConfigInvalid(error.message, hint=f"for a workload write workload/{words[0]}. A kind is {error.hint}") from None
     if any("/" in word for word in words):
         wrong = [word for word in words if word.count("/") != 1 or word.endswith("/")]
         if wrong:
-            raise ConfigInvalid(f"{wrong[0]!r} is not kind/name", hint="either `kind name…` or `kind/name kind/name…`")
+            raise ConfigInvalid(f"{wrong[0]!r} is not kind/name", hint="write either `kind name…` or `kind/name kind/name…`")
         return [(find(kind), name) for kind, name in (word.split("/") for word in words)]
     kinds, names = words[0].split(","), words[1:]
     return [(find(kind), name) for kind in kinds for name in (names or ("",))]

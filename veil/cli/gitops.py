@@ -13,7 +13,7 @@ from veil.cli.output import columns, dump, progress, without_notes
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
-WAIT_FOR_A_WORD = ("PruneNeedsConfirmation", "RewriteNeedsConfirmation")
+NEED_CONFIRMATION = ("PruneNeedsConfirmation", "RewriteNeedsConfirmation")
 """Holds reasons of a commit that `reconcile --prune` lets pass."""
 
 _SHORT = 7
@@ -21,16 +21,16 @@ _SHORT = 7
 
 @click.group(cls=CommandGroup)
 def gitops() -> None:
-    """Follow Git repositories: see how GitSources are, ask for a sync, suspend and resume them."""
+    """Follow Git repositories: show, sync, suspend and resume GitSources."""
 
 
-@gitops.command()
+@gitops.command(short_help="show the state of GitSources")
 @click.argument("names", nargs=-1, metavar="[NAME]...")
-@click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="the whole objects instead")
+@click.option("-o", "--output", type=click.Choice(["json", "yaml"]), help="print the whole objects in this format")
 @namespace_option
 @click.pass_obj
 def get(connection: NodeConnection, names: tuple[str, ...], output: str | None, namespace: str) -> None:
-    """Show which commit each source has applied, when it was last in sync, and what keeps it back."""
+    """Show which commit each GitSource has applied, when it was last in sync, and what blocks it."""
     from veil.client.kinds import GITSOURCES
 
     where = connection.namespace(namespace)
@@ -46,15 +46,15 @@ def get(connection: NodeConnection, names: tuple[str, ...], output: str | None, 
         click.echo("\n".join(columns(header, [_row(source) for source in sources])))
 
 
-@gitops.command(cls=Comparing)
+@gitops.command(cls=Comparing, short_help="show what the newest commit would change")
 @click.argument("name")
-@click.option("-o", "--output", type=click.Choice(["json"]), help="the commit and each object before and after instead")
+@click.option("-o", "--output", type=click.Choice(["json"]), help="print the commit, and each object before and after")
 @namespace_option
 @click.pass_obj
 def diff(connection: NodeConnection, name: str, output: str | None, namespace: str) -> None:
-    """Show what the newest commit would change, also while the source is suspended.
+    """Show what the newest commit would change. This also works while the source is suspended.
 
-    Exit code 0: nothing, 1: something, 2 or more: an error.
+    The exit code is 0 without a difference, 1 with one, and 2 or more after an error.
     """
     from veil.cli.objects.differences import difference
     from veil.client import requests
@@ -69,20 +69,20 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
             of = "/".join(part for part in (item["namespace"], item["kind"].lower(), item["name"]) if part)
             show(difference(item["before"], item["after"], of))
         if found["needsConfirmation"]:
-            click.echo(f"removing so much needs a word: `veil gitops reconcile {name} --prune`", err=True)
+            click.echo(f"removing so much needs confirmation: `veil gitops reconcile {name} --prune`", err=True)
     if found["items"]:
         raise click.exceptions.Exit(DIFFERENT)
 
 
-@gitops.command()
+@gitops.command(short_help="sync now")
 @click.argument("name")
-@click.option("--prune", is_flag=True, help="let the commit pass that waits for a word, as one does that removes all")
+@click.option("--prune", is_flag=True, help="confirm the waiting commit, e.g. one that removes all objects")
 @click.option("--wait/--no-wait", default=True, show_default=True, help="wait until it is done")
 @click.option("--timeout", default="5m", show_default=True, help="how long to wait, e.g. 30s, 5m")
 @namespace_option
 @click.pass_obj
 def reconcile(connection: NodeConnection, name: str, prune: bool, wait: bool, timeout: str, namespace: str) -> None:
-    """Sync now instead of at the next interval. Exit code 1 when the newest commit could not be applied."""
+    """Sync now instead of at the next interval. The exit code is 1 if the newest commit could not be applied."""
     from veil.client.kinds import GITSOURCES
     from veil.errors import Conflict
 
@@ -106,16 +106,16 @@ def reconcile(connection: NodeConnection, name: str, prune: bool, wait: bool, ti
     click.echo(f"{name}: {ready.get('message') or ready.get('reason')}")
 
 
-@gitops.command()
+@gitops.command(short_help="stop following the repository")
 @click.argument("name")
 @namespace_option
 @click.pass_obj
 def suspend(connection: NodeConnection, name: str, namespace: str) -> None:
-    """Fetch, apply, correct and remove nothing until `resume`. What runs goes on."""
+    """Stop fetching, applying and pruning until `veil gitops resume`. Workloads keep running."""
     _set_suspended(connection, name, namespace, suspended=True)
 
 
-@gitops.command()
+@gitops.command(short_help="follow the repository again")
 @click.argument("name")
 @namespace_option
 @click.pass_obj
@@ -133,7 +133,7 @@ def _set_suspended(connection: NodeConnection, name: str, namespace: str, *, sus
         click.echo(f"{GITSOURCES.singular}/{name} {'suspended' if suspended else 'resumed'}")
         if outer := _describing(client, source, where):
             click.echo(
-                f"GitSource {outer} applies {name} from Git: if it says `suspend` there, that counts again from the next sync on",
+                f"GitSource {outer} applies {name} from Git: if Git sets `suspend`, the next sync restores that value",
                 err=True,
             )
 
@@ -155,8 +155,8 @@ def _waiting_commit(source: dict[str, Any]) -> str:
 
     name, ready = source["metadata"]["name"], _ready(source)
     commit = (source.get("status") or {}).get("lastAttemptedCommit")
-    if ready.get("reason") not in WAIT_FOR_A_WORD or not commit:
-        raise Conflict(f"no commit of {name} waits for a word", hint=f"`veil gitops reconcile {name}` says what it finds")
+    if ready.get("reason") not in NEED_CONFIRMATION or not commit:
+        raise Conflict(f"no commit of {name} waits for confirmation", hint=f"`veil gitops reconcile {name}` says what it finds")
     return str(commit)
 
 
@@ -176,7 +176,7 @@ def _handled(client: "BlockingClient", source: dict[str, Any], asked: str, where
                 return change.object
     except DeadlineExceeded as error:
         raise DeadlineExceeded(
-            f"{name} has not been synced after {timeout_s:g} s", hint=f"`veil why gitsource/{name}` says how it is"
+            f"{name} has not been synced after {timeout_s:g} s", hint=f"`veil why gitsource/{name}` shows its state"
         ) from error
 
 

@@ -1,4 +1,4 @@
-"""Defines the group of commands that `veil` uses at every level: it knows old names, and suggests the nearest command."""
+"""Defines the group of commands that `veil` uses at every level, which keeps old names working."""
 
 from typing import Any
 

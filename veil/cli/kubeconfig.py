@@ -13,7 +13,10 @@ from veil.cli.connection import NodeConnection
 )
 @click.pass_obj
 def kubeconfig(connection: NodeConnection, target: Path | None) -> None:
-    """Print the kubeconfig, e.g. `veil kubeconfig --write ~/.kube/veil && KUBECONFIG=~/.kube/veil kubectl get workloads`."""
+    """Print the kubeconfig for kubectl and other tools. It contains the node's token.
+
+    For example: `veil kubeconfig --write ~/.kube/veil`, then `KUBECONFIG=~/.kube/veil kubectl get workloads`.
+    """
     from veil.client.kubeconfig import dump, write
 
     config = connection.config()

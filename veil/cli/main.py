@@ -12,9 +12,10 @@ from pathlib import Path
 
 import click
 
-from veil import screen
+from veil import __version__, screen
 from veil.cli.groups import CommandGroup
 from veil.cli.output import print_error
+from veil.cli.usage_errors import explained
 from veil.errors import ConfigInvalid, VeilError
 
 SECTIONS = {
@@ -63,6 +64,7 @@ SECTIONS = {
         "dev": ("dev", "run a whole cluster on this machine"),
         "version": ("version", "show the versions of veil and of the node"),
         "completion": ("completion", "print the completion for bash, zsh or fish"),
+        "help": ("help", "show the help of a command"),
     },
 }
 """The headings of `veil --help`. Each command has its module below ``veil.cli``, and its line in the list."""
@@ -96,9 +98,12 @@ class Commands(CommandGroup):
                 formatter.write_dl([(name.ljust(width), text) for name, (_, text) in commands.items()])
 
 
-@click.command(cls=Commands, context_settings={"help_option_names": ["-h", "--help"]})
-@click.option("--kubeconfig", type=click.Path(path_type=Path), help="instead of VEIL_KUBECONFIG or ~/.veil/config")
+@click.command(
+    cls=Commands, context_settings={"help_option_names": ["-h", "--help"]}, epilog="`veil help COMMAND` explains a command."
+)
+@click.option("--kubeconfig", type=click.Path(path_type=Path), help="the kubeconfig (default: VEIL_KUBECONFIG, ~/.veil/config)")
 @click.option("--context", "context", default="", help="the kubeconfig's context to use")
+@click.version_option(__version__, message="veil %(version)s")
 @click.pass_context
 def veil(ctx: click.Context, kubeconfig: Path | None, context: str) -> None:
     """Run containers on machines that do not trust each other, placed under encryption."""
@@ -108,12 +113,14 @@ def veil(ctx: click.Context, kubeconfig: Path | None, context: str) -> None:
 
 
 def run(arguments: Sequence[str]) -> int:
-    """One invocation; gives back the exit code."""
+    """Runs one command line, and returns the exit code."""
     try:
         left_with = veil.main(list(arguments), prog_name="veil", standalone_mode=False)
+    except click.exceptions.NoArgsIsHelpError as error:
+        click.echo(error.format_message())
+        return 0
     except click.UsageError as error:
-        where = error.ctx.command_path if error.ctx else "veil"
-        print_error(ConfigInvalid(error.format_message(), hint=f"see `{where} --help`"))
+        print_error(explained(error))
         return ConfigInvalid.exit_code
     except click.ClickException as error:
         print_error(ConfigInvalid(error.format_message()))

@@ -15,13 +15,13 @@ if TYPE_CHECKING:
 
 @click.command()
 @click.option("--no-browser", is_flag=True, help="print the address and open nothing")
-@click.option("--port", type=click.IntRange(0, 65535), default=0, help="of this machine's loopback (default: one that is free)")
+@click.option("--port", type=click.IntRange(0, 65535), default=0, help="the port on 127.0.0.1 (default: any free one)")
 @click.pass_obj
 def ui(connection: NodeConnection, no_browser: bool, port: int) -> None:
-    """Open the console in a browser: members, workloads, rounds, keys, events. Ctrl-C ends it.
+    """Open the console in a browser, until Ctrl-C. It shows members, workloads, rounds, keys and events.
 
-    It is served to this machine alone and speaks with the kubeconfig's node. The printed address opens one session, within five
-    minutes. From another machine: `ssh -L PORT:127.0.0.1:PORT`, and the same PORT here.
+    The console listens on this machine only, and asks the kubeconfig's node. The printed address works once, within five minutes.
+    From another machine, use `ssh -L PORT:127.0.0.1:PORT` and give the same PORT to --port.
     """
     asyncio.run(_serve(connection.config(), port, opens=not no_browser))
 

@@ -179,7 +179,7 @@ def hole(size: int) -> bytes:
 async def test_a_container_cannot_fill_the_disk_with_nothing(veil: Run, lying: Callable[[bytes], int], tmp_path: Path) -> None:
     lying(hole(64 << 20))
     code, said = await veil("cp", "hello-1-0:data", str(tmp_path / "got"))
-    assert (code, "as holes" in said) == (1, True), said
+    assert (code, "as a sparse file" in said) == (1, True), said
     assert not (tmp_path / "got").exists()
 
 

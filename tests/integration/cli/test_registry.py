@@ -68,7 +68,7 @@ async def test_a_node_joins_and_leaves(place: Place) -> None:
 async def test_an_administrator_vouches_for_labels(place: Place) -> None:
     await place.node("node", "register")
     await place.as_admin("node", "approve", place.peer)
-    await place.refused(1, "not said anything", "node", "vouch", place.peer)
+    await place.refused(1, "not published its labels", "node", "vouch", place.peer)
     identity = Identity.load(place.home / "peer.key")
     async with place.chain_of_operator() as chain:
         labels = {HOSTNAME_LABEL: "node-1", "zone": "eu"}
@@ -261,7 +261,7 @@ async def test_roles_are_the_timelock_s_to_give(place: Place) -> None:
     done = await place.as_admin(*grant, "--execute")
     assert (done["state"], done["held"]) == ("Done", True)
     assert who in (await place.node("role", "list"))["NODE_ADMIN"]["holders"]
-    await place.refused(1, "no account", "role", "grant", "NODE_ADMIN", "0x12")
+    await place.refused(1, "not an account", "role", "grant", "NODE_ADMIN", "0x12")
 
 
 async def test_a_team_s_lead_gives_its_role(place: Place) -> None:
@@ -301,7 +301,7 @@ async def test_a_namespace_is_given_away(place: Place) -> None:
     async with place.chain_of_operator() as chain:
         await chain.apply_object(1, object_id("team", ""), Generation(0), b"team")
     await place.node("rights", "grant", "team", who, "view")
-    await place.refused(1, "to whom", "rights", "transfer", "team")
+    await place.refused(1, "one new owner", "rights", "transfer", "team")
     await place.refused(1, "no such right in namespace team", "rights", "transfer", "team", who, "--keystore", str(place.admin))
     given = await place.node("rights", "transfer", "team", "--role", "NODE_ADMIN")
     assert (given["role"], given["owner"]) == ("NODE_ADMIN", role_address(role_id("NODE_ADMIN")))
@@ -371,13 +371,13 @@ async def test_a_dispute_is_opened_decided_and_paid_out(place: Place) -> None:
     paid = await place.as_admin(*pay, "--execute")
     assert (paid["state"], paid["account"], paid["creditEther"], paid["poolEther"]) == ("Paid", place_account, "0.5", "0.25")
     await place.refused(1, "no dispute", "dispute", "show", "11" * 32)
-    await place.refused(1, "is no digest", "dispute", "show", "11")
+    await place.refused(1, "is not a digest", "dispute", "show", "11")
 
 
 async def test_what_is_given_wrongly_is_said(place: Place) -> None:
-    for amount, said in (("0", "more than 0"), ("much", "no amount"), ("NaN", "more than 0"), ("1e-19", "at most 18")):
+    for amount, said in (("0", "more than 0"), ("much", "not an amount"), ("NaN", "more than 0"), ("1e-19", "at most 18")):
         await place.refused(1, said, "node", "stake", amount)
-    await place.refused(1, "no peer ID", "node", "approve", "12D3KooW")
+    await place.refused(1, "not a peer ID", "node", "approve", "12D3KooW")
     code, _, err = await place.veil("cluster", "deploy", "--rpc", place.chain.rpc_url)
     assert (code, "--keystore" in err) == (1, True)
     code, _, err = await place.veil("cluster", "deploy", "--rpc", "http://127.0.0.1:9", "--keystore", str(place.admin))

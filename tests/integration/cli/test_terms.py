@@ -33,7 +33,7 @@ async def test_a_least_version_waits_for_members_unless_it_is_forced(place: Plac
     before = await place.as_admin("policy", "set", "--least-version", "none")
     assert new == {**before, "leastVersion": "0.4.0"}
     least = ("policy", "set", "--least-version", "0.3.0")
-    await place.refused(2, "which versions members run is not known", *least)
+    await place.refused(2, "versions are unknown", *least)
     bound = await place.as_admin(*least, "--force")
     assert bound == await place.node("policy", "get") == {**before, "leastVersion": "0.3.0"}
     assert await place.as_admin("policy", "set", "--least-version", "none") == before

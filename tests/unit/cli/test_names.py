@@ -5,21 +5,12 @@ from pathlib import Path
 import click
 import pytest
 
+from tests.unit.surface.commands import RENAMED
 from veil.cli.main import run, veil
-
-RENAMED = {
-    "cluster": "registry",
-    "cluster scheduled": "registry changes",
-    "role": "registry role",
-    "rights": "namespace rights",
-    "node operator": "node set-operator",
-    "node payee": "node set-payee",
-    "key generate": "node key",
-}
 
 
 def context_of(words: list[str]) -> click.Context:
-    context = click.Context(veil, info_name="veil")
+    context = click.Context(veil, info_name="veil", **veil.context_settings)
     for word in words:
         assert isinstance(context.command, click.Group)
         command = context.command.get_command(context, word)

@@ -115,7 +115,7 @@ async def test_get_prints_columns_names_json_and_yaml(veil: Veil, served: FakeNo
     assert (await veil("get", "inst", "-A")).out.splitlines()[1].split()[:4] == ["default", "hello-1-0", "Running", "true"]
     assert (await veil("get", "wl", "-l", "app=other")) == (0, "", "no workloads in namespace default\n")
     code, _, err = await veil("get", "wl", "nothere")
-    assert (code, 'error: workloads.veil.dev "nothere" not found' in err) == (1, True)
+    assert (code, "error: there is no workload nothere in namespace default" in err) == (1, True)
 
 
 async def test_describe_shows_conditions_and_instances(veil: Veil, served: FakeNode, hello: Path) -> None:
@@ -214,7 +214,7 @@ async def test_who_may_not_read_logs_is_told_who_gives_the_right(veil: Veil, ser
     assert "has no instance yet" in (await veil("logs", "wl/hello")).err
     workload = served.store.get("Workload", "default", "hello")
     served.store.put({**workload, "status": withheld_status(workload, "2026-01-01T00:00:00Z")})
-    assert "`veil rights grant default ACCOUNT view`" in (await veil("logs", "wl/hello")).err.replace("\n", " ")
+    assert "`veil namespace rights grant default ACCOUNT view`" in (await veil("logs", "wl/hello")).err.replace("\n", " ")
 
 
 async def test_a_replica_without_a_log_does_not_hide_the_others(veil: Veil, served: FakeNode, hello: Path) -> None:
@@ -305,7 +305,7 @@ async def test_drain_says_what_it_waits_for(served: FakeNode, veil: Veil, monkey
         "waiting for default/hello-1-0: it waits for its turn",
         "waiting for default/web-1-0: it is stopping",
         "default/web-1-0 has left",
-        "waiting for default/hello-1-0: it waits for another node to take it (NoNodeFits)",
+        "waiting for default/hello-1-0: it waits for another node to accept it (NoNodeFits)",
     ]
     assert served.writer.cordoned == [("node-1", True)]
 
@@ -344,7 +344,7 @@ async def test_evict_does_not_call_gone_what_still_ends(served: FakeNode, veil: 
     served.drainer.here = {"hello-1-0"}
     ran = await veil("node", "evict", "hello-1-0", "--timeout", "0s")
     assert (ran.code, ran.out) == (DeadlineExceeded.exit_code, "")
-    assert "default/hello-1-0 still ends" in ran.err
+    assert "default/hello-1-0 is still stopping" in ran.err
     assert "--now" in ran.err
 
 
@@ -377,4 +377,4 @@ async def test_exec_says_what_is_wrong(served: FakeNode, veil: Veil) -> None:
     ran = await veil("exec", "hello-1-0", "--", "sh")
     assert (ran.code, "There are a, b" in ran.err, "--container" in ran.err) == (1, True, True)
     ran = await veil("exec", "nobody-1-0", "--", "sh")
-    assert (ran.code, "not found" in ran.err) == (1, True)
+    assert (ran.code, "there is no instance or workload nobody-1-0" in ran.err) == (1, True)

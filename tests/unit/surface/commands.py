@@ -11,6 +11,24 @@ from veil.cli.main import INTERRUPTED, veil
 from veil.cli.registry.audit import EXIT_CODES
 from veil.errors import VeilError
 
+RENAMED = {
+    "cluster scheduled": "registry changes",
+    "cluster": "registry",
+    "role": "registry role",
+    "rights": "namespace rights",
+    "node operator": "node set-operator",
+    "node payee": "node set-payee",
+    "key generate": "node key",
+}
+"""Released names of commands, with today's. A longer name stands before its beginning."""
+
+
+def todays_name(path: str) -> str:
+    """Returns the path of the same command that has no old name in it."""
+    for old, new in (*RENAMED.items(), ("registry scheduled", "registry changes")):
+        path = f"{path} ".replace(f"veil {old} ", f"veil {new} ").rstrip()
+    return path
+
 
 def commands() -> Entries:
     return _command(veil, click.Context(veil, info_name="veil", **veil.context_settings))

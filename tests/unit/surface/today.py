@@ -5,7 +5,7 @@ from collections.abc import Callable
 from tests.unit.surface.administering import administering
 from tests.unit.surface.api import api
 from tests.unit.surface.client import client
-from tests.unit.surface.commands import commands, exit_codes
+from tests.unit.surface.commands import commands, exit_codes, todays_name
 from tests.unit.surface.conditions import conditions
 from tests.unit.surface.contract import contract
 from tests.unit.surface.entries import Entries
@@ -36,6 +36,6 @@ def today() -> Entries:
 
 def unseen(entries: Entries) -> list[str]:
     """Commands that print JSON of which no field is known: nothing runs them here."""
-    seen = {name.owner for name in entries if name.topic == "json"}
+    seen = {todays_name(name.owner) for name in entries if name.topic == "json"}
     printing = [name.owner for name, known in entries.items() if name.member == "--output" and "json" in known.get("choices", ())]
-    return [command for command in printing if not any(f"{owner} ".startswith(f"{command} ") for owner in seen)]
+    return [command for command in printing if not any(f"{owner} ".startswith(f"{todays_name(command)} ") for owner in seen)]

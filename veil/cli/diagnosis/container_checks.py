@@ -15,8 +15,8 @@ from veil.runtime.containerd.isolation.user_namespace_trial import remembered
 from veil.runtime.daemon import search_path
 
 TODO = (
-    "see docs/how-to/choose-a-runtime.md for what it takes, and start the node anew; a service needs this release's unit file. "
-    "Where it cannot be, run images that you trust"
+    "see docs/how-to/choose-a-runtime.md for the requirements, then restart the node; a service needs this release's unit file. "
+    "If the machine cannot meet them, run only images that you trust"
 )
 
 
@@ -48,7 +48,7 @@ def _of_class(name: str, runs: str) -> CheckResult:
         program = "containerd-shim-" + runs.removeprefix("io.containerd.").replace(".", "-")
     found, check = shutil.which(program, path=search_path()), f"runtime class {name}"
     if found is None:
-        return CheckResult(check, Level.FAIL, f"{program} is not there", "install it, or take the class out of VEIL_RUNTIMES")
+        return CheckResult(check, Level.FAIL, f"{program} is not there", "install it, or remove the class from VEIL_RUNTIMES")
     if program != (runs or RUNC):
         return CheckResult(check, Level.OK, f"{program} is there")
     try:

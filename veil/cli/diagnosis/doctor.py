@@ -29,12 +29,13 @@ _NEEDED_FOR_TIMELOCK = {"settings", "chain", "contract"}
     envvar="VEIL_DIR",
     help="the node's directory, on its machine (default: VEIL_DIR)",
 )
-@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the form of the output")
+@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the output format")
 @click.pass_obj
 def doctor(connection: NodeConnection, directory: Path | None, output: str) -> None:
-    """Check a node and its surroundings.
+    """Check a node and its machine, and say how to fix each problem.
 
-    Exit code 0: nothing failed, 2: something is down, 3: something is not what it claims to be.
+    With --dir it also checks settings, keys, journal, chain and runtime, even while the node is stopped. The exit code is 0 if
+    nothing failed, 2 if something is down, and 3 if something is not what it claims to be.
     """
     found = list(_findings(connection, directory))
     if output == "json":

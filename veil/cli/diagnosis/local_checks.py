@@ -114,7 +114,7 @@ def _journal(settings: NodeSettings) -> Iterator[CheckResult]:
     elif found == "ok":
         yield CheckResult("journal", Level.OK, "writable, and in order")
     else:
-        hint = "move it away, and start the node: never restore an older one (docs/how-to/back-up-a-node.md)"
+        hint = "move it away, and start the node: never restore an older one (docs/how-to/look-after-a-node.md)"
         yield CheckResult("journal", Level.FAIL, f"{path}: {found}", hint, untrusted=True)
 
 
@@ -207,7 +207,7 @@ def _runtime(settings: NodeSettings) -> Iterator[CheckResult]:
             found = away(path, whose, setting, error.strerror or str(error))
             yield CheckResult("runtime", Level.FAIL, found.message, found.hint)
             return
-    yield CheckResult("runtime", Level.OK, f"{path} takes connections")
+    yield CheckResult("runtime", Level.OK, f"{path} accepts connections")
 
 
 def _evaluator() -> CheckResult:
@@ -215,4 +215,4 @@ def _evaluator() -> CheckResult:
     missing = installed.missing()
     if not missing:
         return CheckResult("evaluator", Level.OK, "installed")
-    return CheckResult("evaluator", Level.OK, f"not installed: only members of a key committee need it, by `{installed.INSTALL}`")
+    return CheckResult("evaluator", Level.OK, f"not installed: only members of a key committee need it (`{installed.INSTALL}`)")

@@ -33,41 +33,41 @@ class CheckResult(NamedTuple):
 
 
 HOLDER_LEFT = (
-    "make new keys with another committee (docs/how-to/rotate-keys.md): with fewer holders a lie of one goes unnoticed, "
-    "and later nothing is placed"
+    "make new keys with another committee (docs/how-to/hold-a-ceremony.md): with fewer holders a wrong decryption "
+    "goes unnoticed, and below the threshold nothing is placed"
 )
 
 ADVICE = {
     "Registered": "have the node registered and approved",
-    "ChainSynced": "see that the RPC endpoints (VEIL_CHAIN_RPC) answer and their blocks advance; HeadMismatch: use others",
-    "ChainEndpointsAgree": "take the named RPC endpoint out of VEIL_CHAIN_RPC, or name a third one to tell which of two lies",
+    "ChainSynced": "check that the RPC endpoints (VEIL_CHAIN_RPC) answer and their blocks advance; HeadMismatch: use others",
+    "ChainEndpointsAgree": "remove the named RPC endpoint from VEIL_CHAIN_RPC, or add a third one to find the wrong one",
     "BlocksFinal": finality.HINT,
     "Funded": "send ether to the account that the message names",
     "MeshJoined": "check this node's network and firewall, VEIL_LIBP2P_LISTEN and VEIL_LIBP2P_BOOTSTRAP",
     "Dialled": "open the port in the firewalls of this machine and its network; where others know the machine by another address "
-    "(NAT, most clouds), forward the port and name that address in VEIL_LIBP2P_ANNOUNCE. Meanwhile other members help",
-    "KeysReady": "start members that have the epoch's blobs; no epoch at all: hold a key ceremony",
-    "NextKeysReady": "do not activate the next epoch yet; see that some node has its blobs, and the advice for FheReady",
+    "(NAT, most clouds), forward the port and name that address in VEIL_LIBP2P_ANNOUNCE. Until then others relay",
+    "KeysReady": "start members that have the epoch's blobs; if there is no epoch, hold a key ceremony",
+    "NextKeysReady": "do not activate the next epoch yet; check that a running node has its blobs, and see FheReady",
     "FheReady": "see the node's log for what the evaluator printed",
-    "BudgetLeft": "rotate the keys soon (docs/how-to/rotate-keys.md): nothing is placed once they are spent",
+    "BudgetLeft": "rotate the keys soon (docs/how-to/hold-a-ceremony.md): nothing is placed once they are spent",
     "JournalWritable": "free the disk of the node's directory, check that it is mounted for writing",
     "ClockRight": "set the machine's clock (NTP); if it is right, use another RPC endpoint",
-    "DiskFree": "free disk where containerd keeps images and containers; what nobody uses is removed from 85 % on",
-    "MemoryFree": "give containers memory figures, or this machine more memory",
+    "DiskFree": "free disk where containerd keeps images and containers; the node removes unused images from 85 % on",
+    "MemoryFree": "set memory limits for containers, or add memory to this machine",
     "PidsFree": "see which container has so many threads (`ps -eLf`), or raise kernel.pid_max",
     "GpusReady": "install the libraries of NVIDIA's driver (libnvidia-ml.so.1), as new as its kernel module; see nvidia-smi",
-    "NetworkGiven": "they go on until they are started anew; give it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), or have "
-    "their owners select nodes that do",
+    "NetworkGiven": "these instances run until their next restart; allow it (VEIL_HOST_PORTS, VEIL_HOST_NETWORK), "
+    "or have their owners select nodes that do",
     "ServicesReady": "see services.log in the node's directory; another program may have port 7953 at all addresses",
     "SitesReady": "see sites.log in the node's directory",
-    "ImagesGiven": "they go on until they are started anew; name the registries in VEIL_REGISTRY_HOSTS to give every namespace "
-    "images of them",
-    "Isolated": "see that nft works on this machine (`nft list ruleset`); until then others' instances get no network here",
-    "RestartsPossible": "they go on until they are started anew; list their paths in VEIL_HOST_PATHS and what runs them in "
-    "VEIL_RUNTIMES, give what they see of the machine (VEIL_HOST_PID, VEIL_HOST_IPC), or have their owners move them",
+    "ImagesGiven": "these instances run until their next restart; list the registries in VEIL_REGISTRY_HOSTS to let every "
+    "namespace use their images",
+    "Isolated": "check that nft works on this machine (`nft list ruleset`); until then others' instances get no network here",
+    "RestartsPossible": "these instances run until their next restart; list their paths in VEIL_HOST_PATHS and what runs them in "
+    "VEIL_RUNTIMES, allow what they share with the machine (VEIL_HOST_PID, VEIL_HOST_IPC), or have their owners move them",
     "OnDuty": "wait until its hours (VEIL_HOURS) begin, or change them; meanwhile others run its replicas",
     "RuntimeReady": "start containerd; check VEIL_CONTAINERD_SOCKET and that the node may open it",
-    "Working": "see the node's log for the whole error, and report it; the node goes on, and tries again",
+    "Working": "see the node's log for the whole error, and report it; the node keeps running and tries again",
     "ControllersRunning": "see controllers.log in the node's directory",
     "Reachable": "is the node running, and does its machine reach this one?",
 }
@@ -83,14 +83,14 @@ ADVICE_BY_REASON = {
     "MarkedDown": "is the node running? It comes back by itself once it sees most members; nothing is placed on it until then",
     "NftMissing": "install nftables; until then others' instances get no network here, and this operator's share a bridge",
     "HaproxyMissing": "install haproxy; until then no Ingress of this operator's namespaces is served here",
-    "SitePortTaken": "end the program that has the port, or name others (VEIL_SITE_PORTS) and have the router lead there",
+    "SitePortTaken": "stop the program that uses the port, or set VEIL_SITE_PORTS and forward the ports at the router",
     "NodesClosed": "instances here do not reach those of these nodes by name: have their operators let this machine connect to "
     "that TCP port (VEIL_SERVICES_LISTEN), in the firewall and at the router",
-    "OldLinks": "they reach each other, and what this machine reaches, until they are made anew: `veil rollout restart`, or "
-    "drain the node",
+    "OldLinks": "these instances reach each other, and all that this machine reaches, until they are replaced: run "
+    "`veil rollout restart`, or drain the node",
     "LoginNotShared": "nothing, if these images are public; else set VEIL_REGISTRY_CREDENTIALS_SHARED=yes, or have their owners "
-    "bring a login (docs/how-to/pull-from-a-private-registry.md)",
-    "JournalLost": "rotate the keys: only the journal that took the share may use it",
+    "bring a login (docs/how-to/run-a-workload.md)",
+    "JournalLost": "rotate the keys: a key share works only with the journal that accepted it",
 }
 """Holds the advice for conditions that have several reasons to be False."""
 
@@ -164,7 +164,7 @@ def _of_epoch(own: Obj) -> Iterator[CheckResult]:
         )
     elif epoch["committee"] < epoch["threshold"] + 1:
         yield CheckResult(
-            "KeyEpoch", Level.WARN, said, "no member to spare: a wrong partial cannot be noticed; use a larger committee"
+            "KeyEpoch", Level.WARN, said, "no member to spare: a wrong decryption goes unnoticed; use a larger committee"
         )
     else:
         yield CheckResult("KeyEpoch", Level.OK, said)
@@ -212,7 +212,7 @@ def _of_dialling(others: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult
     named = [name for name in helped if own is None or name != own["metadata"]["name"]]
     if named:
         alone = f"; without {in_reach[0]} they lose each other" if len(helped) > 1 and len(in_reach) == 1 else ""
-        said = f"no member can dial {', '.join(named)}: others pass on what is for them{alone}"
+        said = f"no member can dial {', '.join(named)}: other members relay their messages{alone}"
         yield CheckResult(_DIALLED, Level.WARN, said, "see what `veil doctor` says there")
 
 

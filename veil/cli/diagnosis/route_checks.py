@@ -31,13 +31,13 @@ def findings(settings: NodeSettings, table: Path = ROUTES) -> Iterator[CheckResu
     found = [route for route in there if route.interface not in own and route.to.overlaps(subnet)]
     others = [f"{route.to} ({route.interface})" for route in found]
     if not others:
-        yield CheckResult("routes", Level.OK, f"{subnet} is nobody else's on this machine")
+        yield CheckResult("routes", Level.OK, f"{subnet} overlaps with no other route of this machine")
         return
     yield CheckResult(
         "routes",
         Level.WARN,
-        f"{subnet} overlaps with {', '.join(others)}: instances with a network take those addresses from there",
-        "drain the node, set VEIL_NETWORK_SUBNET to addresses that nothing else has, "
+        f"{subnet} overlaps with {', '.join(others)}: instances' addresses hide those of that network",
+        "drain the node, set VEIL_NETWORK_SUBNET to an unused range, "
         + (f"`ip link delete {bridge}`, " if any(route.interface == bridge for route in there) else "")
         + "start it again",
     )

@@ -13,7 +13,7 @@ from veil.config import load_settings
 from veil.errors import NotFound, VeilError
 from veil.types import Address
 
-TODO = "if you disagree, leave before that, with your stake: `veil node leave`"
+TODO = "if you disagree, leave with your stake before then: `veil node leave`"
 
 
 def findings(directory: Path) -> Iterator[CheckResult]:

@@ -12,6 +12,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
+from veil.cli.examples import examples
 from veil.cli.output import dump
 from veil.types import Obj
 
@@ -38,21 +39,30 @@ class Diagnosis(NamedTuple):
         return explanation(self.reason).cause
 
 
-@click.command()
-@click.argument("target", metavar="INSTANCE | workload/NAME | service/NAME | gitsource/NAME", required=False)
+@click.command(
+    epilog=examples(
+        {
+            "find out why a workload does not run": "veil why hello",
+            "find out why a site is not served": "veil why ingress/shop",
+            "look up a reason": "veil why --reason NoNodeFits",
+        }
+    )
+)
+@click.argument("target", metavar="[NAME | KIND/NAME]", required=False)
 @click.option("--reason", help="explain this reason instead, for example one from a log")
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="the form of the output")
+@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", help="the output format")
 @namespace_option
 @click.pass_obj
 def why(connection: NodeConnection, target: str | None, reason: str | None, output: str, namespace: str) -> None:
-    """Explain why an instance, a workload or a GitSource waits, or a Service leads nowhere, and what to do.
+    """Explain why something waits or fails, and what to do.
 
-    Exit code 0 whenever it could be explained.
+    Name an instance, a workload, service/NAME, ingress/NAME or gitsource/NAME. The exit code is 0 whenever there is an
+    explanation.
     """
     from veil.errors import ConfigInvalid
 
     if (target is None) == (reason is None):
-        raise ConfigInvalid("either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
+        raise ConfigInvalid("name either an object or --reason", hint="`veil why hello-1-0`, `veil why wl/hello`")
     if target is None:
         diagnoses = [_of_reason(str(reason))]
         where = ""
@@ -80,7 +90,7 @@ def _of_reason(reason: str) -> Diagnosis:
 
 def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
     """Raises NotFound."""
-    from veil.client.kinds import GITSOURCES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
+    from veil.client.kinds import GITSOURCES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
     from veil.errors import ConfigInvalid, NotFound
 
     kind, slash, name = target.rpartition("/")
@@ -89,8 +99,13 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         return [of_source(client.get(GITSOURCES, name, where))]
     if resource == SERVICES and name:
         return of_service(client.get(SERVICES, name, where))
+    if resource == INGRESSES and name:
+        return [of_ingress(client.get(INGRESSES, name, where))]
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
-        raise ConfigInvalid(f"{target!r} is no instance and no workload", hint="`veil why INSTANCE` or `veil why workload/NAME`")
+        hint = (
+            "name an instance, workload/NAME, service/NAME, ingress/NAME or gitsource/NAME; for other kinds use `veil describe`"
+        )
+        raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
         return of_instance(instance)
     workload = client.find(WORKLOADS, name, where) if resource == WORKLOADS or not slash else None
@@ -143,6 +158,12 @@ def of_service(service: Obj) -> list[Diagnosis]:
     conditions = (service.get("status") or {}).get("conditions") or []
     against = [entry for entry in conditions if entry["status"] != "True"]
     return [_diagnosis("Service", service, entry["type"], entry) for entry in against or conditions or [{"type": "Reachable"}]]
+
+
+def of_ingress(ingress: Obj) -> Diagnosis:
+    """Returns the diagnosis of its only condition, which says whether its sites are served."""
+    conditions = (ingress.get("status") or {}).get("conditions") or [{"type": "Ready"}]
+    return _diagnosis("Ingress", ingress, conditions[0]["type"], conditions[0])
 
 
 def misread_by(workload: Obj, nodes: list[Obj]) -> list[Diagnosis]:
@@ -269,8 +290,8 @@ def leave_notes(placement: Obj, owner: str, nodes: list[Obj]) -> Iterator[str]:
         if matches and status.get("operator") != owner and shown < NAMED_MAX:
             shown += 1
             yield f"{node['metadata']['name']} is operated by {status.get('operator')}"
-    yield f"an operator gives leave with VEIL_NODE_LABELS={LEAVE_LABEL}.{owner}={GIVEN}, to everybody with {LEAVE_LABEL}={GIVEN}"
-    yield f"an administrator of the registry gives it for all nodes: veil role grant ASK_FREELY {owner}"
+    yield f"an operator permits it with VEIL_NODE_LABELS={LEAVE_LABEL}.{owner}={GIVEN}, or for all with {LEAVE_LABEL}={GIVEN}"
+    yield f"an administrator of the registry permits it on all nodes: veil registry role grant ASK_FREELY {owner}"
 
 
 def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
@@ -283,9 +304,7 @@ def label_notes(selector: dict[str, str], nodes: list[Obj]) -> Iterator[str]:
         yield "no node is Active"
     for key, value in sorted(selector.items()):
         if active and not any(known.get(key) == value for known in labels.values()):
-            offers = (
-                f"offers the runtime class {key.removeprefix(RUNTIME_LABEL)}: operators name those that they do in VEIL_RUNTIMES"
-            )
+            offers = f"offers the runtime class {key.removeprefix(RUNTIME_LABEL)}: operators list their classes in VEIL_RUNTIMES"
             yield f"no Active node {offers if key.startswith(RUNTIME_LABEL) else f'has the label {key}={value}'}"
     matching = sorted(name for name, known in labels.items() if selector.items() <= known.items())
     if matching:

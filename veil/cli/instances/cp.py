@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.instances.pick_instance import running_instance
 
 if TYPE_CHECKING:
     from veil.client.execs import Channels
@@ -19,13 +20,14 @@ _REMOTE = re.compile(r"(?:([a-z0-9-]+)/)?([a-z0-9][a-z0-9.-]*):(.*)", re.DOTALL)
 @click.command()
 @click.argument("source")
 @click.argument("destination")
-@click.option("-c", "--container", default="", help="which container, when there are several")
+@click.option("-c", "--container", default="", help="the container, if the instance has several")
 @namespace_option
 @click.pass_obj
 def cp(connection: NodeConnection, source: str, destination: str, container: str, namespace: str) -> None:
-    """Copy a file or directory to or from a container, which is named as INSTANCE:PATH or NAMESPACE/INSTANCE:PATH.
+    """Copy a file or directory to or from a container.
 
-    The container's image needs the command `tar`. A local file with a colon in its name is written as ./NAME.
+    Name the container's side as INSTANCE:PATH or NAMESPACE/INSTANCE:PATH. A workload's name stands for one of its running
+    instances. The image must have `tar`. Write a local file with a colon in its name as ./NAME.
     """
     from veil.cli.instances.tar_copy import fetch, send
     from veil.client.execs import open_channels
@@ -36,10 +38,11 @@ def cp(connection: NodeConnection, source: str, destination: str, container: str
     remote = there or here
     if remote is None or (there and here):
         raise ConfigInvalid(
-            "one of the two has to be in a container", hint="for example `veil cp notes.txt hello-1-0:/tmp/notes.txt`"
+            "exactly one of the two paths must be in a container", hint="for example `veil cp notes.txt hello-1-0:/tmp/notes.txt`"
         )
-    place, instance, path = remote.groups()
+    place, target, path = remote.groups()
     where = connection.namespace(place or namespace)
+    instance = running_instance(connection, target, where)
 
     def run(command: list[str], stdin: bool) -> "AbstractAsyncContextManager[Channels]":
         return open_channels(connection.config(), INSTANCES, instance, where, command, container=container, stdin=stdin)

@@ -13,6 +13,7 @@ import click
 
 from veil.cli.completion_words import instances
 from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.examples import examples
 from veil.cli.instances.pick_instance import running_instance
 
 if TYPE_CHECKING:
@@ -21,23 +22,31 @@ if TYPE_CHECKING:
 PIECE_BYTES = 32 * 1024
 
 
-@click.command(name="exec")
-@click.argument("target", metavar="INSTANCE | workload/NAME", shell_complete=instances)
+@click.command(
+    name="exec",
+    epilog=examples(
+        {
+            "run one command": "veil exec hello -- ls /",
+            "open a shell in an instance": "veil exec -it hello-1-0 -- sh",
+        }
+    ),
+)
+@click.argument("target", metavar="INSTANCE|WORKLOAD", shell_complete=instances)
 @click.argument("command", nargs=-1, required=True, metavar="-- COMMAND...")
-@click.option("-i", "--stdin", is_flag=True, help="give it the standard input")
-@click.option("-t", "--tty", is_flag=True, help="give it a terminal")
-@click.option("-c", "--container", default="", help="which container, when there are several")
+@click.option("-i", "--stdin", is_flag=True, help="pass the standard input to the command")
+@click.option("-t", "--tty", is_flag=True, help="give the command a terminal; use it with -i")
+@click.option("-c", "--container", default="", help="the container, if the instance has several")
 @namespace_option
 @click.pass_obj
 def exec(
     connection: NodeConnection, target: str, command: tuple[str, ...], stdin: bool, tty: bool, container: str, namespace: str
 ) -> int:
-    """Run a command in a container, and end as it ends. `-it` gives it this terminal.
+    """Run a command in a container, and exit with its exit code.
 
-    Of a workload an instance that runs is taken. The node that is asked has to be a home node of the namespace.
+    For a workload, one of its running instances is used. The kubeconfig must name a home node of the namespace.
     """
     if tty and not (stdin and sys.stdin.isatty()):
-        click.echo("no terminal: the standard input is none, or -i is missing", err=True)
+        click.echo("no terminal: -t needs -i, and a terminal as standard input", err=True)
         tty = False
     where = connection.namespace(namespace)
     instance = running_instance(connection, target, where)

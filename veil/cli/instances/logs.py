@@ -9,6 +9,7 @@ import click
 
 from veil.cli import completion_words
 from veil.cli.connection import NodeConnection, namespace_option, parse_duration, selector_option
+from veil.cli.examples import examples
 from veil.cli.output import print_error
 from veil.errors import VeilError
 from veil.types import LogOptions
@@ -18,15 +19,22 @@ if TYPE_CHECKING:
 
 
 # Many arguments: click passes one for each option.
-@click.command()
-@click.argument("target", metavar="INSTANCE | workload/NAME", required=False, shell_complete=completion_words.instances)
-@click.option("-f", "--follow", is_flag=True, help="go on with what comes")
-@click.option("--tail", type=click.IntRange(min=0), help="only the last lines")
-@click.option("--since", default="", help="only lines younger than this, e.g. 30s, 5m")
-@click.option("--timestamps", is_flag=True, help="when it arrived, before each line (UTC, to half a second)")
-@click.option("-p", "--previous", is_flag=True, help="what the container said before it was last started again")
-@click.option("-c", "--container", default="", help="which container, when there are several")
-@click.option("--prefix/--no-prefix", default=None, help="the instance's name before each line (default: for several)")
+@click.command(
+    epilog=examples(
+        {
+            "follow all replicas of a workload": "veil logs hello -f",
+            "see the last lines before an instance crashed": "veil logs hello-1-0 --previous --tail 20",
+        }
+    )
+)
+@click.argument("target", metavar="[INSTANCE|WORKLOAD]", required=False, shell_complete=completion_words.instances)
+@click.option("-f", "--follow", is_flag=True, help="keep printing new lines")
+@click.option("--tail", type=click.IntRange(min=0), help="print only this many lines from the end")
+@click.option("--since", default="", help="only lines from the last 30s, 5m, …")
+@click.option("--timestamps", is_flag=True, help="start each line with its time (UTC, to half a second)")
+@click.option("-p", "--previous", is_flag=True, help="print the log from before the container's last restart")
+@click.option("-c", "--container", default="", help="the container, if the instance has several")
+@click.option("--prefix/--no-prefix", default=None, help="start each line with the instance's name (default: for several)")
 @selector_option
 @namespace_option
 @click.pass_obj
@@ -43,7 +51,7 @@ def logs(
     selector: str,
     namespace: str,
 ) -> None:
-    """Show the logs of an instance, of all replicas of a workload, or of all instances with some labels."""
+    """Print the logs of an instance, of all replicas of a workload, or of the instances that -l selects."""
     from veil.errors import ConfigInvalid
 
     if bool(target) == bool(selector):
@@ -96,8 +104,8 @@ def _instances(client: "BlockingClient", target: str, where: str) -> list[str]:
         raise NotFound(f"there is no instance or workload {name} in namespace {where}", hint="`veil get wl,inst` lists them")
     if any(one["reason"] == "Withheld" for one in (workload.get("status") or {}).get("conditions") or ()):
         raise Forbidden(
-            f"what {name} says is for home nodes of {where}, and for nodes whose operator may view it",
-            hint=f"the namespace's owner gives that right: `veil rights grant {where} ACCOUNT view`",
+            f"only home nodes of {where}, and nodes whose operator has the right `view`, can read the logs of {name}",
+            hint=f"the namespace's owner gives that right: `veil namespace rights grant {where} ACCOUNT view`",
         )
     raise NotFound(f"the workload {name} has no instance yet", hint=f"`veil describe wl/{name}` shows why")
 

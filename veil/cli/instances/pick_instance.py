@@ -7,24 +7,27 @@ if TYPE_CHECKING:
 
 
 def running_instance(connection: "NodeConnection", target: str, where: str) -> str:
-    """Returns the instance of ``target`` (INSTANCE or workload/NAME); of a workload one that is ready, if any is.
+    """Returns the instance of ``target`` (NAME or KIND/NAME). For a workload it prefers one that is ready.
 
     Raises ConfigInvalid, NotFound.
     """
     from veil.cli.connection import names_of
-    from veil.client.kinds import INSTANCES
+    from veil.client.kinds import INSTANCES, WORKLOADS
     from veil.errors import ConfigInvalid, NotFound
     from veil.types import LABEL_WORKLOAD
 
-    if "/" not in target:
-        return target
-    ((resource, name),) = names_of((target,))
-    if resource.kind in ("Instance", "Pod"):
-        return str(name)
-    if resource.kind not in ("Workload", "Deployment", "StatefulSet", "DaemonSet", "Job"):
-        raise ConfigInvalid(f"{target} runs nothing", hint="name an instance, or a workload as workload/NAME")
+    resource, name = names_of((target,))[0] if "/" in target else (None, target)
+    if resource and resource.kind not in ("Instance", "Pod", "Workload", "Deployment", "StatefulSet", "DaemonSet", "Job"):
+        raise ConfigInvalid(f"{target} runs nothing", hint="name an instance or a workload")
     with connection.client() as client:
+        if resource and resource.kind in ("Instance", "Pod"):
+            client.get(INSTANCES, name, where)
+            return str(name)
+        if resource is None and client.find(INSTANCES, name, where):
+            return name
         items = client.list(INSTANCES, where, labels=f"{LABEL_WORKLOAD}={name}")["items"]
+        if not items and client.find(WORKLOADS, name, where) is None:
+            raise NotFound(f"there is no instance or workload {name} in namespace {where}", hint="`veil get wl,inst` lists them")
     running = sorted((not (one.get("status") or {}).get("ready"), one["metadata"]["name"]) for one in items if _runs(one))
     if not running:
         raise NotFound(f"no instance of {name} runs", hint=f"`veil why workload/{name}` says why")

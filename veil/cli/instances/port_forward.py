@@ -8,6 +8,7 @@ import click
 
 from veil.cli.completion_words import instances
 from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.examples import examples
 from veil.cli.instances.pick_instance import running_instance
 
 if TYPE_CHECKING:
@@ -16,16 +17,24 @@ if TYPE_CHECKING:
 HERE = "127.0.0.1"
 
 
-@click.command(name="port-forward")
-@click.argument("target", metavar="INSTANCE | workload/NAME", shell_complete=instances)
+@click.command(
+    name="port-forward",
+    epilog=examples(
+        {
+            "reach port 80 of a workload at 127.0.0.1:8080": "veil port-forward web 8080:80",
+            "use any free local port": "veil port-forward web :80",
+        }
+    ),
+)
+@click.argument("target", metavar="INSTANCE|WORKLOAD", shell_complete=instances)
 @click.argument("ports", nargs=-1, required=True, metavar="[LOCAL:]PORT...")
 @click.option("--address", default=HERE, show_default=True, help="where to listen on this machine")
 @namespace_option
 @click.pass_obj
 def port_forward(connection: NodeConnection, target: str, ports: tuple[str, ...], address: str, namespace: str) -> None:
-    """Reach ports of an instance from this machine, until it is interrupted. Of a workload an instance that runs is taken.
+    """Forward ports of this machine to an instance, until Ctrl-C.
 
-    `:80` takes any free port here. The node that is asked has to be a home node of the namespace.
+    For a workload, one of its running instances is used. The kubeconfig must name a home node of the namespace.
     """
     pairs = [_pair(one) for one in ports]
     where = connection.namespace(namespace)
@@ -40,7 +49,7 @@ def _pair(word: str) -> tuple[int, int]:
     here, colon, there = word.rpartition(":")
     here = here or ("0" if colon else there)
     if not (here.isdecimal() and there.isdecimal() and int(here) < 65536 and 0 < int(there) < 65536):
-        raise ConfigInvalid(f"{word!r} is no port", hint="for example 80, 8080:80 or :80")
+        raise ConfigInvalid(f"{word!r} is not a port", hint="for example 80, 8080:80 or :80")
     return int(here), int(there)
 
 
@@ -66,7 +75,7 @@ async def _serve(config: "KubeConfig", where: str, instance: str, pairs: list[tu
             return await asyncio.start_server(accepted, address, here)
         except OSError as error:
             why = f"{address}:{here} cannot be listened on: {error.strerror}"
-            raise ConfigInvalid(why, hint=f"take another port, for example :{there}") from error
+            raise ConfigInvalid(why, hint=f"use another port, for example :{there}") from error
 
     async with contextlib.AsyncExitStack() as stack:
         for here, there in pairs:

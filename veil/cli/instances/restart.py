@@ -11,9 +11,10 @@ from veil.cli.connection import NodeConnection, namespace_option
 @namespace_option
 @click.pass_obj
 def restart(connection: NodeConnection, instances: tuple[str, ...], namespace: str) -> None:
-    """End instances within their grace period, and begin them anew on their nodes. Data of claims stays, other volumes are empty.
+    """Restart instances on their nodes, with their grace period.
 
-    `veil rollout restart` replaces all instances of a workload, without a gap.
+    PersistentVolumeClaims keep their data. Other volumes start empty. To replace all instances of a workload without downtime,
+    use `veil rollout restart`.
     """
     from veil.client.kinds import INSTANCES
     from veil.client.requests import subresource
@@ -22,4 +23,4 @@ def restart(connection: NodeConnection, instances: tuple[str, ...], namespace: s
     with connection.client() as client:
         for name in instances:
             client.send(subresource(INSTANCES, name, "restart", where))
-            click.echo(f"{INSTANCES.singular}/{name} begins anew")
+            click.echo(f"{INSTANCES.singular}/{name} is restarting")

@@ -7,6 +7,7 @@ import click
 
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
+from veil.cli.examples import examples
 from veil.cli.groups import CommandGroup
 
 if TYPE_CHECKING:
@@ -19,18 +20,18 @@ RESTARTED_AT = "veil.dev/restartedAt"
 
 @click.group(cls=CommandGroup)
 def rollout() -> None:
-    """Replace the instances of workloads, see how far that is, and take it back."""
+    """Follow, pause and undo the rollout of a workload's template. `veil apply` of a changed template starts one."""
 
 
-@rollout.command()
+@rollout.command(short_help="replace all instances of a workload")
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Replace every instance by a new one, placed anew, as the workload's strategy says.
+    """Replace every instance with a newly placed one, following the workload's strategy.
 
-    The template gets another annotation, which makes it a new generation: the same happens as after any change of it. Its figures
-    are sealed anew, so the asked node has to be a home node of the namespace.
+    The command changes an annotation of the template, which starts an ordinary rollout. The kubeconfig must name a home node of
+    the namespace, because that node encrypts the resource requests again.
     """
     from veil.client.kinds import WORKLOADS
 
@@ -42,44 +43,52 @@ def restart(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
             click.echo(f"{WORKLOADS.singular}/{name} restarted")
 
 
-@rollout.command()
+@rollout.command(
+    short_help="wait until a rollout is complete",
+    epilog=examples(
+        {
+            "wait up to five minutes": "veil rollout status hello --timeout 5m",
+            "print the progress and return at once": "veil rollout status hello --no-watch",
+        }
+    ),
+)
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
 @click.option("-w", "--watch/--no-watch", default=True, show_default=True, help="wait until it is rolled out")
 @click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 30s, 5m")
 @namespace_option
 @click.pass_obj
 def status(connection: NodeConnection, words: tuple[str, ...], watch: bool, timeout: str, namespace: str) -> None:
-    """Say how far the newest template is rolled out; by default wait until it is."""
+    """Show the progress of a rollout, and wait until it is complete."""
     where, timeout_s = connection.namespace(namespace), parse_duration(timeout)
     with connection.client() as client:
         for name in _workloads(words):
             _follow(client, name, where, timeout_s if watch else 0.0)
 
 
-@rollout.command()
+@rollout.command(short_help="pause a rollout")
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def pause(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Keep instances of an older template until `resume`: no new one takes their place, whatever is applied."""
+    """Pause a rollout. Instances keep their template until `veil rollout resume`, even if you apply a new one."""
     _set_paused(connection, words, namespace, True)
 
 
-@rollout.command()
+@rollout.command(short_help="continue a paused rollout")
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def resume(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Go on after `pause`, with the newest template."""
+    """Continue a paused rollout with the newest template."""
     _set_paused(connection, words, namespace, False)
 
 
-@rollout.command()
+@rollout.command(short_help="list a workload's revisions")
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """List the templates that a workload had, the newest last. A home node of its namespace keeps ten."""
+    """List a workload's revisions, the newest last. A home node of its namespace keeps ten."""
     with connection.client() as client:
         for name in _workloads(words):
             click.echo(f"{'REVISION':<10}IMAGES")
@@ -88,13 +97,13 @@ def history(connection: NodeConnection, words: tuple[str, ...], namespace: str) 
                 click.echo(f"{revision:<10}{', '.join(images)}")
 
 
-@rollout.command()
+@rollout.command(short_help="go back to an earlier revision")
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME", shell_complete=objects)
-@click.option("--to-revision", type=int, default=0, help="which one; without it, the one before the present one")
+@click.option("--to-revision", type=int, default=0, help="the revision (default: the previous one)")
 @namespace_option
 @click.pass_obj
 def undo(connection: NodeConnection, words: tuple[str, ...], to_revision: int, namespace: str) -> None:
-    """Go back to a template that a workload had, and to where it was placed. The number of replicas stays."""
+    """Go back to the template and placement rules of an earlier revision. The number of replicas stays."""
     from veil.client.kinds import WORKLOADS
     from veil.errors import NotFound
 
@@ -144,7 +153,7 @@ def _revisions(client: "BlockingClient", name: str, namespace: str) -> "dict[int
             written = {"metadata": item["metadata"], "spec": {"template": item["spec"]["template"]}}
             found[item["status"]["veilRevision"]] = workload_of(written)
     if not found:
-        raise NotFound(f"the asked node knows no template of {name}", hint="ask a home node of its namespace")
+        raise NotFound(f"this node has no revisions of {name}", hint="ask a home node of its namespace")
     return dict(sorted(found.items()))
 
 
@@ -200,7 +209,7 @@ def _say(workload: dict[str, Any], said: str) -> tuple[str, bool]:
     conditions = (workload.get("status") or {}).get("conditions") or []
     progress: dict[str, Any] = next((entry for entry in conditions if entry.get("type") == "Progressing"), {})
     if progress.get("observedGeneration", 0) < generation:
-        progress = {"message": f"generation {generation} has not been looked at yet"}
+        progress = {"message": f"generation {generation} has not been processed yet"}
     if progress.get("status") == "False":
         raise Conflict(
             f"{name} cannot be rolled out: {progress.get('message', '')}", hint=f"`veil why workload/{name}` says what to do"

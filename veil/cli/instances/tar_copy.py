@@ -66,7 +66,7 @@ async def fetch(run: Run, source: str, destination: Path) -> None:
             _check(channels.exit_code, complaint)
         _settle(Path(scratch, name), target)
     for one in skipped:
-        print_warning(f"{one} was left out: it is a link, or no file")
+        print_warning(f"{one} was left out: it is a link or a special file")
 
 
 def _own_name(source: Path) -> str:
@@ -174,7 +174,7 @@ def _unpack(out: _Output, into: Path) -> list[str]:
                 path = into / _inside(member.name)
                 if member.issparse():
                     raise InvalidInput(
-                        f"the container sent {member.name!r} as holes, which would fill the disk",
+                        f"the container sent {member.name!r} as a sparse file, which could fill the disk",
                         hint="unset TAR_OPTIONS in the container",
                     )
                 if member.isdir():
@@ -191,7 +191,7 @@ def _unpack(out: _Output, into: Path) -> list[str]:
                     skipped.append(member.name)
     except tarfile.ReadError as error:
         if any(into.iterdir()):
-            raise InvalidInput(f"what the container sent is no whole tar: {error}", hint="try again") from error
+            raise InvalidInput(f"what the container sent is not a complete tar archive: {error}", hint="try again") from error
     while out.read(PIECE_BYTES):
         pass
     return skipped

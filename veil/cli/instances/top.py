@@ -24,15 +24,15 @@ CLEARED = "\x1b[H\x1b[J"
 @click.command()
 @namespace_option
 @selector_option
-@click.option("-A", "--all-namespaces", is_flag=True, help="of every namespace")
-@click.option("--sort-by", type=click.Choice(["cpu", "memory", "disk"]), default="cpu", help="which column is the order")
-@click.option("--once", is_flag=True, help="print it once, as when it is not a terminal")
-@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the form of the output")
+@click.option("-A", "--all-namespaces", is_flag=True, help="list objects of all namespaces")
+@click.option("--sort-by", type=click.Choice(["cpu", "memory", "disk"]), default="cpu", help="the column to sort by")
+@click.option("--once", is_flag=True, help="print the table once, also on a terminal")
+@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the output format")
 @click.pass_obj
 def top(
     connection: NodeConnection, namespace: str, selector: str, all_namespaces: bool, sort_by: str, once: bool, output: str
 ) -> None:
-    """Show what instances use of processors, memory and disk, and go on on a terminal until Ctrl-C."""
+    """Show the CPU, memory and disk that instances use. On a terminal the table refreshes until Ctrl-C."""
     where = "" if all_namespaces else connection.namespace(namespace)
     with connection.client() as client:
         while True:
@@ -63,7 +63,7 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
     try:
         listed = client.list(metrics, where, labels=selector)["items"]
     except NotFound as error:
-        raise NotFound("this node does not say what instances use", hint="it is of an earlier release: update it") from error
+        raise NotFound("this node does not report what instances use", hint="it runs an older release: update it") from error
     return [
         {
             "namespace": one["metadata"]["namespace"],

@@ -37,7 +37,7 @@ def refuse_with_remains(directory: Path) -> None:
     if held:
         raise Conflict(
             f"the node is not running, and {len(held)} replicas may still run on its machine",
-            hint=f"start it (`veil node run --dir {directory}`) and leave again; with --now if that machine is off for good",
+            hint=f"start it (`veil node run --dir {directory}`) and leave again; add --now if that machine is off for good",
         )
 
 
@@ -59,5 +59,5 @@ def wait_until_empty(directory: Path, name: str, limit_s: float) -> None:
                     return
                 said = say(left, said)
                 if waited_s >= limit_s:
-                    raise waits_in_vain(name, left, limit_s, "leave again to go on, or with --now to end them here")
+                    raise waits_in_vain(name, left, limit_s, "run the command again to continue, or add --now to stop them here")
             time.sleep(POLL_S)

@@ -8,7 +8,7 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import NodeConnection, parse_duration
-from veil.cli.registry.administration import KEYSTORE, PATH, F, print_call_option, prints_call, registry_read
+from veil.cli.registry.administration import KEYSTORE, F, optional_directory_option, print_call_option, prints_call, registry_read
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -17,50 +17,42 @@ if TYPE_CHECKING:
 POLL_S = 1.0
 """How long the pause between two requests is; each keeps the drain going on the node for a while."""
 
-directory_option = click.option(
-    "--dir", "directory", type=PATH, envvar="VEIL_DIR", help="ask the node of this directory, not that of the kubeconfig"
-)
-
 
 def keystore_option(function: F) -> F:
-    text = "who signs instead of the asked node's operator (with --dir)"
+    text = "sign with this key instead of the operator's; needs --dir"
     return click.option("--keystore", type=KEYSTORE, help=text)(print_call_option(function))
 
 
-@click.command()
+@click.command(short_help="keep new replicas off a node")
 @click.argument("node")
 @keystore_option
-@directory_option
+@optional_directory_option
 @click.pass_obj
 def cordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
-    """Keep new replicas off NODE. What it runs stays there.
-
-    The registry takes it from the node's operator and from administrators.
-    """
+    """Keep new replicas off NODE. Its present replicas stay. The node's operator or an administrator may do this."""
     _set(connection, node, keystore, directory, cordoned=True)
 
 
-@click.command()
+@click.command(short_help="allow new replicas on a node again")
 @click.argument("node")
 @keystore_option
-@directory_option
+@optional_directory_option
 @click.pass_obj
 def uncordon(connection: NodeConnection, node: str, keystore: "Path | str | None", directory: Path | None) -> None:
-    """Let new replicas come to NODE again."""
+    """Allow new replicas on NODE again."""
     _set(connection, node, keystore, directory, cordoned=False)
 
 
-@click.command()
+@click.command(short_help="move a node's replicas to other nodes")
 @click.argument("node")
-@click.option("--timeout", default="10m", show_default=True, help="give up after so long, e.g. 90s, 1h")
-@directory_option
+@click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 90s, 1h")
+@optional_directory_option
 @click.pass_obj
 def drain(connection: NodeConnection, node: str, timeout: str, directory: Path | None) -> None:
-    """Cordon NODE, and move what it runs to other nodes: one replica after the other, each with its grace period.
+    """Cordon NODE, and move its replicas to other nodes one at a time, each with its grace period.
 
-    A replica is stopped once another node has taken it and could start it, and starts there when it has stopped here. One that
-    fits nowhere stays, and the others go on. NODE itself has to be asked: with its kubeconfig, or --dir. Interrupted, it
-    leaves the node cordoned, and what has not moved where it is. What has ended for good is left alone.
+    A replica stops here once another node is ready to start it. A replica that fits nowhere else stays, and so does one that has
+    finished. If you interrupt the command, the node stays cordoned. Run it with NODE's own kubeconfig or --dir.
     """
     limit_s = parse_duration(timeout)
     deadline_s = time.monotonic() + limit_s
@@ -70,7 +62,7 @@ def drain(connection: NodeConnection, node: str, timeout: str, directory: Path |
         while left := ask(client, node):
             said = say(left, said)
             if time.monotonic() >= deadline_s:
-                raise waits_in_vain(node, left, limit_s, "drain again to go on, or `veil node uncordon` to let it work again")
+                raise waits_in_vain(node, left, limit_s, "drain again to continue, or `veil node uncordon` to let it work again")
             time.sleep(POLL_S)
     click.echo(f"node/{node} drained")
 
@@ -107,7 +99,7 @@ def waits_in_vain(node: str, left: list[dict[str, Any]], limit_s: float, hint: s
 
 _STATES = {
     "Waiting": "waits for its turn",
-    "Moving": "waits for another node to take it",
+    "Moving": "waits for another node to accept it",
     "Stopping": "is stopping",
     "Arriving": "was promised before the cordon",
 }
@@ -135,9 +127,10 @@ def _set(connection: NodeConnection, node: str, keystore: "Path | str | None", d
 
 
 def client_of(connection: NodeConnection, directory: Path | None) -> "BlockingClient":
-    from veil.client.blocking import BlockingClient, unix_config
+    from veil.cli.command_client import CommandClient
+    from veil.client.blocking import unix_config
 
-    return connection.client() if directory is None else BlockingClient(unix_config(directory / "api.sock"))
+    return connection.client() if directory is None else CommandClient(unix_config(directory / "api.sock"))
 
 
 def _cordon(client: "BlockingClient", node: str, *, cordoned: bool) -> None:
@@ -160,5 +153,5 @@ async def _sign(directory: Path, keystore: "Path | str | None", node: str, *, co
     async with registry_read(directory, keystore) as (chain, projection):
         row = next((row for row in projection.nodes() if row.name == node), None)
         if row is None:
-            raise NotFound(f"no node is named {node}", hint="`veil get nodes` lists them")
+            raise NotFound(f"there is no node {node}", hint="`veil get nodes` lists them")
         await chain.set_node_status(row.peer, NodeStatus.CORDONED if cordoned else NodeStatus.ACTIVE)

@@ -16,27 +16,27 @@ OPTIONS = ("--no-deps", "--require-hashes", "-r")
 
 @click.group(cls=CommandGroup)
 def evaluator() -> None:
-    """Install what evaluates: for members of a key committee, and for machines that make keys."""
+    """Install the evaluator. Members of a key committee need it, and so do machines that hold a key ceremony."""
 
 
-@evaluator.command()
+@evaluator.command(short_help="install the evaluator, Zama's Concrete")
 def install() -> None:
-    """Install Zama's Concrete beside Veil, in the pinned versions: 650 MB, without torch and CUDA.
+    """Install the pinned version of Zama's Concrete beside Veil: 650 MB, without torch and CUDA.
 
-    A node that runs begins to evaluate within five minutes.
+    A running node starts to evaluate within five minutes.
     """
     if not installed.missing():
-        click.echo("what evaluates is installed already", err=True)
+        click.echo("the evaluator is already installed", err=True)
         return
     installed.check_python(sys.version_info[:2])
     command = installing(sys.executable, has_pip=importlib.util.find_spec("pip") is not None)
     click.echo(f"$ {' '.join(command)}", err=True)
     if subprocess.run(command, check=False).returncode:
-        raise Unavailable("the installation failed: what was said is above", hint="the command can be run again as it is")
+        raise Unavailable("the installation failed: see the output above", hint="you can safely run the command again")
     proof = [sys.executable, "-c", "import veil.fhe.evaluation.epoch_circuits, veil.fhe.concrete_import"]
     if subprocess.run(proof, check=False).returncode:
-        raise Unavailable("what was installed does not load: what was said is above", hint="Concrete needs x86_64 Linux")
-    click.echo("what evaluates is installed; `veil key classes` tries it out", err=True)
+        raise Unavailable("the installed evaluator does not load: see the output above", hint="Concrete needs x86_64 Linux")
+    click.echo("the evaluator is installed; `veil key classes` tries it out", err=True)
 
 
 def installing(python: str, *, has_pip: bool) -> list[str]:

@@ -6,24 +6,25 @@ from pathlib import Path
 import click
 
 from veil.cli.connection import NodeConnection, namespace_option, parse_duration
-from veil.cli.nodes.cordon import client_of, directory_option
+from veil.cli.nodes.cordon import client_of
+from veil.cli.registry.administration import optional_directory_option
 
 POLL_S = 0.2
 DEFAULT_NAMESPACE = "default"
 
 
-@click.command()
+@click.command(short_help="stop one instance on this node")
 @click.argument("instance")
-@click.option("--now", is_flag=True, help="without its grace period, also where that has begun")
-@click.option("--timeout", default="10m", show_default=True, help="wait for its end no longer than that, e.g. 90s, 1h")
+@click.option("--now", is_flag=True, help="skip the grace period, or the rest of it")
+@click.option("--timeout", default="10m", show_default=True, help="how long to wait, e.g. 90s, 1h")
 @namespace_option
-@directory_option
+@optional_directory_option
 @click.pass_obj
 def evict(connection: NodeConnection, instance: str, now: bool, timeout: str, namespace: str, directory: Path | None) -> None:
-    """End INSTANCE (or NAMESPACE/INSTANCE) on the node that runs it, and wait until nothing of it is there.
+    """Stop INSTANCE (or NAMESPACE/INSTANCE) on its node, and wait until it is gone.
 
-    Another node takes it; this one takes no replica of its workload for an hour. It also ends one that is deleted and uses
-    its grace period. The node itself has to be asked: with its kubeconfig, or --dir.
+    Another node starts the replica. This node accepts no replica of that workload for an hour. The command also works on a
+    deleted instance in its grace period. Run it with the node's own kubeconfig or --dir.
     """
     from veil.client.kinds import INSTANCES
     from veil.client.requests import subresource
@@ -44,8 +45,8 @@ def evict(connection: NodeConnection, instance: str, now: bool, timeout: str, na
                 click.echo(f"instance/{name} evicted")
                 return
     raise DeadlineExceeded(
-        f"after {limit_s:g} s {where}/{name} still ends",
-        hint="it goes on ending; see the node's log" if now else "`--now` leaves it no more time",
+        f"after {limit_s:g} s {where}/{name} is still stopping",
+        hint="the node keeps trying; see its log" if now else "`--now` skips the rest of its grace period",
     )
 
 

@@ -22,15 +22,15 @@ def image() -> None:
     """Manage the container images of a node."""
 
 
-@image.command()
+@image.command(short_help="load an image from an archive")
 @click.argument("what", metavar="ARCHIVE|busybox")
-@click.option("--name", default="", help="what manifests call it; by default as the archive says")
+@click.option("--name", default="", help="the image's name in manifests (default: the name in the archive)")
 @directory_option
 def load(what: str, name: str, directory: Path) -> None:
-    """Load an image into the runtime of the node in --dir, which may run meanwhile. Nothing is pulled under its name then.
+    """Load an image into the node in --dir, running or not. The node then never pulls an image of that name.
 
-    ARCHIVE is one image as `docker save`, `podman save` and `ctr images export` write it. The word busybox makes a small image of
-    this machine's own busybox, and loads it as Veil's examples name it, where there is none of that name.
+    ARCHIVE holds one image, as written by `docker save`, `podman save` or `ctr images export`. The word busybox builds a small
+    image from this machine's busybox, and loads it under the names in Veil's examples unless the node has them.
     """
     asyncio.run(_load(what, name, directory))
 

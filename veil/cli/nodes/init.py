@@ -20,26 +20,26 @@ SERVICES_PORT = 4002
 """Instances on other machines connect to this port, so it also listens on all addresses."""
 
 HEAD = """\
-# Settings of this node. A line that begins with # is a comment: what it sets is the default.
-# What is in the environment counts more. The node reads them when it starts.
+# Settings of this node. A setting that is commented out shows its default.
+# Environment variables override this file. The node reads it when it starts.
 """
 
 
-@click.command()
-@click.option("--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="the directory to make")
+@click.command(short_help="create a node's directory, keys and settings")
 @click.option(
-    "--registry", type=PATH, help="a file with settings that say where the registry is: `veil cluster deploy` prints them"
+    "--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="the directory to create (default: VEIL_DIR)"
 )
-@click.option("--name", help="the node's name in the cluster; by default this machine's")
-@click.option("--address", help="the IP address or name at which other members reach this machine; by default those it has")
-@click.option("--keystore", type=KEYSTORE, help="the operator's account if it exists: a keystore, a key's file, URL#ADDRESS")
+@click.option("--registry", type=PATH, help="a file with the settings that `veil registry deploy` printed")
+@click.option("--name", help="the node's name in the cluster (default: the host name)")
+@click.option("--address", help="the IP address or name at which other members reach this machine (default: its own addresses)")
+@click.option("--keystore", type=KEYSTORE, help="use an existing operator account: a keystore, a key file or URL#ADDRESS")
 @output_option
 def init(
     directory: Path, registry: Path | None, name: str | None, address: str | None, keystore: "Path | str | None", output: str
 ) -> None:
-    """Make a node: its directory, its key, its operator's account and a settings file. Nothing that is there is changed.
+    """Create a node's directory, its key, its operator's account and a settings file. Existing files stay unchanged.
 
-    Then it says which account needs ether, and what comes next.
+    The command then prints the account that needs ether, and the next steps.
     """
     from veil.cli.diagnosis.route_checks import free_subnet
 
@@ -53,7 +53,7 @@ def init(
     }
     fields, found = _make(directory, values)
     for path in found:
-        click.echo(f"{path} was there, and is as it was", err=True)
+        click.echo(f"{path} already exists and was kept", err=True)
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
@@ -75,12 +75,12 @@ def _settings_in(registry: Path | None) -> dict[str, str]:
     if registry is None:
         return {}
     if not registry.is_file():
-        raise ConfigInvalid(f"{registry}: there is no such file", hint="who runs the registry has it")
+        raise ConfigInvalid(f"{registry}: there is no such file", hint="ask the registry's administrator for it")
     values = read_env_file(registry)
     unknown = sorted(values.keys() - settings_by_variable().keys())
     if unknown or not values.get("VEIL_CONTRACT_ADDRESS"):
         said = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"
-        raise ConfigInvalid(f"{registry}: {said}", hint="it has to have the lines VEIL_… that `veil cluster deploy` printed")
+        raise ConfigInvalid(f"{registry}: {said}", hint="it needs the VEIL_… lines that `veil registry deploy` printed")
     return values
 
 
@@ -97,14 +97,17 @@ def _addresses(address: str | None) -> dict[str, str]:
     except ValueError:
         if not re.fullmatch(r"[A-Za-z0-9-]+(\.[A-Za-z0-9-]+)*\.?", address):
             raise ConfigInvalid(
-                f"--address: {address!r} is no IP address and no name", hint=f"without a port, which is {PORT}: 203.0.113.7"
+                f"--address: {address!r} is neither an IP address nor a host name",
+                hint=f"without a port, which is {PORT}: 203.0.113.7",
             ) from None
         place = parse_place(f"/dns/{address}/tcp/{PORT}")
     else:
         place = parse_place(f"/ip{version}/{address}/tcp/{PORT}")
         everywhere = everywhere if version == 4 else f"/ip6/::/tcp/{PORT}"
     if place.ip is not None and place.ip.is_unspecified:
-        raise ConfigInvalid(f"--address: nobody can dial {address}", hint="leave it out: others are told the machine's addresses")
+        raise ConfigInvalid(
+            f"--address: nobody can dial {address}", hint="leave it out: the node announces its machine's addresses"
+        )
     return {"VEIL_LIBP2P_LISTEN": everywhere, "VEIL_LIBP2P_ANNOUNCE": str(place)}
 
 
@@ -122,7 +125,7 @@ def _make(directory: Path, values: dict[str, str]) -> tuple[dict[str, Any], list
     try:
         found = [path for path in (peer_key, operator_key, settings) if path.exists()]
         if not found and directory.is_dir() and any(directory.iterdir()):
-            raise ConfigInvalid(f"{directory} is not empty, and no node's", hint="name a new directory")
+            raise ConfigInvalid(f"{directory} is not empty, and is not a node's directory", hint="name a new directory")
         if settings in found:
             values = read_env_file(settings)
         keystore, passphrase_file = (

@@ -27,19 +27,25 @@ if TYPE_CHECKING:
     from veil.types import Address, PeerId
 
 
-@click.command("mark-down")
+@click.command("mark-down", short_help="sign that a node is dead")
 @click.argument("peer", type=PEER)
-@click.option("--signature", "signatures", type=SIGNATURE, multiple=True, help="another operator's; a multisig's: 0xACCOUNT:0x…")
-@click.option("--typed-data", is_flag=True, help="sign nothing: print what a multisig's owners sign (EIP-712)")
+@click.option(
+    "--signature",
+    "signatures",
+    type=SIGNATURE,
+    multiple=True,
+    help="another operator's signature, or 0xACCOUNT:0x… for a multisig; repeatable",
+)
+@click.option("--typed-data", is_flag=True, help="print the EIP-712 message for a multisig's owners instead of signing")
 @output_option
 @keystore_option
 @directory_option
 def mark_down(
     peer: "PeerId", signatures: tuple[bytes, ...], typed_data: bool, output: str, keystore: "Path | str | None", directory: Path
 ) -> None:
-    """Sign that the node PEER is dead. With signatures of enough operators it is marked down, and no round counts on it.
+    """Sign that the node PEER is dead. Once enough operators have signed, it is marked down and rounds leave it out.
 
-    Until then this prints the command for the next operator. A node that is marked and lives comes back by itself.
+    Until then the command prints what the next operator should run. A marked node that is alive comes back by itself.
     """
 
     async def act() -> dict[str, Any]:
@@ -96,7 +102,7 @@ async def _mark(
         if signer not in operators:
             raise Forbidden(
                 f"0x{signature.hex()} is no signature of a member's operator for this",
-                hint="after a mark, or its end, each signs anew: run this without --signature first",
+                hint="signatures expire when the node is marked or comes back: run this without --signature first",
             )
         found[signer] = signature
     if not prints_call() and chain.operator in operators:

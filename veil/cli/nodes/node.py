@@ -32,7 +32,10 @@ log = logging.getLogger(__name__)
 
 @click.group(cls=CommandGroup)
 def node() -> None:
-    """Run a node; make it a member, and let it leave."""
+    """Set up, run, register and retire a node.
+
+    A new node needs `init`, `register`, an administrator's `approve`, and `run`.
+    """
 
 
 for command in (init, cordon, uncordon, drain, evict, mark_down, node_key, set_operator, set_payee):
@@ -41,11 +44,17 @@ node.add_old_name("operator", set_operator)
 node.add_old_name("payee", set_payee)
 
 
-@node.command()
+@node.command(short_help="run the node")
 @directory_option
-@click.option("--log-level", default="INFO", show_default=True, type=click.Choice(["DEBUG", "INFO", "WARNING", "ERROR"]))
+@click.option(
+    "--log-level",
+    default="INFO",
+    show_default=True,
+    type=click.Choice(["DEBUG", "INFO", "WARNING", "ERROR"]),
+    help="the least severe messages to log",
+)
 def run(directory: Path, log_level: str) -> None:
-    """Run the node of a directory until SIGTERM or SIGINT. Its containers go on when it ends."""
+    """Run the node in --dir until SIGTERM or SIGINT. Its containers keep running when it stops."""
     from veil import memory
     from veil.config import ENV_FILE, load_settings, read_env_file, unknown_variables
     from veil.node import log_lines
@@ -79,15 +88,15 @@ async def _run(settings: object) -> None:
     await run_node(settings, stop, words)
 
 
-@node.command()
+@node.command(short_help="ask to join the cluster")
 @output_option
 @keystore_option
 @directory_option
 def register(output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Register the node of --dir, with the proof that its key and the operator's account belong together.
+    """Register the node in --dir, with a proof that its key and its operator's account belong together.
 
-    A node that was registered without a proof (or by an administrator) gives its proof. It works once an administrator has
-    approved it.
+    The node becomes a member once an administrator approves it. If it is already registered without a proof, the command adds
+    one.
     """
     show(asyncio.run(_register(keystore, directory)), output, "an administrator approves it: `veil node approve PEER --dir …`")
 
@@ -113,13 +122,13 @@ async def _register(keystore: "Path | str | None", directory: Path) -> dict[str,
         return await registered(chain, identity.peer_id)
 
 
-@node.command()
+@node.command(short_help="admit a registered node, as administrator")
 @click.argument("peer", type=PEER)
 @output_option
 @keystore_option
 @directory_option
 def approve(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Make the node PEER a member; by an administrator. Its proof is verified first, which the chain cannot do."""
+    """Make the node PEER a member. Only an administrator may do this. The command verifies the node's proof first."""
     show(asyncio.run(_approve(peer, keystore, directory)), output, "it is a member")
 
 
@@ -139,16 +148,17 @@ async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Pat
         return await registered(chain, peer)
 
 
-@node.command()
+@node.command(short_help="remove a node, as administrator")
 @click.argument("peer", type=PEER)
 @output_option
 @keystore_option
 @directory_option
 def remove(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Take the node PEER out of the registry; by an administrator. It is for squatters, and for nodes whose operator is gone.
+    """Remove the node PEER from the registry, for example a squatter or a node whose operator is gone. Only an administrator may
+    do this.
 
-    What runs on it starts elsewhere. A member with a stake, or with an open dispute, is Leaving: its stake stays its operator's,
-    and liable for the unbonding period.
+    Its replicas start elsewhere. A member with a stake or an open dispute becomes Leaving. The stake still belongs to its
+    operator, and can be slashed during the unbonding period.
     """
 
     async def act() -> dict[str, Any]:
@@ -159,14 +169,14 @@ def remove(peer: "PeerId", output: str, keystore: "Path | str | None", directory
     show(asyncio.run(act()), output, "")
 
 
-@node.command()
+@node.command(short_help="add ether to a node's stake")
 @click.argument("amount", type=ETHER)
-@click.option("--peer", type=PEER, help="another node than that of --dir")
+@click.option("--peer", type=PEER, help="the node's peer ID (default: the node in --dir)")
 @output_option
 @keystore_option
 @directory_option
 def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Add AMOUNT (in ether) to the node's stake. It is liable while the node is a member, and for a time after it left."""
+    """Add AMOUNT ether to the node's stake. It can be slashed while the node is a member, and during the unbonding period."""
 
     async def act() -> dict[str, Any]:
         async with registry(directory, keystore) as chain:
@@ -177,21 +187,21 @@ def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str
     show(asyncio.run(act()), output, "")
 
 
-@node.command()
+@node.command(short_help="leave the cluster and get the stake back")
 @click.option("--timeout", default="10m", show_default=True, help="how long its replicas may take to move, e.g. 90s, 1h")
-@click.option("--now", is_flag=True, help="do not wait for them: the node ends them where they are, others start them anew")
+@click.option("--now", is_flag=True, help="stop the replicas at once instead of moving them; other nodes start them again")
 @output_option
 @keystore_option
 @directory_option
 def leave(timeout: str, now: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Take the node of --dir out: first its replicas, then, when its stake is free, for good. Run it again for each step.
+    """Take the node in --dir out of the cluster. A member runs the command twice.
 
-    A member is drained, as by `veil node drain`, and becomes Leaving. After the unbonding period the same command makes it
-    Gone and pays the stake out to the operator's account; a payee fetches it. A Pending node is Gone at once.
+    The first run drains the node and makes it Leaving. After the unbonding period, the second run makes it Gone and pays the
+    stake to the operator. A payee collects it with `veil node withdraw`. A Pending node is Gone at once.
     """
     limit_s = None if now else parse_duration(timeout)
     fields = asyncio.run(_leave(keystore, directory, limit_s))
-    fetched = "its payee fetches the stake: `veil node withdraw`, signed by that account"
+    fetched = "its payee collects the stake: `veil node withdraw`, signed by that account"
     show(fields, output, fetched if fields["status"] == "Gone" and "payee" in fields else "")
 
 
@@ -239,16 +249,16 @@ async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_
         await asyncio.to_thread(before_leave.wait_until_empty, directory, row.name, limit_s)
 
 
-@node.command()
+@node.command(short_help="confirm a node's labels, as administrator")
 @click.argument("peer", type=PEER)
-@click.option("--no-more", is_flag=True, help="take it back: the labels are the node's own word again")
+@click.option("--no-more", is_flag=True, help="stop vouching for the labels")
 @output_option
 @keystore_option
 @directory_option
 def vouch(peer: "PeerId", no_more: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Vouch for the labels that the node PEER says it has now; by an administrator, who has looked.
+    """Vouch for the labels that the node PEER has now. Only an administrator may do this.
 
-    From then on labels of the node count only while they are exactly these. (Its host name is its own.)
+    From then on the node's labels count only while they are exactly these. The host name is exempt.
     """
     show(asyncio.run(_vouch(peer, no_more, keystore, directory)), output, "")
 
@@ -262,24 +272,24 @@ async def _vouch(peer: "PeerId", no_more: bool, keystore: "Path | str | None", d
     async with registry_read(directory, keystore) as (chain, projection):
         row = projection.node(peer)
         if row is None or row.info is None or row.status == "Gone":
-            raise NotFound("the node has not said anything of itself yet", hint="start it, once it is approved")
+            raise NotFound("the node has not published its labels yet", hint="start it, once it is approved")
         labels = {name: value for name, value in row.info.all_labels.items() if name != HOSTNAME_LABEL}
         await chain.set_node_labels(peer, Digest(bytes(32)) if no_more else labels_digest(labels))
         said = [f"{name}={value}" for name, value in sorted(labels.items())]
         return await registered(chain, peer) | {"labels": said, "vouched": not no_more}
 
 
-@node.command()
+@node.command(short_help="take from a node's stake, as arbiter")
 @click.argument("peer", type=PEER)
 @click.argument("amount", type=ETHER)
-@click.option("--reason", type=CONTENT, required=True, help="a file that says why")
+@click.option("--reason", type=CONTENT, required=True, help="a file with the reason")
 @output_option
 @keystore_option
 @directory_option
 def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Take AMOUNT (in ether, at most all of it) of the stake of PEER for the pool; by an arbiter.
+    """Move up to AMOUNT ether from the stake of PEER to the pool. Only an arbiter may do this.
 
-    The registry gets the digest of the file with the reason; the file itself is kept by the node in --dir, for members that ask.
+    The registry stores the digest of the reason. The node in --dir keeps the file for other members.
     """
 
     async def act() -> dict[str, Any]:
@@ -293,13 +303,13 @@ def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Pa
     show(asyncio.run(act()), output, "")
 
 
-@node.command()
-@click.option("--to", type=ADDRESS, help="the account that gets it; by default the one that signs")
+@node.command(short_help="collect what the registry owes you")
+@click.option("--to", type=ADDRESS, help="the account to pay (default: the signing one)")
 @output_option
 @keystore_option
 @directory_option
 def withdraw(to: "Address | None", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Pay out everything that the registry owes the account that signs: stakes that are free, bonds that came back."""
+    """Collect everything that the registry owes the signing account, such as released stakes and returned bonds."""
 
     async def act() -> dict[str, Any]:
         async with registry(directory, keystore) as chain:

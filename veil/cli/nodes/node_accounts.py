@@ -16,19 +16,19 @@ if TYPE_CHECKING:
     from veil.types import Address, PeerId
 
 
-@click.command()
+@click.command(short_help="choose the account that gets the stake back")
 @click.argument("account", type=ADDRESS, required=False)
-@click.option("--peer", type=PEER, help="another node than that of --dir")
+@click.option("--peer", type=PEER, help="the node's peer ID (default: the node in --dir)")
 @output_option
 @keystore_option
 @directory_option
 def set_payee(
     account: "Address | None", peer: "PeerId | None", output: str, keystore: "Path | str | None", directory: Path
 ) -> None:
-    """Have ACCOUNT paid the node's stake, in place of its operator, whose key is on the node. Without ACCOUNT: say who is.
+    """Have the node's stake paid to ACCOUNT instead of the operator, whose key is on the node. Without ACCOUNT, show the payee.
 
-    The operator names the first payee, best before anybody stakes. From then on the payee alone names the next one, and the
-    node's operator: an account that nobody has the key of is never paid.
+    The operator names the first payee, ideally before staking. From then on only the payee can change the payee or the operator.
+    Check the address: if its key is lost, so is the stake.
     """
 
     async def act() -> dict[str, Any]:
@@ -43,16 +43,16 @@ def set_payee(
     show(asyncio.run(act()), output, "")
 
 
-@click.command()
+@click.command(short_help="change the account that operates a node")
 @click.argument("account", type=ADDRESS)
 @output_option
 @keystore_option
 @directory_option
 def set_operator(account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Have ACCOUNT operate the node of --dir from now on: a new key, or another operator's. What runs on the node stays.
+    """Make ACCOUNT the operator of the node in --dir, to change a key or to hand the node over. Its workloads keep running.
 
-    By the node's payee if it has one, else by its present operator. The node signs with ACCOUNT's key once it is started with
-    it. A multisig has none: let it be the payee.
+    The node's payee signs this, or the operator if there is no payee. Then restart the node with the key of ACCOUNT. A multisig
+    has no key and cannot be the operator: make it the payee.
     """
 
     async def act() -> dict[str, Any]:

@@ -9,9 +9,9 @@ from veil.cli.objects.metadata_edits import mark
 
 @click.command()
 @click.argument("words", nargs=-1, required=True, metavar="KIND/NAME... KEY=VALUE|KEY-...", shell_complete=objects)
-@click.option("--overwrite", is_flag=True, help="replace another value that is there")
+@click.option("--overwrite", is_flag=True, help="replace an existing value")
 @namespace_option
 @click.pass_obj
 def annotate(connection: NodeConnection, words: tuple[str, ...], overwrite: bool, namespace: str) -> None:
-    """Set annotations of objects, for example `veil annotate workload/hello owner=ann`. KEY- takes one away."""
+    """Set annotations of objects, for example `veil annotate workload/hello owner=ann`. KEY- removes one."""
     mark(connection, words, "annotations", done="annotated", overwrite=overwrite, namespace=namespace)

@@ -6,6 +6,7 @@ from typing import TYPE_CHECKING
 import click
 
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
+from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
 from veil.cli.output import dump, print_warning, without_notes
@@ -22,20 +23,28 @@ TRIES = 2
 
 
 # Many arguments: click passes one for each option.
-@click.command()
+@click.command(
+    epilog=examples(
+        {
+            "apply a manifest": "veil apply -f hello.yaml",
+            "build a kustomization and apply it": "veil apply -k overlays/production",
+            "check the manifests in a directory, and change nothing": "veil apply -f manifests/ --dry-run",
+        }
+    )
+)
 @manifest_options
-@click.option("--force-conflicts", is_flag=True, help="take over fields that others applied")
+@click.option("--force-conflicts", is_flag=True, help="take over fields that another tool applied")
 @click.option(
     "--dry-run",
     type=click.Choice(["none", "client", "server"]),
     is_flag=False,
     flag_value="server",
     default="none",
-    help="check only: here, or (default) by the node too; nothing is sent to the chain",
+    help="only check the manifests: on this machine (client), or on the node too (server, or no value)",
 )
-@click.option("-o", "--output", type=click.Choice(["name", "json", "yaml"]), help="print the objects instead")
-@click.option("--prune", is_flag=True, help="delete what was applied before and is not there any more; with -l or --all")
-@click.option("--all", "everything", is_flag=True, help="with --prune: whatever its labels")
+@click.option("-o", "--output", type=click.Choice(["name", "json", "yaml"]), help="print the objects in this format")
+@click.option("--prune", is_flag=True, help="delete applied objects that are missing from the manifests; needs -l or --all")
+@click.option("--all", "everything", is_flag=True, help="with --prune: delete such objects whatever their labels")
 @selector_option
 @namespace_option
 @click.pass_obj
@@ -59,7 +68,7 @@ def apply(
     from veil.manifest.values.selectors import selector as matching
 
     if prune and (bool(selector) == everything or dry_run == "client"):
-        raise click.UsageError("--prune needs -l or --all, which say what may be deleted, and a node to ask.")
+        raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
     objects = list(filter(matching(labels=selector), given_objects(files, kustomize, recursive=recursive)))
     if dry_run == "client":
         for obj in objects:
@@ -100,7 +109,13 @@ def apply(
         independent(placed, identity_of),
         apply_one,
         tell,
-        Deed("applying", "applied", _namer(placed), again="apply the same again: what is stored stays as it is", tries=TRIES),
+        Deed(
+            "applying",
+            "applied",
+            _namer(placed),
+            again="repeat the command: objects that were applied stay unchanged",
+            tries=TRIES,
+        ),
         needed=lambda obj: obj["kind"] == "Namespace",
     )
     if prune:

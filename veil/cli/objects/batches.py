@@ -200,7 +200,7 @@ def _raise(failures: Sequence[tuple[T, Exception]], left: Sequence[T], count: in
     if all(isinstance(error, Unavailable) for error in errors):
         raise Unavailable("; ".join(texts), hint=deed.again)
     family = Untrusted if any(isinstance(error, Untrusted) for error in errors) else Refused
-    raise family("; ".join(texts), hint=f"mend what the errors say, then {deed.again}")
+    raise family("; ".join(texts), hint=f"fix the errors above, then {deed.again}")
 
 
 def _names(items: Sequence[T], deed: Deed[T]) -> str:

@@ -23,10 +23,10 @@ USUAL_NAMES = ("compose.yaml", "compose.yml", "docker-compose.yaml", "docker-com
     "-f", "--filename", "file", type=click.Path(path_type=Path), help="the compose file (default: the one in this directory)"
 )
 def convert(file: Path | None) -> None:
-    """Print the manifests that a compose file stands for. Warnings and comments say what has no equal.
+    """Turn a compose file into manifests, and print them for `veil apply -f -`.
 
-    A file of which data would be lost, or a network opened, is refused. Files that its services mount are put into the manifests,
-    secrets too. `veil apply -f -` takes what is printed.
+    Warnings and comments name what Veil has no equivalent for. The command refuses a file if converting it would lose data or
+    open a network. The manifests contain the files that the services mount, secrets included.
     """
     path = _found(file)
     manifests = converted(path)
@@ -141,7 +141,7 @@ def _found(file: Path | None) -> Path:
     override = found.with_name(f"{found.stem}.override{found.suffix}")
     if file is None and override.is_file():
         raise ConfigInvalid(
-            f"{override} changes what {found} says, and one file is read",
+            f"{override} overrides {found}, and `veil convert` reads only one file",
             hint="convert the file that `docker compose config` prints, or name one with -f",
         )
     return found

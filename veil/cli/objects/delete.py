@@ -7,6 +7,7 @@ import click
 
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration, selector_option
+from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
 from veil.cli.output import print_warning, progress
@@ -22,13 +23,20 @@ POLL_S = 0.5
 
 
 # Many arguments: click passes one for each option.
-@click.command()
+@click.command(
+    epilog=examples(
+        {
+            "delete a workload and wait until its instances are gone": "veil delete workload/hello",
+            "delete everything that a manifest describes": "veil delete -f hello.yaml",
+        }
+    )
+)
 @click.argument("words", nargs=-1, metavar="[KIND NAME]...", shell_complete=objects)
 @manifest_options
-@click.option("--all", "everything", is_flag=True, help="all objects of the kind in the namespace")
+@click.option("--all", "everything", is_flag=True, help="delete all objects of the kind in the namespace")
 @click.option("--wait/--no-wait", default=True, show_default=True, help="wait until they are gone")
 @click.option("--timeout", default="2m", show_default=True, help="how long to wait, e.g. 30s, 5m")
-@click.option("--ignore-not-found", is_flag=True, help="what is gone already is no error")
+@click.option("--ignore-not-found", is_flag=True, help="succeed if an object does not exist")
 @namespace_option
 @selector_option
 @click.pass_obj
@@ -45,7 +53,7 @@ def delete(
     namespace: str,
     selector: str,
 ) -> None:
-    """Delete objects."""
+    """Delete objects by name, by label or by manifest."""
     from veil.client.kinds import of_object
     from veil.errors import ConfigInvalid, NotFound, NotSeenYet
 
@@ -95,7 +103,7 @@ def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selecto
     from veil.errors import ConfigInvalid
 
     found = []
-    for resource, name in names_of(words):
+    for resource, name in names_of(words, kind_needed=True):
         if name:
             found.append((resource, where, name))
         elif selector or everything:
@@ -123,6 +131,7 @@ def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: flo
         if time.monotonic() > deadline:
             look = f"`veil why gitsource/{name}`" if resource == GITSOURCES else f"`veil get {resource.plural}`"
             raise DeadlineExceeded(
-                f"still there: {', '.join(left)}", hint=f"deleting goes on; look with {look}, wait longer with --timeout"
+                f"still there: {', '.join(left)}",
+                hint=f"the deletion continues: check with {look}, or wait longer with --timeout",
             )
         time.sleep(POLL_S)

@@ -6,7 +6,8 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.completion_words import objects
-from veil.cli.connection import NodeConnection, names_of, namespace_option
+from veil.cli.connection import NodeConnection, is_bare_name, names_of, namespace_option
+from veil.cli.examples import examples
 from veil.cli.output import columns, dump, style
 from veil.printable import printable
 
@@ -18,14 +19,25 @@ _NOTES = ("kopf.", "kubectl.kubernetes.io/")
 """Holds annotations that only machines read."""
 
 
-@click.command()
+@click.command(
+    epilog=examples(
+        {
+            "a workload with its instances and events": "veil describe hello",
+            "a node with its conditions": "veil describe node/node-1",
+        }
+    )
+)
 @click.argument("words", nargs=-1, required=True, metavar="KIND NAME...", shell_complete=objects)
 @namespace_option
 @click.pass_obj
 def describe(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Show an object in detail: conditions, instances, placement, what happened."""
+    """Show an object in detail: its spec, conditions, instances and events."""
+    from veil.client.kinds import INSTANCES
+
     where = connection.namespace(namespace)
     with connection.client() as client:
+        if is_bare_name(words) and client.find(INSTANCES, words[0], where):
+            words = (INSTANCES.plural, *words)
         found = []
         for resource, name in names_of(words):
             names = [name] if name else [item["metadata"]["name"] for item in client.list(resource, where)["items"]]

@@ -10,7 +10,8 @@ from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.objects.batches import Deed, several
 from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
 from veil.cli.output import dump, print_error
-from veil.errors import ConfigInvalid, VeilError
+from veil.cli.usage_errors import explained
+from veil.errors import VeilError
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
@@ -46,8 +47,7 @@ def _failing() -> Iterator[None]:
     try:
         yield
     except click.UsageError as error:
-        where = error.ctx.command_path if error.ctx else "veil diff"
-        print_error(ConfigInvalid(error.format_message(), hint=f"see `{where} --help`"))
+        print_error(explained(error))
         raise click.exceptions.Exit(FAILED) from error
     except VeilError as error:
         print_error(error)
@@ -56,8 +56,8 @@ def _failing() -> Iterator[None]:
 
 @click.command(cls=Comparing)
 @manifest_options
-@click.option("--force-conflicts", is_flag=True, help="as if fields that others applied were taken over")
-@click.option("-o", "--output", type=click.Choice(["json"]), help="one entry for each object instead, also of unchanged ones")
+@click.option("--force-conflicts", is_flag=True, help="compare as `veil apply --force-conflicts` would apply")
+@click.option("-o", "--output", type=click.Choice(["json"]), help="print one entry for each object, unchanged ones included")
 @namespace_option
 @click.pass_obj
 def diff(
@@ -71,8 +71,9 @@ def diff(
 ) -> None:
     """Show what `veil apply` of the same manifests would change.
 
-    Exit code 0: nothing, 1: something, 2 or more: an error. Annotations and status are each node's own and left out. Secrets are
-    masked, and so are variables and files of a confidential workload; one that would change is marked on both sides.
+    The exit code is 0 without a difference, 1 with one, and 2 or more after an error. Annotations and status are left out.
+    Secrets are masked, and so are the variables and files of a confidential workload. A masked value that would change is marked
+    on both sides.
     """
     from veil.cli.objects.apply import CONFLICT_HINT, MANAGER
     from veil.cli.objects.differences import difference

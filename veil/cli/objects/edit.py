@@ -14,13 +14,13 @@ ABOUT = "# Save and leave the editor to apply this. An empty file, or one withou
 @namespace_option
 @click.pass_obj
 def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> None:
-    """Change an object in the editor that VISUAL or EDITOR names. What is refused is shown there, to be mended."""
+    """Change an object in the editor that VISUAL or EDITOR names. If the node refuses the change, the editor shows why."""
     from veil.errors import ConfigInvalid, Conflict, InvalidInput, ManifestInvalid
     from veil.manifest.parse import load
 
     (resource, name), *more = names_of(words)
     if more or not name:
-        raise ConfigInvalid("one object is edited at a time", hint="for example `veil edit workload/hello`")
+        raise ConfigInvalid("name exactly one object", hint="for example `veil edit workload/hello`")
     with connection.client() as client:
         live = client.get(resource, name, connection.namespace(namespace))
         shown = dump({key: value for key, value in without_notes(live).items() if key != "status"}, "yaml")
@@ -39,7 +39,7 @@ def edit(connection: NodeConnection, words: tuple[str, ...], namespace: str) -> 
                 version = {"resourceVersion": live["metadata"]["resourceVersion"]}
                 client.update(resource, {**document.value, "metadata": {**document.value["metadata"], **version}})
             except Conflict as error:
-                raise Conflict(error.message, hint="somebody changed it meanwhile: edit it again") from error
+                raise Conflict(error.message, hint="the object changed while you edited it: edit it again") from error
             except (ManifestInvalid, InvalidInput, ValueError, TypeError, KeyError) as error:
                 if str(error) == refusal:
                     raise

@@ -11,7 +11,7 @@ WIDTH = 100
 
 @click.command()
 @click.argument("path", metavar="KIND[.FIELD]...")
-@click.option("--recursive", is_flag=True, help="the fields below fields too")
+@click.option("--recursive", is_flag=True, help="show nested fields too")
 def explain(path: str, recursive: bool) -> None:
     """Show the fields of a kind, e.g. `veil explain workload.spec.template`."""
     from veil.client.kinds import find

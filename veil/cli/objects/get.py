@@ -7,6 +7,7 @@ import click
 
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, selector_option
+from veil.cli.examples import examples
 from veil.cli.objects import jsonpath
 from veil.cli.output import columns, dump, table_rows, without_notes
 
@@ -26,21 +27,29 @@ class OutputFormat(click.Choice[str]):
 
 
 # Many arguments: click passes one for each option.
-@click.command()
+@click.command(
+    epilog=examples(
+        {
+            "list the workloads of the namespace": "veil get workloads",
+            "follow the instances of all namespaces": "veil get instances -A -w",
+            "print one object as a manifest": "veil get workload/hello -o yaml",
+        }
+    )
+)
 @click.argument("words", nargs=-1, required=True, metavar="KIND [NAME]...", shell_complete=objects)
 @namespace_option
 @selector_option
-@click.option("-A", "--all-namespaces", is_flag=True, help="of every namespace")
+@click.option("-A", "--all-namespaces", is_flag=True, help="list objects of all namespaces")
 @click.option(
     "-o",
     "--output",
     type=OutputFormat(["wide", "json", "yaml", "name"]),
-    help="the form of the output; also jsonpath=TEMPLATE, as kubectl has it",
+    help="the output format; jsonpath=TEMPLATE works as in kubectl",
 )
 @click.option("--field-selector", "fields", default="", help="only objects with these fields, e.g. status.phase=Running")
 @click.option("--sort-by", default="", help="a field to sort by, e.g. .metadata.creationTimestamp")
-@click.option("-w", "--watch", is_flag=True, help="go on with what changes")
-@click.option("--no-headers", is_flag=True, help="leave out the first line")
+@click.option("-w", "--watch", is_flag=True, help="keep printing changes")
+@click.option("--no-headers", is_flag=True, help="leave out the column names")
 @click.pass_obj
 def get(
     connection: NodeConnection,
@@ -54,10 +63,14 @@ def get(
     watch: bool,
     no_headers: bool,
 ) -> None:
-    """List objects: workloads (wl), instances (inst), nodes (no), namespaces (ns), gitsources (gs), placements (pl), pods."""
+    """List objects.
+
+    Common kinds are workloads (wl), instances (inst), services (svc), nodes (no), namespaces (ns), gitsources (gs) and placements
+    (pl).
+    """
     from veil.errors import ConfigInvalid
 
-    wanted = names_of(words)
+    wanted = names_of(words, kind_needed=True)
     where = "" if all_namespaces else connection.namespace(namespace)
     if watch and len(wanted) > 1:
         raise ConfigInvalid("only one kind or object can be watched", hint="leave out -w, or name one")

@@ -58,7 +58,7 @@ def _parts(template: str) -> list[tuple[str, str]]:
         at = match.end()
     rest = template[at:]
     if "{" in rest or "}" in rest:
-        raise InvalidInput(f"the template {template!r} has a brace without its other one")
+        raise InvalidInput(f"the template {template!r} has an unmatched brace")
     return [*parts, ("text", rest)] if rest else parts
 
 
@@ -97,7 +97,7 @@ def _steps(path: str) -> Iterator[Step]:
     while at < len(path) and path != ".":
         step = _STEP.match(path, at)
         if step is None:
-            raise InvalidInput(f"{path!r} is no JSONPath: {path[at:]!r} is not understood")
+            raise InvalidInput(f"{path!r} is not a JSONPath: {path[at:]!r} is not understood")
         yield step
         at = step.end()
 

@@ -9,9 +9,9 @@ from veil.cli.objects.metadata_edits import mark
 
 @click.command()
 @click.argument("words", nargs=-1, required=True, metavar="KIND/NAME... KEY=VALUE|KEY-...", shell_complete=objects)
-@click.option("--overwrite", is_flag=True, help="replace another value that is there")
+@click.option("--overwrite", is_flag=True, help="replace an existing value")
 @namespace_option
 @click.pass_obj
 def label(connection: NodeConnection, words: tuple[str, ...], overwrite: bool, namespace: str) -> None:
-    """Set labels of objects, for example `veil label workload/hello tier=front`. KEY- takes one away."""
+    """Set labels of objects, for example `veil label workload/hello tier=front`. KEY- removes one."""
     mark(connection, words, "labels", done="labeled", overwrite=overwrite, namespace=namespace)

@@ -31,6 +31,4 @@ def fetch(address: str) -> bytes:
             data: bytes = response.read(MANIFEST_MAX_BYTES + 1)
             return data
     except (OSError, ValueError, HTTPException) as error:
-        raise ConfigInvalid(
-            f"{address}: cannot be read: {error}", hint="look whether a browser shows the manifest there"
-        ) from error
+        raise ConfigInvalid(f"{address}: cannot be read: {error}", hint="check the URL in a browser") from error

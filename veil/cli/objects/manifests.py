@@ -78,7 +78,7 @@ def _texts(paths: Sequence[str], recursive: bool) -> list[tuple[str, bytes]]:
             raise ConfigInvalid(f"{path}: no manifest in it", hint=f"manifests end with {', '.join(SUFFIXES)}")
         files += [(str(file), _read(file)) for file in found]
     if len(files) > FILES_MAX:
-        raise ConfigInvalid(f"{len(files)} files, FILES_MAX is {FILES_MAX}", hint="apply them in parts")
+        raise ConfigInvalid(f"{len(files)} files are too many: FILES_MAX is {FILES_MAX}", hint="apply them in parts")
     return files
 
 
@@ -96,16 +96,18 @@ def _read(path: Path) -> bytes:
         return path.read_bytes()
     except OSError as error:
         raise ConfigInvalid(
-            f"{path}: cannot be read: {error.strerror}", hint="name a manifest, a directory, an address, or -"
+            f"{path}: cannot be read: {error.strerror}", hint="name a manifest, a directory, a URL, or -"
         ) from error
 
 
 def manifest_options(command: Callable[..., Any]) -> Callable[..., Any]:
     """Adds the options ``files``, ``recursive`` and ``kustomize``, for :func:`given_objects`."""
     options = (
-        click.option("-f", "--filename", "files", multiple=True, help="a manifest, a directory, an address, or - (repeatable)"),
-        click.option("-R", "--recursive", is_flag=True, help="look into directories below directories"),
-        click.option("-k", "--kustomize", metavar="DIR", help="in place of -f: a directory, built as a GitSource builds it"),
+        click.option(
+            "-f", "--filename", "files", multiple=True, help="a manifest, a directory, a URL, or - for stdin; repeatable"
+        ),
+        click.option("-R", "--recursive", is_flag=True, help="read subdirectories too"),
+        click.option("-k", "--kustomize", metavar="DIR", help="build this directory as a GitSource does, instead of -f"),
     )
     for option in reversed(options):
         command = option(command)
@@ -125,7 +127,7 @@ def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: boo
 
     folder = Path(kustomize)
     if not folder.is_dir():
-        raise ConfigInvalid(f"{kustomize}: is no directory", hint="name the one with the kustomization.yaml")
+        raise ConfigInvalid(f"{kustomize} is not a directory", hint="name the directory that has the kustomization.yaml")
     try:
         objects = build_folder(folder, left_out=print_warning)
     except NotFound as error:

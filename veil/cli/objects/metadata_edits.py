@@ -19,12 +19,11 @@ def mark(connection: NodeConnection, words: tuple[str, ...], field: str, *, done
     from veil.errors import ConfigInvalid, Conflict
 
     wanted, names = _changes_and_names(words)
+    if not wanted:
+        raise ConfigInvalid(f"`{' '.join(words)}` names no change", hint="say KEY=VALUE, or KEY- to remove it")
     found = names_of(names) if names else []
-    if not wanted or not found or not all(name for _, name in found):
-        raise ConfigInvalid(
-            f"{' '.join(words)} does not say what of which object",
-            hint="for example `workload/hello tier=front`, or `tier-` to end it",
-        )
+    if not found or not all(name for _, name in found):
+        raise ConfigInvalid(f"`{' '.join(words)}` names no object", hint="for example `workload/hello tier=front`")
     where = connection.namespace(namespace)
     with connection.client() as client:
         there: list[Obj] = [client.get(resource, name, where)["metadata"].get(field) or {} for resource, name in found]

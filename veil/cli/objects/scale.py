@@ -4,15 +4,23 @@ import click
 
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option
+from veil.cli.examples import examples
 
 
-@click.command()
+@click.command(
+    epilog=examples(
+        {
+            "run three replicas": "veil scale hello --replicas 3",
+            "stop all replicas and keep the workload": "veil scale workload/hello --replicas 0",
+        }
+    )
+)
 @click.argument("words", nargs=-1, required=True, metavar="workload/NAME...", shell_complete=objects)
-@click.option("--replicas", type=click.IntRange(min=0), required=True, help="how many there are to be")
+@click.option("--replicas", type=click.IntRange(min=0), required=True, help="the new number of replicas")
 @namespace_option
 @click.pass_obj
 def scale(connection: NodeConnection, words: tuple[str, ...], replicas: int, namespace: str) -> None:
-    """Change how many replicas a workload has. Those that run stay where they are."""
+    """Change how many replicas a workload has. Running replicas stay on their nodes."""
     from veil.client.kinds import WORKLOADS
     from veil.errors import ConfigInvalid
 

@@ -7,6 +7,7 @@ import click
 
 from veil.cli.completion_words import objects
 from veil.cli.connection import NodeConnection, names_of, namespace_option, parse_duration
+from veil.cli.examples import examples
 from veil.cli.objects.jsonpath import rendered
 from veil.cli.output import progress
 
@@ -14,18 +15,25 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Resource
 
-EXPLAINED = ("Workload", "GitSource")
+EXPLAINED = ("Workload", "GitSource", "Service", "Ingress")
 """Holds kinds that `veil why` takes by kind and name."""
 
 
-@click.command()
+@click.command(
+    epilog=examples(
+        {
+            "wait until a workload is available": "veil wait hello --for condition=Available --timeout 5m",
+            "wait until it is gone": "veil wait workload/hello --for delete",
+        }
+    )
+)
 @click.argument("words", nargs=-1, required=True, metavar="KIND/NAME...", shell_complete=objects)
 @click.option("--for", "goal", required=True, help="condition=NAME, condition=NAME=VALUE, jsonpath={PATH}=VALUE, or delete")
 @click.option("--timeout", default="60s", show_default=True, help="how long to wait, e.g. 30s, 5m")
 @namespace_option
 @click.pass_obj
 def wait(connection: NodeConnection, words: tuple[str, ...], goal: str, timeout: str, namespace: str) -> None:
-    """Wait for a condition or for a deletion."""
+    """Wait until objects have a condition or a value, or are deleted."""
     import time
 
     from veil.errors import ConfigInvalid
@@ -40,7 +48,7 @@ def wait(connection: NodeConnection, words: tuple[str, ...], goal: str, timeout:
         )
     deadline, where = time.monotonic() + parse_duration(timeout), connection.namespace(namespace)
     with connection.client() as client:
-        for resource, name in names_of(words):
+        for resource, name in names_of(words, kind_needed=kind == "delete"):
             if not name:
                 raise ConfigInvalid(f"which of the {resource.plural}?", hint="for example `veil wait wl/hello --for=…`")
             with progress(f"waiting for {resource.kind} {name}: {goal}"):
@@ -109,7 +117,7 @@ def _await_condition(
         if _holds(last, wanted):
             return
         if _condition(last, wanted[0]).get("reason") == WITHHELD:
-            click.echo(f"this node is not told whether {resource.kind} {name} is {wanted[0]}{_state(last, wanted[0])}", err=True)
+            click.echo(f"this node cannot see whether {resource.kind} {name} is {wanted[0]}{_state(last, wanted[0])}", err=True)
         since = last["metadata"]["resourceVersion"]
         for change in client.watch(resource, where, since=since, fields=f"metadata.name={name}", timeout_s=left_s):
             last = change.object

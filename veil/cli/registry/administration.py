@@ -48,13 +48,22 @@ KEYSTORE = _Keystore()
 
 def directory_option(function: F) -> F:
     option = click.option(
-        "--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="a node's directory: which registry, which keys"
+        "--dir", "directory", type=PATH, envvar="VEIL_DIR", required=True, help="the node's directory (default: VEIL_DIR)"
     )
     return option(function)
 
 
+optional_directory_option = click.option(
+    "--dir",
+    "directory",
+    type=PATH,
+    envvar="VEIL_DIR",
+    help="the node's directory (default: VEIL_DIR; else ask the kubeconfig's node)",
+)
+
+
 def keystore_option(function: F) -> F:
-    text = "who signs: a JSON keystore, a raw key's file, or URL#ADDRESS; by default VEIL_OPERATOR_KEYSTORE, DIR/operator.key"
+    text = "the signing key: a keystore, a key file or URL#ADDRESS (default: VEIL_OPERATOR_KEYSTORE, DIR/operator.key)"
     return click.option("--keystore", type=KEYSTORE, help=text)(print_call_option(function))
 
 
@@ -71,7 +80,7 @@ def print_call_option(function: F) -> F:
     account = click.option(
         "--from", type=ADDRESS, expose_value=False, callback=keep(CALL_FROM), help="with --print-call: the multisig's account"
     )
-    text = "sign nothing: print the call as JSON for Safe's Transaction Builder; needs no key"
+    text = "print the call as JSON for Safe's Transaction Builder instead of sending it; needs no key"
     return click.option("--print-call", is_flag=True, expose_value=False, callback=keep(PRINT_CALL), help=text)(account(function))
 
 
@@ -82,11 +91,13 @@ def prints_call() -> bool:
 
 
 def output_option(function: F) -> F:
-    option = click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", show_default=True)
+    option = click.option(
+        "-o", "--output", type=click.Choice(["table", "json"]), default="table", show_default=True, help="the output format"
+    )
     return option(function)
 
 
-execute_option = click.option("--execute", is_flag=True, help="do what the same command scheduled, after the timelock's delay")
+execute_option = click.option("--execute", is_flag=True, help="carry out the scheduled change, after the timelock's delay")
 
 
 def change_fields(operation: "Operation | None", executed: bool) -> dict[str, str]:
@@ -104,7 +115,7 @@ def show_change(fields: dict[str, Any], output: str) -> None:
         return
     print_fields(fields)
     if fields["state"] == "Scheduled":
-        click.echo("after that: the same command with --execute", err=True)
+        click.echo("after the delay, run the same command with --execute", err=True)
 
 
 def print_fields(fields: dict[str, Any]) -> None:
@@ -126,7 +137,9 @@ def signer_of(keystore: Path | str | None, passphrase_file: Path | None, *, defa
     if not keystore and (found := signer_of_environment()) is not None:
         return found
     if not (where := keystore or default):
-        raise ConfigInvalid("who signs?", hint=f"name a key with --keystore, or set {RAW_KEY} (development only)")
+        raise ConfigInvalid(
+            "there is no key to sign with", hint=f"name a key with --keystore, or set {RAW_KEY} (development only)"
+        )
     return open_signer(where, passphrase_file=passphrase_file, ask=_ask_passphrase)
 
 
@@ -187,7 +200,7 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
         if call.to is None:
             raise ConfigInvalid(
                 "a multisig cannot put code on the chain",
-                hint="any account can: `veil cluster upgrade --only-code`, then name the code with --code",
+                hint="with any other account run `veil registry upgrade --only-code`, then name the code with --code",
             ) from None
         chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
         click.echo(json.dumps(safe_batch([call], chain_id, account), indent=2, ensure_ascii=False))

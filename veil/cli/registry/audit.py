@@ -23,17 +23,19 @@ _COLOURS = {"lie": "red", "missing": "yellow"}
 
 
 @click.command()
-@click.argument("target", metavar="PLACEMENT | INSTANCE")
-@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the form of the output")
-@click.option("--contract", is_flag=True, help="have the contract verify the leaf too: the RPC endpoint sees what you look at")
-@click.option("--transcript", is_flag=True, help="print what this node keeps of the round instead, as JSON")
+@click.argument("target", metavar="PLACEMENT|INSTANCE")
+@click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", help="the output format")
+@click.option(
+    "--contract", is_flag=True, help="also verify the record on the chain; the RPC endpoint then learns which placement you check"
+)
+@click.option("--transcript", is_flag=True, help="print this node's transcript of the round as JSON")
 @namespace_option
 @click.pass_obj
 def audit(connection: NodeConnection, target: str, output: str, contract: bool, transcript: bool, namespace: str) -> None:
-    """Check a placement (as `veil get placements` names it, or that of an instance) and say who lied, if anybody.
+    """Check that a placement was correct, and name any node that lied.
 
-    Exit code 0: all agrees, 2: something needed is not at hand, 3: a lie was found. Run against a node of the round's
-    committee, within the transcripts' retention, it also evaluates again.
+    Name a placement from `veil get placements`, or an instance. A member of the round's committee also repeats the evaluation, as
+    long as it keeps the transcript. The exit code is 0 if everything agrees, 2 if evidence is missing, and 3 if a node lied.
     """
     from dataclasses import replace
 
@@ -90,13 +92,13 @@ def _verdict(said: dict[str, Any]) -> str:
     if said["verdict"] == "lie":
         liars = ", ".join(map(_name, said["liars"]))
         return click.style(
-            f"a lie: by {liars}" if liars else "a lie: by whom cannot be told from what is at hand", fg="red", bold=True
+            f"a lie: by {liars}" if liars else "a lie: the evidence does not show by which node", fg="red", bold=True
         )
     if said["verdict"] == "incomplete":
         missing = ", ".join(one["check"] for one in said["checks"] if one["state"] == "missing")
         return click.style(f"not enough at hand: {missing}; nothing that is there is a lie", fg="yellow")
     again = ", evaluated again" if said["reevaluated"] else "; ask a member of the committee to evaluate it again"
-    unchecked = "" if said.get("checked", True) else "; that the decryption is right, nobody can tell (DecryptionUnchecked)"
+    unchecked = "" if said.get("checked", True) else "; the decryption cannot be checked (DecryptionUnchecked)"
     return click.style(f"all agrees{again}{unchecked}", fg="green")
 
 

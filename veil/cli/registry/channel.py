@@ -1,4 +1,4 @@
-"""Implements `veil cluster channel`: the contract of a state channel, for clusters that stay on Ethereum itself."""
+"""Implements `veil registry channel`: the contract of a state channel, for clusters that stay on Ethereum itself."""
 
 import asyncio
 import json
@@ -13,15 +13,15 @@ if TYPE_CHECKING:
     from veil.types import Address
 
 
-@click.command("channel")
+@click.command("channel", short_help="deploy a state channel")
 @output_option
 @keystore_option
 @directory_option
 def deploy_channel(output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Put the contract of a state channel on the chain; any account can. Nothing uses it before the policy names it.
+    """Deploy the contract of a state channel. Any account may do this. Nodes use it once the policy names it.
 
-    With a channel, changes of workloads count once a majority of their namespace's home nodes has signed, and one transaction
-    in ten minutes is for all of them. It is for chains with slow and dear blocks: on others transactions are as good.
+    With a channel, a change of a workload counts once a majority of its namespace's home nodes has signed it. One transaction
+    every ten minutes covers all changes. A channel pays off on chains with slow, expensive blocks.
     """
     fields = {"channel": asyncio.run(_deploy(keystore, directory))}
     if output == "json":
@@ -29,8 +29,8 @@ def deploy_channel(output: str, keystore: "Path | str | None", directory: Path) 
         return
     print_fields(fields)
     click.echo(
-        f"it takes stakes for double signatures with: `veil role grant ARBITER {fields['channel']} --dir …`\n"
-        f"all nodes use it with: `veil policy set --channel {fields['channel']} --dir …`",
+        f"to let it slash stakes for double signatures: `veil registry role grant ARBITER {fields['channel']} --dir …`\n"
+        f"to make all nodes use it: `veil policy set --channel {fields['channel']} --dir …`",
         err=True,
     )
 
@@ -44,8 +44,8 @@ async def _deploy(keystore: "Path | str | None", directory: Path) -> "Address":
             await chain.read("tookOverAt", chain.registry)
         except (Refused, ChainUnavailable) as error:
             raise ConfigInvalid(
-                "the registry's code is of an earlier release, and does not know what a channel asks it",
-                hint="`veil cluster upgrade` replaces it",
+                "the registry's code is of an earlier release, which does not support a channel",
+                hint="`veil registry upgrade` replaces it",
             ) from error
         receipt = await chain.sender.send(None, channel_creation(chain.registry))
         assert receipt.contract is not None, "a deployment without a contract"

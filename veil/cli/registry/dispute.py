@@ -35,15 +35,15 @@ APPEND = re.compile(r"([0-9]{1,2})-([0-9]{1,18})")
 
 @click.group(cls=CommandGroup)
 def dispute() -> None:
-    """Accuse a node over what is on chain; see, decide and close disputes."""
+    """Accuse a node over a record on the chain, and list, decide and close disputes."""
 
 
-@dispute.command("open")
+@dispute.command("open", short_help="accuse a node")
 @click.argument("placement", required=False, default="")
-@click.option("--note", type=DIGEST, help="what was given to anchorDeployment, instead of a PLACEMENT")
-@click.option("--accused", type=PEER, required=True, help="the node that is to blame")
-@click.option("--evidence", type=CONTENT, required=True, help="a file, such as `veil audit … -o json` wrote")
-@click.option("--bond", type=ETHER, help="in ether; by default what the registry asks for")
+@click.option("--note", type=DIGEST, help="dispute this note of anchorDeployment instead of a PLACEMENT")
+@click.option("--accused", type=PEER, required=True, help="the accused node's peer ID")
+@click.option("--evidence", type=CONTENT, required=True, help="a file, such as the output of `veil audit … -o json`")
+@click.option("--bond", type=ETHER, help="the bond in ether (default: the registry's minimum)")
 @output_option
 @keystore_option
 @directory_option
@@ -57,11 +57,13 @@ def open_(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Dispute PLACEMENT (SHARD-SEQUENCE-INDEX, as `veil get placements` names leaves), an append as a whole (SHARD-SEQUENCE: its
-    sender was not among the first ranks), or a note.
+    """Accuse a node over a placement, an append to the placement log, or a note.
 
-    The bond comes back unless the dispute is rejected. The registry gets the digest of the evidence; the file itself is kept by
-    the node in --dir, for the arbiter.
+    PLACEMENT is SHARD-SEQUENCE-INDEX, as `veil get placements` shows it. SHARD-SEQUENCE disputes a whole append whose sender was
+    not among the first ranks.
+
+    You get the bond back unless the arbiter rejects the dispute. The registry stores the digest of the evidence. The node in
+    --dir keeps the file for the arbiter.
     """
     from veil.errors import ConfigInvalid
 
@@ -113,7 +115,9 @@ def _append(placement: str, accused: "PeerId", projection: "Projection") -> "tup
         raise NotFound(f"there is no append {placement} in the placement log", hint="see `veil get placements`")
     theirs = [node.peer for node in projection.nodes() if node.operator == row.sender]
     if accused not in theirs:
-        named = ", ".join(peer_id_text(peer) for peer in theirs) or "it operates no node now: accuse nobody of it"
+        named = (
+            ", ".join(peer_id_text(peer) for peer in theirs) or "that account operates no node now, so there is no node to accuse"
+        )
         raise ConfigInvalid(f"append {placement} was sent by {row.sender}, who does not operate the accused", hint=named)
     return Shard(shard), sequence
 
@@ -142,8 +146,8 @@ def _leaf(placement: str, projection: "Projection", blobs: Any) -> Any:
     return Shard(shard), sequence, leaves[index], proof_of(leaves, index)
 
 
-@dispute.command("list")
-@click.option("--all", "every", is_flag=True, help="also those that are closed")
+@dispute.command("list", short_help="list the open disputes")
+@click.option("--all", "every", is_flag=True, help="list closed disputes too")
 @output_option
 @directory_option
 def list_(every: bool, output: str, directory: Path) -> None:
@@ -167,12 +171,12 @@ def list_(every: bool, output: str, directory: Path) -> None:
         click.echo(f"{fields['dispute']}  {fields['status']:<9} {fields['accused']}  until {fields['decideBefore']}")
 
 
-@dispute.command()
+@dispute.command(short_help="show one dispute")
 @click.argument("which", metavar="DISPUTE", type=DIGEST)
 @output_option
 @directory_option
 def show(which: "Digest", output: str, directory: Path) -> None:
-    """Show one dispute: who accuses whom, with which bond, until when it is decided."""
+    """Show one dispute: the accuser, the accused, the bond and the deadline."""
 
     async def read() -> dict[str, Any]:
         async with registry(directory, None) as chain:
@@ -181,12 +185,12 @@ def show(which: "Digest", output: str, directory: Path) -> None:
     _show(asyncio.run(read()), output)
 
 
-@dispute.command()
+@dispute.command(short_help="decide a dispute, as arbiter")
 @click.argument("which", metavar="DISPUTE", type=DIGEST)
 @click.option("--uphold", "upheld", flag_value=True, type=bool, help="the accuser is right: the bond goes back")
 @click.option("--reject", "upheld", flag_value=False, type=bool, help="the accuser is wrong: the bond is forfeited")
-@click.option("--slash", type=ETHER, help="with --uphold: of the accused's stake, in ether, at most all of it")
-@click.option("--reason", type=CONTENT, required=True, help="a file that says why")
+@click.option("--slash", type=ETHER, help="with --uphold: the ether to take from the accused's stake")
+@click.option("--reason", type=CONTENT, required=True, help="a file with the reason")
 @output_option
 @keystore_option
 @directory_option
@@ -199,11 +203,11 @@ def resolve(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Decide DISPUTE, by an arbiter: once, and for good."""
+    """Decide DISPUTE. Only an arbiter may do this, and the decision is final."""
     from veil.errors import ConfigInvalid
 
     if upheld is None or (slash and not upheld):
-        raise ConfigInvalid("who is right?", hint="--uphold (with --slash AMOUNT, if the stake is to suffer) or --reject")
+        raise ConfigInvalid("who is right?", hint="--uphold (with --slash AMOUNT, to take from the stake) or --reject")
 
     async def act() -> dict[str, Any]:
         from veil.mesh.blobs import BlobStore
@@ -216,13 +220,13 @@ def resolve(
     _show(asyncio.run(act()), output)
 
 
-@dispute.command()
+@dispute.command(short_help="close a dispute after its deadline")
 @click.argument("which", metavar="DISPUTE", type=DIGEST)
 @output_option
 @keystore_option
 @directory_option
 def lapse(which: "Digest", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Close DISPUTE, which no arbiter decided in time; by anybody. The bond goes back to the accuser."""
+    """Close a DISPUTE that no arbiter decided in time. Any account may do this. The accuser gets the bond back."""
 
     async def act() -> dict[str, Any]:
         async with registry(directory, keystore) as chain:

@@ -8,12 +8,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.connection import NodeConnection
 from veil.cli.groups import CommandGroup
 from veil.cli.output import columns
 from veil.cli.registry.administration import (
     PATH,
     directory_option,
     keystore_option,
+    optional_directory_option,
     output_option,
     print_fields,
     registry,
@@ -30,13 +32,13 @@ if TYPE_CHECKING:
 
 @click.group(cls=CommandGroup)
 def key() -> None:
-    """Manage node keys and key epochs."""
+    """Create and rotate the cluster's keys. Each set of keys is an epoch. For a node's own key, see `veil node key`."""
 
 
-@click.command("key")
+@click.command("key", short_help="create a node's key file")
 @click.argument("file", type=PATH)
 def node_key(file: Path) -> None:
-    """Make a node's key in FILE, and print its peer ID. An existing file is left alone."""
+    """Create a node's key in FILE, and print its peer ID. The command never replaces a file."""
     from veil.errors import AlreadyExists
     from veil.identity import Identity, peer_id_text
 
@@ -44,20 +46,20 @@ def node_key(file: Path) -> None:
     try:
         identity.save(file)
     except FileExistsError as error:
-        raise AlreadyExists(f"{file} is there already", hint="a node's key is never replaced: name another file") from error
+        raise AlreadyExists(f"{file} already exists", hint="a node's key is never replaced: name another file") from error
     click.echo(peer_id_text(identity.peer_id))
 
 
 key.add_old_name("generate", node_key)
 
 
-@key.command()
+@key.command(short_help="print this node's entry for a committee file")
 @click.option("--parameters", type=click.Choice(["plain", "flooded"]), help="the ceremony's parameter set")
 @directory_option
 def classes(parameters: str | None, directory: Path) -> None:
-    """Find out which determinism classes this machine reaches, and print the signed entry for a committee file.
+    """Find the determinism classes that this machine reaches, and print its signed entry for a committee file.
 
-    Run it on each member's machine. It takes some seconds and needs neither the node nor an epoch.
+    Run it on each member's machine. It takes a few seconds, and needs neither a running node nor an epoch.
     """
     asyncio.run(_classes(parameters, directory))
 
@@ -84,16 +86,19 @@ async def _classes(parameters: str | None, directory: Path) -> None:
 
 
 # Many arguments: click passes one for each option.
-@key.command()
+@key.command(short_help="create the keys of a new epoch")
 @click.option("--committee", type=PATH, required=True, help="the members' entries, as `veil key classes` prints them")
-@click.option("--threshold", type=click.IntRange(1, 32), help="how many members decrypt: over half of them, and not all")
-@click.option("--epoch", type=click.IntRange(1), help="the epoch's number; by default one more than the registry's last")
+@click.option("--threshold", type=click.IntRange(1, 32), help="how many members decrypt: more than half, but not all")
+@click.option("--epoch", type=click.IntRange(1), help="the epoch's number (default: the next one)")
 @click.option("--parameters", type=click.Choice(["plain", "flooded"]), help="the parameter set")
 @click.option("--mode", type=click.Choice(["threshold", "designated"]), help="designated: one node holds the whole key")
 @click.option(
-    "--config", "plan_file", type=click.Path(path_type=Path), help="a KeyPlan: a file, or designated, precise, small, standard"
+    "--config",
+    "plan_file",
+    type=click.Path(path_type=Path),
+    help="a KeyPlan file, or one of designated, precise, small, standard",
 )
-@click.option("--out", type=PATH, help="a new directory for what is to be published; by default ./epoch-NUMBER")
+@click.option("--out", type=PATH, help="a new directory for the files to publish (default: ./epoch-NUMBER)")
 @output_option
 @directory_option
 def ceremony(
@@ -107,10 +112,10 @@ def ceremony(
     output: str,
     directory: Path,
 ) -> None:
-    """Make a key epoch: compile circuits, generate keys, seal a share to each member, destroy the secret.
+    """Create a key epoch: compile circuits, generate keys, encrypt a share for each member, and destroy the secret.
 
-    This machine is trusted for the time that it takes: a reader of its memory then has the key. Nothing secret is left in the
-    --out directory. Publish it with `veil key publish`.
+    You trust this machine while the command runs: a program that can read its memory gets the key. The --out directory holds no
+    readable secret. Publish it with `veil key publish`.
     """
     plan = _plan(plan_file, threshold, parameters, mode)
     dealt, where = asyncio.run(_ceremony(plan, committee, epoch, out, directory))
@@ -175,15 +180,14 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
     click.echo(f"publish it with `veil key publish {where} --dir …`, on the machine of a node", err=True)
 
 
-@key.command()
+@key.command(short_help="announce a new epoch on the chain")
 @click.argument("epoch_directory", type=PATH)
 @keystore_option
 @directory_option
 def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> None:
-    """Give a ceremony's blobs to the node in --dir, and announce the epoch on the chain.
+    """Give a ceremony's files to the node in --dir, and announce the epoch on the chain.
 
-    The other nodes fetch the blobs from that node. The first epoch works at once; a later one is prepared until
-    `veil key activate`.
+    The other nodes fetch the files from that node. The first epoch is active at once. A later one waits for `veil key activate`.
     """
     asyncio.run(_publish(epoch_directory, keystore, directory))
 
@@ -201,13 +205,13 @@ async def _publish(epoch_directory: Path, keystore: Path | None, directory: Path
     click.echo(f"epoch {epoch.epoch} published")
 
 
-@key.command()
+@key.command(short_help="switch to a published epoch")
 @click.argument("epoch", type=click.IntRange(1))
-@click.option("--force", is_flag=True, help="also while workloads could not be placed in it")
+@click.option("--force", is_flag=True, help="switch even if some workloads cannot be placed in it")
 @keystore_option
 @directory_option
 def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) -> None:
-    """Let EPOCH take over: every epoch before it is retired. Running containers are not touched."""
+    """Switch to EPOCH, and retire all epochs before it. Containers keep running."""
 
     async def act() -> None:
         from veil.ceremony import epoch_admin
@@ -224,13 +228,13 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
     asyncio.run(act())
 
 
-@key.command()
+@key.command(short_help="retire an epoch for good")
 @click.argument("epoch", type=click.IntRange(1))
-@click.option("--force", is_flag=True, help="also the only one: nothing is placed then")
+@click.option("--force", is_flag=True, help="retire even the only epoch, which stops all placement")
 @keystore_option
 @directory_option
 def retire(epoch: int, force: bool, keystore: Path | None, directory: Path) -> None:
-    """Retire EPOCH for good: no new round uses it. One that is only prepared is withdrawn by this."""
+    """Retire EPOCH for good, so that no new round uses it. This also withdraws an epoch that was never activated."""
 
     async def act() -> None:
         from veil.ceremony import epoch_admin
@@ -243,26 +247,30 @@ def retire(epoch: int, force: bool, keystore: Path | None, directory: Path) -> N
     asyncio.run(act())
 
 
-@key.command("list")
+@key.command("list", short_help="list the key epochs")
 @output_option
-@directory_option
-def list_(output: str, directory: Path) -> None:
-    """List the registry's key epochs.
+@optional_directory_option
+@click.pass_obj
+def list_(connection: NodeConnection, output: str, directory: Path | None) -> None:
+    """List the key epochs.
 
-    DEMAND: how many of the workloads can be placed in it. SHARES: how many members have taken their share.
+    DEMAND counts the workloads that can be placed in an epoch. SHARES counts the members that have accepted their share. Without
+    --dir the kubeconfig's node answers, with only the epochs and their states.
     """
 
-    async def read() -> list[dict[str, Any]]:
+    async def read(directory: Path) -> list[dict[str, Any]]:
         from veil.ceremony.epoch_admin import states
 
         async with registry_read(directory, None) as (_, projection):
             return [_state_fields(one) for one in states(projection)]
 
-    found = asyncio.run(read())
+    found = _epochs_of_node(connection) if directory is None else asyncio.run(read(directory))
     if output == "json":
         click.echo(json.dumps(found, indent=2))
     elif not found:
         click.echo("no key epochs", err=True)
+    elif directory is None:
+        click.echo("\n".join(columns(("EPOCH", "STATE"), [(one["epoch"], one["state"]) for one in found])))
     else:
         rows = [
             (one["epoch"], one["state"], f"{one['demands']}/{one['workloads']}", one["sharesTaken"], one["digest"][:16])
@@ -271,12 +279,22 @@ def list_(output: str, directory: Path) -> None:
         click.echo("\n".join(columns(("EPOCH", "STATE", "DEMAND", "SHARES", "DIGEST"), rows)))
 
 
-@key.command()
+def _epochs_of_node(connection: NodeConnection) -> list[dict[str, Any]]:
+    """Returns each epoch's number and state as the kubeconfig's node has them, oldest first."""
+    from veil.client.kinds import KEYEPOCHS
+
+    with connection.client() as client:
+        items = client.list(KEYEPOCHS)["items"]
+    phases = sorted((one["spec"]["epoch"], one["status"]["phase"]) for one in items)
+    return [{"epoch": epoch, "state": "Prepared" if phase in ("Next", "Later") else phase} for epoch, phase in phases]
+
+
+@key.command(short_help="show an epoch's committee and circuits")
 @click.argument("epoch", type=click.IntRange(1))
 @output_option
 @directory_option
 def show(epoch: int, output: str, directory: Path) -> None:
-    """Show one epoch: committee, threshold, circuits. What the registry has only the digest of, the node in --dir must have."""
+    """Show an epoch's committee, threshold and circuits. The node in --dir must have fetched the epoch for these details."""
 
     async def read() -> dict[str, Any]:
         from veil.ceremony.epoch_admin import state_of
@@ -295,13 +313,13 @@ def show(epoch: int, output: str, directory: Path) -> None:
         print_fields(fields)
 
 
-@key.command()
+@key.command(short_help="write the public keys to a file")
 @click.argument("file", type=PATH)
 @directory_option
 def public(file: Path, directory: Path) -> None:
-    """Write the public keys of all epochs that are not retired to FILE, as VEIL_ZAMA_PUBLICKEY_FILE takes them.
+    """Write the public keys of all epochs that are not retired to FILE, for VEIL_ZAMA_PUBLICKEY_FILE.
 
-    The node in --dir must have fetched the epochs. Other operators' nodes write the same file.
+    The node in --dir must have fetched the epochs. Every node writes the same file.
     """
 
     async def read() -> "dict[int, bytes]":

@@ -24,7 +24,7 @@ class LeastVersion(click.ParamType[tuple[int, ...]]):
             return ANY_VERSION
         if version_text(wanted := release_of(value)) != value or wanted < STRICT_SINCE:
             first = version_text(STRICT_SINCE)
-            self.fail(f"{value!r} is not a version from {first} on: those before it know no least version", param, ctx)
+            self.fail(f"{value!r} is not a version from {first} on: older releases do not support a least version", param, ctx)
         if wanted > release_of(__version__):
             self.fail(f"{value} is later than this Veil, {__version__}, which does not know its rules", param, ctx)
         return wanted
@@ -49,12 +49,12 @@ def check_members(directory: Path, least: tuple[int, ...]) -> None:
     from veil.client.kinds import NODES
     from veil.errors import Conflict, NodeUnavailable
 
-    force = "or give --force: until they are updated they take no part in placement, and may end replicas that are changed"
+    force = "or give --force: until they are updated they take no part in placement, and may stop replicas that are changed"
     try:
         with BlockingClient(unix_config(directory / "api.sock")) as client:
             older = older_members(client.list(NODES)["items"], least)
     except NodeUnavailable as error:
-        message = f"which versions members run is not known, because the node in {directory} does not answer"
+        message = f"the members' versions are unknown, because the node in {directory} does not answer"
         raise NodeUnavailable(message, hint=f"start it, {force}") from error
     if older:
         named = f"older than {'.'.join(map(str, least))}: {', '.join(older)}"

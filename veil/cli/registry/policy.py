@@ -7,10 +7,12 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.cli.connection import NodeConnection
 from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
     directory_option,
     keystore_option,
+    optional_directory_option,
     output_option,
     print_fields,
     registry,
@@ -59,68 +61,85 @@ CHANNEL = _Channel()
 
 @click.group(cls=CommandGroup)
 def policy() -> None:
-    """The cluster's policy."""
+    """Show and change the cluster's rules."""
 
 
-@policy.command()
+@policy.command(short_help="show the policy")
 @output_option
-@directory_option
-def get(output: str, directory: Path) -> None:
-    """Show the policy that all nodes apply."""
+@optional_directory_option
+@click.pass_obj
+def get(connection: NodeConnection, output: str, directory: Path | None) -> None:
+    """Show the policy that all nodes apply. With --dir it is read from the chain, otherwise from the kubeconfig's node."""
 
-    async def read() -> "ClusterPolicy":
+    async def read(directory: Path) -> "ClusterPolicy":
         async with registry_read(directory, None) as (_, projection):
             return _policy_of(projection)
 
-    _show(asyncio.run(read()), output)
+    if directory is None:
+        _print(_policy_of_node(connection), output)
+    else:
+        _show(asyncio.run(read(directory)), output)
 
 
-@policy.command("set")
-@click.option("--profile", type=click.Choice(["default", "precise"]), help="of all placement rounds")
-@click.option("--transcript-retention-s", type=click.IntRange(0, 365 * 24 * 3600), help="how long rounds can be audited")
+def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
+    """Returns the policy's fields as the kubeconfig's node has them. Raises NotFound."""
+    from veil.client.kinds import CLUSTERPOLICIES
+    from veil.errors import NotFound
+
+    with connection.client() as client:
+        items = client.list(CLUSTERPOLICIES)["items"]
+    if fields := {name: value for one in items for name, value in one["spec"].items() if name != "images"}:
+        return fields
+    raise NotFound("this node has not read the policy", hint="see `veil doctor`, or read it from the chain with --dir")
+
+
+@policy.command("set", short_help="change the policy")
+@click.option("--profile", type=click.Choice(["default", "precise"]), help="the profile of all placement rounds")
+@click.option("--transcript-retention-s", type=click.IntRange(0, 365 * 24 * 3600), help="how many seconds a round can be audited")
 @click.option(
     "--decisions-per-candidate",
     type=click.IntRange(1, 1_000_000),
-    help="of one key epoch, with any one node among the candidates: a malicious one learns about a bit of the key from each",
+    help="how often one node may be a candidate in a key epoch; a malicious one learns about one key bit each time",
 )
 @click.option(
     "--finality",
     type=click.Choice(["latest", "safe", "finalized"]),
-    help="how deep a placement must be in the chain before it starts, for all nodes: once all have this release",
+    help="how final a placement's block must be before any node starts the replica",
 )
 @click.option(
     "--min-candidates",
     type=click.IntRange(1, 64),
-    help="others' nodes that a workload selects at least, unless they give leave: once all nodes have this release",
+    help="the fewest nodes of other operators that a workload may select without their permission",
 )
 @click.option(
     "--replicas-per-hour",
     type=click.IntRange(0, 1_000_000),
-    help="of a namespace, that others' nodes are asked about, 0 for any number: once all nodes have this release",
+    help="how many replicas a namespace may offer to other operators' nodes in an hour; 0 for no limit",
 )
 @click.option(
     "--channel",
     type=CHANNEL,
-    help="the contract of a state channel (`veil cluster channel` makes one), or `none`: once all nodes have this release",
+    help="the address of a state channel from `veil registry channel`, or `none`",
 )
 @click.option(
     "--terms",
     type=click.Choice(["hours"]),
-    help="how long a shard keeps its coordinators: an hour, not 256 blocks, for good and once all nodes have this release",
+    help="change a shard's coordinators every hour instead of every 256 blocks; cannot be undone",
 )
 @click.option(
     "--least-version",
     type=LeastVersion(),
-    help="of nodes that take part in placement, or `none`: its rules and forms count from then on, and older nodes are left out",
+    help="the oldest version that takes part in placement, or `none`; that version's rules and formats then apply",
 )
-@click.option("--force", is_flag=True, help="with --least-version: also while members are older, or their versions not known")
+@click.option("--force", is_flag=True, help="set --least-version even if members run older or unknown versions")
 @output_option
 @keystore_option
 @directory_option
 def set_(output: str, keystore: Path | None, directory: Path, force: bool, **given: Any) -> None:
-    """Change what is given and leave the rest as it is. Nodes follow within a block.
+    """Change the given settings of the policy, and keep the others. Nodes follow within a block.
 
-    The active key epoch must have circuits of the profile, or nothing is placed: see `veil key show`.
+    The active key epoch must have circuits for the profile, or nothing is placed: see `veil key show`. Update all nodes to this
+    release before you set --finality, --min-candidates, --replicas-per-hour, --channel or --terms.
     """
     changes = {name: value for name, value in given.items() if value is not None}
     if any(changes.get("least_version", ())) and not force:
@@ -150,9 +169,9 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
     return wanted
 
 
-@policy.command("allow-image")
+@policy.command("allow-image", short_help="limit which images may run")
 @click.argument("images", nargs=-1, type=MANIFEST)
-@click.option("--remove", is_flag=True, help="take IMAGES out of the list instead")
+@click.option("--remove", is_flag=True, help="remove IMAGES from the list")
 @click.option("--any", "every", is_flag=True, help="allow every image again")
 @output_option
 @keystore_option
@@ -160,9 +179,9 @@ async def _set(changes: dict[str, Any], keystore: Path | None, directory: Path) 
 def allow_image(
     images: tuple[bytes, ...], remove: bool, every: bool, output: str, keystore: "Path | str | None", directory: Path
 ) -> None:
-    """Allow IMAGES (NAME@sha256:… or sha256:…) besides those that are allowed; with the first one, no others are.
+    """Add IMAGES (NAME@sha256:… or sha256:…) to the list of allowed images. Once there is a list, only its images may run.
 
-    The registry gets a Merkle root over the list; the list itself is kept by the node in --dir, from which the others fetch it.
+    The registry stores the list's Merkle root. The node in --dir keeps the list, and the other nodes fetch it from there.
     """
     from veil.errors import ConfigInvalid
 
@@ -176,18 +195,24 @@ def allow_image(
         print_fields(fields)
 
 
-@policy.command("stake-terms")
-@click.option("--min-stake", "min_stake_wei", type=ANY_ETHER, help="in ether: below it no node is Active")
-@click.option("--dispute-bond", "dispute_bond_wei", type=ANY_ETHER, help="in ether: what opening a dispute takes at least")
-@click.option("--unbond-period-s", type=click.IntRange(0, 365 * 24 * 3600), help="how long a stake is liable after its node left")
-@click.option("--resolve-period-s", type=click.IntRange(0, 365 * 24 * 3600), help="until then an arbiter decides a dispute")
+@policy.command("stake-terms", short_help="show or set the terms of stakes and disputes")
+@click.option("--min-stake", "min_stake_wei", type=ANY_ETHER, help="the ether that a node must stake to be Active")
+@click.option("--dispute-bond", "dispute_bond_wei", type=ANY_ETHER, help="the least ether needed to open a dispute")
+@click.option(
+    "--unbond-period-s",
+    type=click.IntRange(0, 365 * 24 * 3600),
+    help="how many seconds a stake can be slashed after its node leaves",
+)
+@click.option(
+    "--resolve-period-s", type=click.IntRange(0, 365 * 24 * 3600), help="how many seconds an arbiter has to decide a dispute"
+)
 @output_option
 @keystore_option
 @directory_option
 def stake_terms(output: str, keystore: "Path | str | None", directory: Path, **given: int | None) -> None:
-    """Show the terms of stakes and disputes, or change what is given: a node that is leaving keeps its date.
+    """Show or change the terms of stakes and disputes. A node that is already leaving keeps its date.
 
-    Where there are stakes, other periods count once the present unbonding period is over: who disagrees leaves before.
+    If there are stakes, new periods apply after the present unbonding period, so that an operator who disagrees can leave first.
     """
     changes = {name: value for name, value in given.items() if value is not None}
     fields = asyncio.run(_terms(changes, keystore, directory))
@@ -216,14 +241,14 @@ async def _terms(changes: dict[str, int], keystore: "Path | str | None", directo
         }
 
 
-@policy.command("pin-image")
+@policy.command("pin-image", short_help="tie an image name to a digest")
 @click.argument("image")
-@click.option("--remove", is_flag=True, help="let IMAGE stand for whatever its registry says")
+@click.option("--remove", is_flag=True, help="remove the pin of IMAGE")
 @output_option
 @keystore_option
 @directory_option
 def pin_image(image: str, remove: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Say which manifest the name of IMAGE (NAME:TAG@sha256:…) stands for: nodes start no other under that name."""
+    """Tie an image's name to a digest, given as NAME:TAG@sha256:…. Nodes then start only that image under the name."""
     fields = asyncio.run(_pin(image, remove, keystore, directory))
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
@@ -263,7 +288,10 @@ async def _allow(
         await chain.set_image_root(wanted.root, blobs.put(encode(wanted)))
         for manifest in () if remove else images:
             if not await chain.is_image_allowed(Digest(manifest), wanted.proof(manifest)):
-                raise Untrusted(f"the registry does not allow {manifest.hex()} after all", hint="somebody else changed it")
+                raise Untrusted(
+                    f"the registry does not allow {manifest.hex()} after all",
+                    hint="another account changed the list: run the command again",
+                )
     return wanted
 
 
@@ -282,23 +310,23 @@ async def _allowed(chain: "RegistryChain", blobs: "BlobStore") -> "ImageList":
     except NotFound as error:
         raise NotFound(
             f"the list of allowed images {digest.hex()} is not on this node",
-            hint="use the directory of the node where it was made, or begin anew after `veil policy allow-image --any`",
+            hint="use the directory of the node where it was made, or start a new list after `veil policy allow-image --any`",
         ) from error
 
 
-@policy.command()
+@policy.command(short_help="show or set a namespace's decision limit")
 @click.argument("namespace", required=False, default="")
-@click.option("--default", "everybody", is_flag=True, help="of each namespace that has no limit of its own")
-@click.option("--decisions", type=click.IntRange(0, 2**32 - 1), help="set it; 0 for none of its own")
+@click.option("--default", "everybody", is_flag=True, help="the limit of all namespaces that have none of their own")
+@click.option("--decisions", type=click.IntRange(0, 2**32 - 1), help="the new limit; 0 removes it")
 @output_option
 @keystore_option
 @directory_option
 def limit(
     namespace: str, everybody: bool, decisions: int | None, output: str, keystore: "Path | str | None", directory: Path
 ) -> None:
-    """Show, or set, how many placement decisions of one key epoch NAMESPACE may use.
+    """Show or set how many placement decisions NAMESPACE may use in one key epoch.
 
-    Members of the committee count them in their journals and decide no more: its workloads wait with the reason NamespaceLimit.
+    The committee counts the decisions. At the limit, the namespace's workloads wait with the reason NamespaceLimit.
     """
     from veil.errors import ConfigInvalid
 
@@ -323,16 +351,16 @@ async def _limit(namespace: str, decisions: int | None, keystore: "Path | str | 
         return await chain.decision_limit(where)
 
 
-@policy.command()
-@click.option("--on/--off", "restricted", default=None, help="set it; left out: show what is so")
+@policy.command(short_help="limit who may create namespaces")
+@click.option("--on/--off", "restricted", default=None, help="turn the restriction on or off (default: show it)")
 @output_option
 @keystore_option
 @directory_option
 def restrict(restricted: bool | None, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Show, or set, whether only holders of the role REQUESTER create namespaces, and so who may request placements at all.
+    """Show or set whether creating a namespace needs the role REQUESTER. This limits who can request placements.
 
-    Namespaces that exist stay their owners'. `veil role grant REQUESTER ACCOUNT` says who may; in a namespace, its owner says who
-    with `veil rights grant NAMESPACE ACCOUNT edit request`.
+    Existing namespaces keep their owners. Grant the role with `veil registry role grant REQUESTER ACCOUNT`. An owner admits
+    others to a namespace with `veil namespace rights grant NAMESPACE ACCOUNT edit request`.
     """
 
     async def act() -> bool:
@@ -348,15 +376,15 @@ def restrict(restricted: bool | None, output: str, keystore: "Path | str | None"
         print_fields(fields)
 
 
-@policy.command("down-signers")
+@policy.command("down-signers", short_help="show or set how many mark a node down")
 @click.argument("count", type=click.IntRange(0, 16), required=False)
 @output_option
 @keystore_option
 @directory_option
 def down_signers(count: int | None, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Show, or set to COUNT, how many operators have to sign that a node is dead before its replicas start elsewhere.
+    """Show or set how many operators must sign that a node is dead before its replicas start elsewhere.
 
-    0: a majority of the members, at most 3.
+    A COUNT of 0 means a majority of the members, but at most 3.
     """
 
     async def act() -> int:
@@ -381,7 +409,10 @@ def _policy_of(projection: "Projection") -> "ClusterPolicy":
 def _show(found: "ClusterPolicy", output: str) -> None:
     from veil.wire.policy import shown
 
-    fields = shown(found)
+    _print(shown(found), output)
+
+
+def _print(fields: dict[str, Any], output: str) -> None:
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
     else:

@@ -1,4 +1,4 @@
-"""Implements `veil cluster`: deploying a registry, looking at it, replacing its code."""
+"""Implements `veil registry`: deploying a registry, looking at it, replacing its code."""
 
 import asyncio
 import json
@@ -36,7 +36,7 @@ DELAY_S = 10 * 24 * 3600
 
 @click.group(cls=CommandGroup)
 def registry() -> None:
-    """Deploy and administer a registry."""
+    """Deploy and govern the registry, the contract that holds a cluster's members, objects and rules."""
 
 
 for command in (*timelock.VERBS, *votes.VERBS, deploy_channel, role):
@@ -59,20 +59,24 @@ class _CallText(click.ParamType[bytes]):
 
 
 # Many arguments: click passes one for each option.
-@registry.command()
+@registry.command(short_help="put a new registry on a chain")
 @click.option("--rpc", envvar="VEIL_CHAIN_RPC", required=True, help="Ethereum JSON-RPC endpoints, comma separated")
-@click.option("--keystore", type=KEYSTORE, help="who pays: a JSON keystore, a raw key's file, or URL#ADDRESS")
-@click.option("--passphrase-file", type=PATH, envvar="VEIL_KEYSTORE_PASSPHRASE_FILE", help="the keystore's passphrase")
-@click.option("--admin", type=ADDRESS, help="approves nodes, sets policy and keys; by default who pays")
-@click.option("--arbiter", type=ADDRESS, help="decides disputes and takes stakes; by default the admin")
-@click.option("--guardian", type=ADDRESS, help="may pause, and nothing else; by default the admin")
-@click.option("--proposer", "proposers", type=ADDRESS, multiple=True, help="schedules upgrades; by default the admin; repeatable")
+@click.option("--keystore", type=KEYSTORE, help="the paying account's key: a keystore, a key file or URL#ADDRESS")
+@click.option("--passphrase-file", type=PATH, envvar="VEIL_KEYSTORE_PASSPHRASE_FILE", help="a file with the passphrase")
+@click.option("--admin", type=ADDRESS, help="the account that approves nodes and sets policy and keys (default: the paying one)")
+@click.option("--arbiter", type=ADDRESS, help="the account that decides disputes and slashes stakes (default: the admin)")
+@click.option("--guardian", type=ADDRESS, help="the account that may pause the registry (default: the admin)")
 @click.option(
-    "--governor", "voters", type=ACCOUNTS, help="instead of --proposer: organisations with a vote each, ACCOUNT,ACCOUNT,…"
+    "--proposer",
+    "proposers",
+    type=ADDRESS,
+    multiple=True,
+    help="an account that schedules upgrades (default: the admin); repeatable",
 )
-@click.option("--delay-s", type=click.IntRange(0), default=DELAY_S, show_default=True, help="between scheduling and upgrading")
-@click.option("--channel", is_flag=True, help="also a state channel: for a registry on Ethereum itself, with its slow blocks")
-@click.option("--alone", is_flag=True, help="one account may be arbiter and proposer: nobody else has a stake in this cluster")
+@click.option("--governor", "voters", type=ACCOUNTS, help="accounts with one vote each, comma separated; replaces --proposer")
+@click.option("--delay-s", type=click.IntRange(0), default=DELAY_S, show_default=True, help="the timelock's delay in seconds")
+@click.option("--channel", is_flag=True, help="also deploy a state channel, for a chain with slow blocks such as Ethereum")
+@click.option("--alone", is_flag=True, help="let one account be arbiter and proposer, if nobody else has a stake in this cluster")
 @output_option
 def deploy(
     rpc: str,
@@ -88,10 +92,10 @@ def deploy(
     alone: bool,
     output: str,
 ) -> None:
-    """Put a registry on a chain: its code, a proxy, and a timelock that alone may replace the code and give out roles.
+    """Put a new registry on a chain: its code, a proxy, and a timelock. Only the timelock may replace the code and grant roles.
 
-    The account that pays keeps a role only if you name it, or if you name nobody. Between organisations that do not trust each
-    other the roles are a multisig's, which every command serves with --print-call. More than ten vote: --governor names them.
+    The admin gets each role for which you name no other account. Organisations that do not trust each other give the roles to a
+    multisig and use --print-call. More than ten organisations vote instead: name them with --governor.
     """
     from veil.chain.endpoints.finality import deepest
     from veil.chain.governance.deploy import UNBOND_PERIOD_S, Governance, deploy_governed
@@ -102,7 +106,7 @@ def deploy(
     signer = signer_of(keystore, passphrase_file)
     chosen, endpoints = admin or signer.address, [url.strip() for url in rpc.split(",")]
     if voters and proposers:
-        raise ConfigInvalid("--governor and --proposer: either of them proposes", hint="leave one out")
+        raise ConfigInvalid("--governor and --proposer exclude each other", hint="leave one out")
     warning = "" if alone or voters else _too_mighty(arbiter, chosen, proposers)
     finality = asyncio.run(deepest(endpoints))
     governance = Governance(
@@ -169,13 +173,13 @@ def _show_deployment(done: "Deployment", rpc: str, finality: str, output: str) -
         click.echo("VEIL_FINALITY=latest", err=True)
 
 
-@registry.command()
+@registry.command(short_help="show the registry's code, roles and state")
 @output_option
 @directory_option
 def status(output: str, directory: Path) -> None:
-    """Show the registry of the node in --dir: its code, who holds which role, whether it is paused.
+    """Show the registry's code, the holders of each role, and whether it is paused.
 
-    codeOfThisRelease names the parts whose code on the chain is the one that came with this program, byte for byte.
+    codeOfThisRelease lists the contracts whose code on the chain matches this release byte for byte.
     """
     from veil.chain.governance import upgrades
     from veil.config import load_settings
@@ -223,21 +227,21 @@ async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, 
     if not (channel := read_policy(await chain.get_policy()).channel_address):
         return {}
     if channel not in found.roles.get("ARBITER", []):
-        _warn(f"the channel takes no stakes: `veil role grant ARBITER {channel}`")
+        _warn(f"the channel cannot slash stakes: run `veil registry role grant ARBITER {channel}`")
     released = ["channel"] if await is_released(chain, Address(channel)) else []
     return {"channel": channel, "codeOfThisRelease": [*found.released, *released]}
 
 
-@registry.command()
-@click.option("--execute", "scheduled", type=ADDRESS, help="do what was scheduled: the new code's address")
-@click.option("--only-code", is_flag=True, help="put the new code on the chain, and schedule nothing; any account can")
-@click.option("--code", type=ADDRESS, help="schedule the code that --only-code put there; it is compared with this release's")
+@registry.command(short_help="replace the registry's code")
+@click.option("--execute", "scheduled", type=ADDRESS, help="carry out the scheduled upgrade to the code at this address")
+@click.option("--only-code", is_flag=True, help="only deploy the new code; any account may do this")
+@click.option("--code", type=ADDRESS, help="schedule the code that --only-code deployed; it must match this release")
 @click.option(
     "--migrate",
     "migration",
     type=_CallText(),
     default=b"",
-    help="a call of the new code in the same transaction: 'FUNCTION(VALUE, …)', or its data as 0x…",
+    help="call the new code in the same transaction: 'FUNCTION(VALUE, …)', or its data as 0x…",
 )
 @output_option
 @keystore_option
@@ -251,13 +255,13 @@ def upgrade(
     keystore: Path | str | None,
     directory: Path,
 ) -> None:
-    """Replace the registry's code by that of this release. Its storage, its address and its events stay.
+    """Replace the registry's code with this release's. Its storage, address and events stay.
 
-    Without --execute the new code is put on the chain and scheduled in the timelock. After the timelock's delay the same
-    with --execute (and --migrate, if that was given) does it. A registry without a timelock is upgraded at once.
+    The command deploys the new code and schedules the upgrade in the timelock. After the delay, run it again with --execute and
+    the same --migrate. A registry without a timelock is upgraded at once.
 
-    A multisig cannot put code on the chain: any account does that with --only-code, and the multisig schedules it with --code
-    and --print-call.
+    A multisig cannot deploy code. Deploy it from any account with --only-code, then let the multisig schedule it with --code and
+    --print-call.
     """
     from veil.errors import ConfigInvalid
 
@@ -269,9 +273,9 @@ def upgrade(
         return
     print_fields(fields)
     if fields["state"] == "Scheduled":
-        click.echo(f"after that: `veil cluster execute {fields['operation']} --dir …`", err=True)
+        click.echo(f"after the delay, run `veil registry execute {fields['operation']} --dir …`", err=True)
     elif fields["state"] == "Deployed":
-        click.echo(f"a proposer schedules it: `veil cluster upgrade --code {fields['implementation']} --dir …`", err=True)
+        click.echo(f"a proposer schedules it: `veil registry upgrade --code {fields['implementation']} --dir …`", err=True)
 
 
 async def _upgrade(
@@ -303,7 +307,7 @@ async def _upgrade(
         }
 
 
-@registry.command("pay-pool")
+@registry.command("pay-pool", short_help="pay out forfeited stakes and bonds")
 @click.argument("account", type=ADDRESS)
 @click.argument("amount", type=ETHER)
 @execute_option
@@ -311,7 +315,7 @@ async def _upgrade(
 @keystore_option
 @directory_option
 def pay_pool(account: "Address", amount: int, execute: bool, output: str, keystore: Path | str | None, directory: Path) -> None:
-    """Credit ACCOUNT with AMOUNT (in ether) of what stakes and bonds forfeited. It gets it with `veil node withdraw`."""
+    """Credit ACCOUNT with AMOUNT ether from the pool of forfeited stakes and bonds. `veil node withdraw` collects it."""
 
     async def act() -> dict[str, Any]:
         from veil.chain.governance import upgrades
@@ -330,4 +334,4 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
         return
     print_fields(fields)
     if fields["state"] == "Scheduled":
-        click.echo("after that: the same command with --execute", err=True)
+        click.echo("after the delay, run the same command with --execute", err=True)

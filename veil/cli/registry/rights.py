@@ -1,4 +1,4 @@
-"""Implements `veil rights`: what the owner of a namespace lets other accounts do in it."""
+"""Implements `veil namespace rights`: what the owner of a namespace lets other accounts do in it."""
 
 import asyncio
 import json
@@ -26,21 +26,21 @@ NAMES = ("edit", "request", "view")
 RIGHTS = click.argument("rights", type=click.Choice(NAMES), nargs=-1, required=True)
 
 
-@click.group(cls=CommandGroup)
+@click.group(cls=CommandGroup, short_help="show and change other accounts' rights")
 def rights() -> None:
-    """Manage who may do what in a namespace, beside its owner.
+    """Show and change what other accounts may do in a namespace. Only its owner may change this.
 
-    edit: create, change and delete objects; request: with edit, also those that nodes place; view: read what is sealed to
-    home nodes (exact resources, confidential templates, statuses, logs) through nodes that the account operates.
+    With `edit` and `request` an account creates, changes and deletes objects; `edit` alone covers only GitSources. With `view`
+    the account's own nodes can read what only home nodes see: exact resources, confidential templates, statuses and logs.
     """
 
 
-@rights.command("list")
+@rights.command("list", short_help="show a namespace's owner and rights")
 @click.argument("namespace")
 @output_option
 @directory_option
 def list_(namespace: str, output: str, directory: Path) -> None:
-    """Show the owner of NAMESPACE, and whom it lets do what."""
+    """Show the owner of NAMESPACE and the rights of other accounts."""
 
     async def read() -> dict[str, Any]:
         from veil.chain.records import Right
@@ -62,7 +62,7 @@ def list_(namespace: str, output: str, directory: Path) -> None:
     print_fields(found | {"rights": [f"{account} {' '.join(names)}" for account, names in found["rights"].items()]})
 
 
-@rights.command()
+@rights.command(short_help="give rights to an account")
 @click.argument("namespace")
 @click.argument("account", type=ADDRESS)
 @RIGHTS
@@ -77,11 +77,11 @@ def grant(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Give ACCOUNT RIGHTS (edit, request, view) in NAMESPACE besides those that it has; by the namespace's owner."""
+    """Give ACCOUNT rights in NAMESPACE, in addition to those it has."""
     _show(asyncio.run(_change(namespace, account, rights, True, keystore, directory)), output)
 
 
-@rights.command()
+@rights.command(short_help="take rights from an account")
 @click.argument("namespace")
 @click.argument("account", type=ADDRESS)
 @RIGHTS
@@ -96,14 +96,14 @@ def revoke(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Take RIGHTS (edit, request, view) in NAMESPACE from ACCOUNT; by the namespace's owner."""
+    """Take rights in NAMESPACE from ACCOUNT."""
     _show(asyncio.run(_change(namespace, account, rights, False, keystore, directory)), output)
 
 
-@rights.command()
+@rights.command(short_help="give a namespace to a new owner")
 @click.argument("namespace")
 @click.argument("account", type=ADDRESS, required=False)
-@click.option("--role", help="give it to everybody who holds this role of the registry, such as a team's")
+@click.option("--role", help="make the holders of this registry role the owners")
 @output_option
 @keystore_option
 @directory_option
@@ -115,11 +115,11 @@ def transfer(
     keystore: "Path | str | None",
     directory: Path,
 ) -> None:
-    """Give NAMESPACE away, to ACCOUNT or to a role; by its owner, for good. Rights that the owner gave end with that."""
+    """Give NAMESPACE to ACCOUNT or to a role. You cannot undo this, and all rights that you granted end."""
     from veil.errors import ConfigInvalid
 
     if (account is None) == (role is None):
-        raise ConfigInvalid("to whom?", hint="name an account, or a role with --role")
+        raise ConfigInvalid("name exactly one new owner", hint="name an account, or a role with --role")
     _show(asyncio.run(_transfer(namespace, account, role, keystore, directory)), output)
 
 

@@ -1,4 +1,4 @@
-"""Implements `veil role`: who holds which role of the registry.
+"""Implements `veil registry role`: who holds which role of the registry.
 
 What a timelock administers is scheduled, and executed after its delay.
 """
@@ -27,12 +27,15 @@ if TYPE_CHECKING:
     from veil.types import Address
 
 
-@click.group(cls=CommandGroup)
+@click.group(cls=CommandGroup, short_help="show, grant and revoke roles")
 def role() -> None:
-    """Manage who may administer the registry. ROLE: NODE_ADMIN, POLICY_ADMIN, …, or a name of your own, such as a team's."""
+    """Show, grant and revoke the registry's roles.
+
+    ROLE is a built-in role such as NODE_ADMIN or POLICY_ADMIN, or a name of your own, such as a team's.
+    """
 
 
-@role.command("list")
+@role.command("list", short_help="list the roles and their holders")
 @output_option
 @directory_option
 def list_(output: str, directory: Path) -> None:
@@ -52,7 +55,7 @@ def list_(output: str, directory: Path) -> None:
     print_fields({f"{name} (by {entry['admin']})": entry["holders"] for name, entry in found.items()})
 
 
-@role.command()
+@role.command(short_help="give a role to an account")
 @click.argument("name", metavar="ROLE")
 @click.argument("account", type=ADDRESS)
 @execute_option
@@ -60,11 +63,11 @@ def list_(output: str, directory: Path) -> None:
 @keystore_option
 @directory_option
 def grant(name: str, account: "Address", execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Give ROLE to ACCOUNT; by an account that holds the role's administrator's role, or through its timelock."""
+    """Give ROLE to ACCOUNT. An administrator of that role may do this, or the timelock."""
     show_change(asyncio.run(_change(name, account, True, execute, keystore, directory)), output)
 
 
-@role.command()
+@role.command(short_help="take a role from an account")
 @click.argument("name", metavar="ROLE")
 @click.argument("account", type=ADDRESS)
 @execute_option
@@ -72,7 +75,7 @@ def grant(name: str, account: "Address", execute: bool, output: str, keystore: "
 @keystore_option
 @directory_option
 def revoke(name: str, account: "Address", execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Take ROLE from ACCOUNT; as `veil role grant`."""
+    """Take ROLE from ACCOUNT. An administrator of that role may do this, or the timelock."""
     show_change(asyncio.run(_change(name, account, False, execute, keystore, directory)), output)
 
 
@@ -91,7 +94,7 @@ async def _change(
         }
 
 
-@role.command("set-admin")
+@role.command("set-admin", short_help="choose which role administers a role")
 @click.argument("name", metavar="ROLE")
 @click.argument("admin_role", metavar="ADMIN_ROLE")
 @execute_option
@@ -99,7 +102,7 @@ async def _change(
 @keystore_option
 @directory_option
 def set_admin(name: str, admin_role: str, execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Let the holders of ADMIN_ROLE grant and revoke ROLE from now on, so that a team looks after itself."""
+    """Let the holders of ADMIN_ROLE grant and revoke ROLE, for example so that a team manages its own members."""
 
     async def act() -> dict[str, Any]:
         from veil.chain.governance.upgrades import change_role_admin, role_admin

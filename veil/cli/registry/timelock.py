@@ -1,4 +1,4 @@
-"""Implements the commands of `veil cluster` that pause a registry, and that show, execute and cancel what its timelock holds."""
+"""Implements the commands of `veil registry` that pause a registry, and that show, execute and cancel what its timelock holds."""
 
 import asyncio
 import json
@@ -23,14 +23,14 @@ if TYPE_CHECKING:
     from veil.types import Digest
 
 
-@click.command()
+@click.command(short_help="stop all writes in an emergency")
 @output_option
 @keystore_option
 @directory_option
 def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Stop everything that is written to the registry; by a guardian, in an emergency. What runs goes on running.
+    """Stop all writes to the registry in an emergency. Only a guardian may do this. Workloads keep running.
 
-    It ends by itself after three days, and a guardian can do it once: then the role has to be granted anew.
+    The pause ends by itself after three days. A guardian can pause once, and then needs the role granted again.
     """
 
     async def act() -> bool:
@@ -43,16 +43,16 @@ def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
         click.echo(json.dumps(fields, indent=2))
         return
     print_fields(fields)
-    click.echo("it ends by itself after three days; the timelock can end it before: `veil cluster unpause --dir …`", err=True)
+    click.echo("it ends by itself after three days; to end it sooner: `veil registry unpause --dir …`", err=True)
 
 
-@click.command()
+@click.command(short_help="end a pause early")
 @execute_option
 @output_option
 @keystore_option
 @directory_option
 def unpause(execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """End a pause before it ends by itself; through the timelock, after its delay."""
+    """End a pause early. This goes through the timelock, so it takes effect after the delay."""
 
     async def act() -> dict[str, Any]:
         from veil.chain.governance import upgrades
@@ -64,11 +64,11 @@ def unpause(execute: bool, output: str, keystore: "Path | str | None", directory
     show_change(asyncio.run(act()), output)
 
 
-@click.command()
+@click.command(short_help="list the changes that wait in the timelock")
 @output_option
 @directory_option
 def changes(output: str, directory: Path) -> None:
-    """Show what the timelock is to do: from when on, and what each thing changes. Until then who disagrees can leave."""
+    """List the changes that wait in the timelock, and when each is due. An operator who disagrees can leave before then."""
 
     async def read() -> list[dict[str, Any]]:
         from veil.chain.governance import upgrades
@@ -85,29 +85,29 @@ def changes(output: str, directory: Path) -> None:
     for number, one in enumerate(found):
         if number:
             click.echo()
-        when = "now: `veil cluster execute OPERATION`" if one.pop("ready") else f"from {one['readyAt']} on"
+        when = "now: `veil registry execute OPERATION`" if one.pop("ready") else f"from {one['readyAt']} on"
         print_fields({"operation": one["operation"], "does": one["does"], "may be done": when})
     if not found:
         click.echo("nothing is scheduled", err=True)
 
 
-@click.command()
+@click.command(short_help="carry out a scheduled change")
 @click.argument("operation", type=DIGEST)
 @output_option
 @keystore_option
 @directory_option
 def execute(operation: "Digest", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Do OPERATION, which `veil cluster scheduled` names, after the timelock's delay."""
+    """Carry out a scheduled change after the timelock's delay. `veil registry changes` shows its OPERATION."""
     _end(operation, "Done", output, keystore, directory)
 
 
-@click.command()
+@click.command(short_help="cancel a scheduled change")
 @click.argument("operation", type=DIGEST)
 @output_option
 @keystore_option
 @directory_option
 def cancel(operation: "Digest", output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Take OPERATION, which `veil cluster scheduled` names, out of the timelock. It can be scheduled anew."""
+    """Cancel a scheduled change. `veil registry changes` shows its OPERATION. It can be scheduled again."""
     _end(operation, "Cancelled", output, keystore, directory)
 
 

@@ -23,7 +23,7 @@ class _Address(click.ParamType["Address"]):
         from veil.types import Address
 
         if not is_address(value):
-            self.fail(f"{value!r} is no account: 0x and 40 hexadecimal digits", param, ctx)
+            self.fail(f"{value!r} is not an account: 0x and 40 hexadecimal digits", param, ctx)
         return Address(to_checksum_address(value))
 
 
@@ -41,7 +41,7 @@ class _Accounts(click.ParamType["tuple[Address, ...]"]):
         if twice := next((one for one in found if found.count(one) > 1), None):
             self.fail(f"{twice} is named twice, and has one vote", param, ctx)
         if len(found) > VOTERS_MAX:
-            self.fail(f"{len(found)} accounts, at most {VOTERS_MAX} at first; the others get their vote by a vote", param, ctx)
+            self.fail(f"{len(found)} accounts, at most {VOTERS_MAX} at first; admit the others later by a vote", param, ctx)
         return found
 
 
@@ -57,7 +57,7 @@ class _Peer(click.ParamType["PeerId"]):
         try:
             return parse_peer_id(value)
         except (VeilError, ValueError) as error:
-            self.fail(f"{value!r} is no peer ID of an Ed25519 key ({error})", param, ctx)
+            self.fail(f"{value!r} is not a peer ID of an Ed25519 key ({error})", param, ctx)
 
 
 class _Ether(click.ParamType[int]):
@@ -72,7 +72,7 @@ class _Ether(click.ParamType[int]):
         try:
             amount = Decimal(value) * WEI_PER_ETHER
         except InvalidOperation:
-            self.fail(f"{value!r} is no amount of ether, such as 0.5", param, ctx)
+            self.fail(f"{value!r} is not an amount of ether, such as 0.5", param, ctx)
         if not amount.is_finite() or amount < self._least_wei or amount != int(amount):
             least = "more than 0" if self._least_wei else "0 or more"
             self.fail(f"{value!r}: {least}, at most 18 decimals", param, ctx)
@@ -92,7 +92,7 @@ class _Digest(click.ParamType["Digest"]):
         except ValueError:
             found = b""
         if len(found) != 32:
-            self.fail(f"{value!r} is no digest: 64 hexadecimal digits", param, ctx)
+            self.fail(f"{value!r} is not a digest: 64 hexadecimal digits", param, ctx)
         return Digest(found)
 
 
@@ -106,7 +106,7 @@ class _Signature(click.ParamType[bytes]):
         try:
             said = bytes.fromhex(signature.removeprefix("0x"))
         except ValueError:
-            self.fail(f"{value!r} is no signature: hexadecimal digits, for a contract 0xACCOUNT:0x…", param, ctx)
+            self.fail(f"{value!r} is not a signature: hexadecimal digits, for a contract 0xACCOUNT:0x…", param, ctx)
         return bytes.fromhex(ADDRESS.convert(account, param, ctx).removeprefix("0x")) + said if account else said
 
 

@@ -1,4 +1,4 @@
-"""Implements the commands of `veil cluster` by which organisations propose what the timelock is to do, and vote on it."""
+"""Implements the commands of `veil registry` by which organisations propose what the timelock is to do, and vote on it."""
 
 import asyncio
 import json
@@ -24,9 +24,9 @@ if TYPE_CHECKING:
     from veil.types import Address, Digest
 
 
-@click.command()
+@click.command(short_help="propose a change for a vote")
 @click.argument("file", type=CONTENT, required=False)
-@click.option("--reason", required=True, help="why; the others read it before they vote")
+@click.option("--reason", required=True, help="your reason, which the voters read")
 @click.option("--admit", "admitted", type=ADDRESS, multiple=True, help="an organisation that gets a vote; repeatable")
 @click.option("--expel", "expelled", type=ADDRESS, multiple=True, help="an organisation that loses its vote; repeatable")
 @output_option
@@ -41,9 +41,9 @@ def propose(
     keystore: Path | str | None,
     directory: Path,
 ) -> None:
-    """Have the organisations vote on what the timelock is to do.
+    """Propose a change for the organisations to vote on.
 
-    FILE is what any command prints with --print-call --from TIMELOCK.
+    FILE is the output of any command run with --print-call --from TIMELOCK.
     """
     from veil.errors import ConfigInvalid
 
@@ -61,11 +61,11 @@ def propose(
     _show(asyncio.run(act()), output)
 
 
-@click.command()
+@click.command(short_help="list proposals and their votes")
 @output_option
 @directory_option
 def proposals(output: str, directory: Path) -> None:
-    """Show what was proposed: what it changes, why, until when votes are taken, and how many there are."""
+    """List the proposals with their changes, reasons, deadlines and votes."""
 
     async def read() -> list[dict[str, Any]]:
         from veil.chain.governance import votes
@@ -86,14 +86,14 @@ def proposals(output: str, directory: Path) -> None:
         click.echo("nothing was proposed", err=True)
 
 
-@click.command()
+@click.command(short_help="vote on a proposal")
 @click.argument("proposal", type=DIGEST)
 @click.argument("choice", type=click.Choice(["for", "against", "abstain"]))
 @output_option
 @keystore_option
 @directory_option
 def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | None, directory: Path) -> None:
-    """Vote on PROPOSAL, which `veil cluster proposals` names. A vote is not changed afterwards."""
+    """Vote on PROPOSAL, as `veil registry proposals` names it. You cannot change your vote."""
 
     async def act() -> dict[str, int]:
         from veil.chain.governance import votes
@@ -105,13 +105,13 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
     _show({"proposal": proposal.hex(), "votes": tally if output == "json" else _said(tally)}, output)
 
 
-@click.command()
+@click.command(short_help="send an accepted proposal to the timelock")
 @click.argument("proposal", type=DIGEST)
 @output_option
 @keystore_option
 @directory_option
 def schedule(proposal: "Digest", output: str, keystore: Path | str | None, directory: Path) -> None:
-    """Give PROPOSAL, once it was accepted, to the timelock; any account can. `veil cluster execute` does it after the delay."""
+    """Send an accepted PROPOSAL to the timelock. Any account may do this. After the delay, run `veil registry execute`."""
 
     async def act() -> dict[str, str]:
         from veil.chain.governance import votes
@@ -122,7 +122,7 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
     fields = asyncio.run(act())
     _show(fields, output)
     if output != "json":
-        click.echo(f"after that: `veil cluster execute {fields['operation']} --dir …`", err=True)
+        click.echo(f"after the delay, run `veil registry execute {fields['operation']} --dir …`", err=True)
 
 
 def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:

@@ -95,7 +95,7 @@ async def test_the_largest_comes_first(socket: Path, tmp_path: Path, capsys: pyt
 
 
 async def test_a_node_without_it_is_named_as_the_cause(served: FakeNode, tmp_path: Path) -> None:
-    with pytest.raises(NotFound, match="does not say what instances use"):
+    with pytest.raises(NotFound, match="does not report what instances use"):
         await run_top(tmp_path / "config", served.socket)
 
 

@@ -116,12 +116,12 @@ def test_members_that_depend_on_one_are_named_at_each_of_them() -> None:
         findings([a_node("n1", HERE, condition("Registered"), in_reach), a_node("n2", HERE, helped), a_node("n3", HERE, helped)])
     )
     (about,) = [finding for finding in hub if finding.level is Level.WARN]
-    assert about.said == "no member can dial n2, n3: others pass on what is for them; without n1 they lose each other"
+    assert about.said == "no member can dial n2, n3: other members relay their messages; without n1 they lose each other"
     end = list(
         findings([a_node("n1", HERE, in_reach), a_node("n2", HERE, condition("Registered"), helped), a_node("n3", HERE, helped)])
     )
     said = [finding.said for finding in end if finding.level is Level.WARN]
-    assert said == ["ByNobody", "no member can dial n3: others pass on what is for them; without n1 they lose each other"]
+    assert said == ["ByNobody", "no member can dial n3: other members relay their messages; without n1 they lose each other"]
     old = list(findings([a_node("n1", HERE, condition("Registered"), in_reach), a_node("n2", HERE)]))
     assert {finding.level for finding in old} == {Level.OK}
 
@@ -136,7 +136,7 @@ def test_a_key_holder_that_has_left_is_named() -> None:
     assert of("a", "b", "c") == []
     (found,) = of("a", "b")
     assert (found.level, found.said) == (Level.WARN, "1 of 3 members that hold a share of the key have left: c")
-    assert "rotate-keys" in found.todo
+    assert "hold-a-ceremony" in found.todo
 
 
 def test_members_of_several_versions_are_named() -> None:
@@ -176,7 +176,7 @@ def test_a_node_that_members_marked_down_is_named() -> None:
     [
         ({"parameters": "plain"}, "too little flooding"),
         ({"mode": "designated"}, "nobody checks a designated node"),
-        ({"threshold": 3}, "cannot be noticed"),
+        ({"threshold": 3}, "goes unnoticed"),
     ],
 )
 def test_an_epoch_that_promises_less_is_a_warning(changed: dict[str, Any], said: str) -> None:

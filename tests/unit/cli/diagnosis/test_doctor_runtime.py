@@ -28,7 +28,7 @@ def test_the_socket_of_the_runtime_in_use_is_tried(tmp_path: Path, runtime: str,
     with socket.socket(socket.AF_UNIX) as server:
         server.bind(str(path))
         server.listen()
-        assert found(tmp_path, **values) == CheckResult("runtime", Level.OK, f"{path} takes connections")
+        assert found(tmp_path, **values) == CheckResult("runtime", Level.OK, f"{path} accepts connections")
 
 
 def test_only_plain_processes_are_called_not_isolated(tmp_path: Path) -> None:

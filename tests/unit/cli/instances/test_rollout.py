@@ -53,7 +53,7 @@ async def test_status_follows_until_it_is_complete(veil: Veil, served: FakeNode,
     say(served, "True", "Complete", "generation 1 is rolled out")
     code, out, err = await waiting
     assert (code, err) == (0, "")
-    lines = ["hello: generation 1 has not been looked at yet", "hello: 1 of 2", "hello: generation 1 is rolled out"]
+    lines = ["hello: generation 1 has not been processed yet", "hello: 1 of 2", "hello: generation 1 is rolled out"]
     assert out.splitlines() == lines
 
 
@@ -71,7 +71,7 @@ async def test_status_of_one_that_failed_or_takes_too_long(veil: Veil, served: F
 async def test_only_workloads_roll_out(veil: Veil) -> None:
     for words in (["node/n1"], ["workload"], ["workload/none"]):
         code, _, err = await veil("rollout", "restart", *words)
-        assert (code, "hint: " in err or "not found" in err) == (1, True)
+        assert (code, "hint: " in err) == (1, True)
 
 
 async def test_history_and_undo(veil: Veil, served: FakeNode, hello: Path) -> None:
@@ -80,7 +80,7 @@ async def test_history_and_undo(veil: Veil, served: FakeNode, hello: Path) -> No
         revisions.keep(served.store, live)
         return live["spec"]["template"]["containers"][0]["image"]
 
-    assert "knows no template of hello" in (await veil("rollout", "history", "workload/hello")).err
+    assert "has no revisions of hello" in (await veil("rollout", "history", "workload/hello")).err
     assert looked() == "busybox"
     alone = await veil("rollout", "undo", "workload/hello")
     assert (alone.code, "no revision before the present one" in alone.err) == (1, True)

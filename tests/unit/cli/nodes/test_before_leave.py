@@ -33,7 +33,7 @@ async def test_it_waits_until_nothing_is_left(served: FakeNode, tmp_path: Path, 
     await asyncio.to_thread(before_leave.wait_until_empty, tmp_path, "node-1", 60.0)
     assert served.drainer.asked == ["node-1"] * 3
     told = capsys.readouterr()
-    assert (told.out, told.err.count("waits for another node to take it (NoNodeFits)")) == ("", 1)
+    assert (told.out, told.err.count("waits for another node to accept it (NoNodeFits)")) == ("", 1)
 
 
 async def test_it_gives_up_and_says_how_to_go_on(served: FakeNode, tmp_path: Path) -> None:

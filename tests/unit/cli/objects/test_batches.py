@@ -182,7 +182,7 @@ async def test_when_all_fails_it_ends_and_names_what_was_not_begun(
     assert IN_VAIN_MAX <= len(begun) < IN_VAIN_MAX + AT_ONCE
     (last,) = [line for line in err.splitlines() if line.startswith(f"error: {len(names)} of {len(names)} were not applied: ")]
     assert {word.strip(",") for word in last.split()} >= set(names)
-    assert err.endswith("hint: apply the same again: what is stored stays as it is\n")
+    assert err.endswith("hint: repeat the command: objects that were applied stay unchanged\n")
 
 
 async def test_nothing_is_begun_in_a_namespace_that_is_not_there(

@@ -31,7 +31,7 @@ def test_an_override_beside_the_file_is_not_passed_over(
     (tmp_path / "compose.override.yaml").write_text("services: {web: {network_mode: none}}")
     monkeypatch.chdir(tmp_path)
     assert run(["convert"]) == 1
-    assert "compose.override.yaml changes what compose.yaml says" in capsys.readouterr().err
+    assert "compose.override.yaml overrides compose.yaml" in capsys.readouterr().err
     assert run(["convert", "-f", "compose.yaml"]) == 0
 
 

@@ -41,9 +41,7 @@ async def test_annotations_stay_off_the_chain(veil: Veil, served: FakeNode) -> N
     assert len(served.writer.applied) == before
 
 
-@pytest.mark.parametrize(
-    "words", [("hello", "a=b"), ("workload", "a=b"), ("workload/hello",), ("a=b",), ("workload/none", "a=b")]
-)
+@pytest.mark.parametrize("words", [("none", "a=b"), ("workload", "a=b"), ("workload/hello",), ("a=b",), ("workload/none", "a=b")])
 async def test_words_that_say_too_little(veil: Veil, served: FakeNode, words: tuple[str, ...]) -> None:
     before = len(served.writer.applied)
     assert (await veil("label", *words)).code == 1

@@ -37,7 +37,7 @@ async def test_a_lie_is_exit_code_3_and_names_the_liar(veil: Veil, served: FakeN
     assert out.splitlines()[4].split()[:3] == ["evaluation", "lie", "node-2"]
     served.auditor.reports["3-7-0"] = a_report("lie", ("decision", "lie", []))
     code, out, _ = await veil("audit", "3-7-0")
-    assert (code, "by whom cannot be told" in out) == (3, True)
+    assert (code, "does not show by which node" in out) == (3, True)
 
 
 async def test_what_is_missing_is_exit_code_2_and_named(veil: Veil, served: FakeNode) -> None:

@@ -21,7 +21,7 @@ def test_a_generated_key_is_the_one_whose_peer_is_printed(tmp_path: Path, capsys
     before = path.read_text()
     assert run(["key", "generate", str(path)]) == 1
     assert path.read_text() == before
-    assert "there already" in capsys.readouterr().err
+    assert "already exists" in capsys.readouterr().err
 
 
 def test_every_verb_has_help() -> None:
@@ -52,7 +52,7 @@ def test_what_is_given_counts_more_than_the_plan() -> None:
         (["ceremony", "--committee", "c.yaml", "--config", "small", "--dir", "nowhere"], "VEIL_NODE_NAME"),
         (["ceremony", "--committee", "c.yaml", "--config", "smaller", "--dir", "nowhere"], "smaller"),
         (["activate", "zero", "--dir", "d"], "EPOCH"),
-        (["list"], "--dir"),
+        (["show", "1"], "--dir"),
         (["show", "1", "--dir", "nowhere"], "VEIL_NODE_NAME"),
     ],
 )

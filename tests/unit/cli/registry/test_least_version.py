@@ -31,7 +31,7 @@ def test_a_version_that_this_one_knows(value: str, wanted: tuple[int, ...]) -> N
 
 @pytest.mark.parametrize(
     ("value", "said"),
-    [("0.2.0", "know no least version"), ("new", "not a version"), ("0.3", "not a version"), ("99.0.0", "later")],
+    [("0.2.0", "do not support a least version"), ("new", "not a version"), ("0.3", "not a version"), ("99.0.0", "later")],
 )
 def test_other_versions_are_refused(value: str, said: str) -> None:
     with pytest.raises(click.BadParameter, match=said):

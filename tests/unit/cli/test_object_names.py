@@ -1,0 +1,86 @@
+"""How commands find the object that a person names, and what they say when it is missing."""
+
+import json
+
+import pytest
+
+from tests.doubles.api import FakeNode, an_instance
+from tests.unit.cli.invocation import Veil
+from veil.objects.agreed import cluster_policy, key_epoch
+from veil.types import Digest
+from veil.wire.policy import ClusterPolicy, shown, write_policy
+
+
+@pytest.fixture
+async def hello(veil: Veil) -> None:
+    assert (await veil("apply", "-f", "manifests/hello.yaml")).code == 0
+
+
+@pytest.mark.usefixtures("hello")
+@pytest.mark.parametrize(
+    ("line", "said"),
+    [
+        ("describe hello", "Workload (veil.dev"),
+        ("describe hello-1-0", "Instance (veil.dev"),
+        ("scale hello --replicas 3", "workload.veil.dev/hello scaled"),
+        ("label hello tier=front", "workload.veil.dev/hello labeled"),
+        ("rollout pause hello", "workload.veil.dev/hello paused"),
+        ("wait hello --for jsonpath={.metadata.name}=hello", "condition met"),
+    ],
+)
+async def test_a_name_alone_is_enough(veil: Veil, served: FakeNode, line: str, said: str) -> None:
+    served.store.put(an_instance())
+    ran = await veil(*line.split())
+    assert (ran.code, said in ran.out) == (0, True), ran
+
+
+@pytest.mark.usefixtures("hello")
+@pytest.mark.parametrize("line", ["get hello", "delete hello", "wait hello --for delete"])
+async def test_some_commands_need_the_kind_and_say_so(veil: Veil, line: str) -> None:
+    ran = await veil(*line.split())
+    assert (ran.code, "write workload/hello" in ran.err) == (1, True)
+    assert (await veil("get", "workload/hello")).code == 0
+
+
+@pytest.mark.usefixtures("hello")
+async def test_exec_takes_a_workload_s_name(veil: Veil) -> None:
+    assert "no instance of hello runs" in (await veil("exec", "hello", "--", "sh")).err
+
+
+@pytest.mark.parametrize(
+    ("line", "missing", "listing"),
+    [
+        ("get wl nope", "workload nope in namespace default", "workloads -n default"),
+        ("describe nope -n shop", "workload nope in namespace shop", "workloads -n shop"),
+        ("delete pod/nope", "pod nope in namespace default", "pods -n default"),
+        ("exec instance/nope -- sh", "instance nope in namespace default", "instances -n default"),
+        ("get node/nope", "node nope", "nodes"),
+    ],
+)
+async def test_a_missing_object_is_reported_in_one_style(veil: Veil, line: str, missing: str, listing: str) -> None:
+    assert await veil(*line.split()) == (1, "", f"error: there is no {missing}\nhint: `veil get {listing}` lists them\n")
+
+
+async def test_a_label_without_a_value_shows_the_form(veil: Veil) -> None:
+    assert "say KEY=VALUE, or KEY- to remove it" in (await veil("label", "workload/hello", "a")).err
+
+
+async def test_why_explains_an_ingress_and_names_its_kinds(veil: Veil, served: FakeNode) -> None:
+    status = {"conditions": [{"type": "Ready", "status": "False", "reason": "HostTaken"}]}
+    served.store.put({"kind": "Ingress", "metadata": {"name": "shop", "namespace": "default"}, "spec": {}, "status": status})
+    out = (await veil("why", "ingress/shop")).out
+    assert "Ingress shop (namespace default), Ready:" in out
+    assert "(HostTaken)" in out
+    assert "service/NAME, ingress/NAME or gitsource/NAME" in (await veil("why", "secret/x")).err
+
+
+async def test_policy_and_keys_are_read_from_the_node_without_a_directory(
+    veil: Veil, served: FakeNode, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delenv("VEIL_DIR", raising=False)
+    assert "has not read the policy" in (await veil("policy", "get")).err
+    served.store.put(cluster_policy(write_policy(ClusterPolicy()), None, Digest(bytes(32))))
+    assert json.loads((await veil("policy", "get", "-o", "json")).out) == shown(ClusterPolicy())
+    for number, phase in ((10, "Next"), (9, "Active")):
+        served.store.put(key_epoch(number, phase, None))
+    assert (await veil("key", "list")).out.split() == ["EPOCH", "STATE", "9", "Active", "10", "Prepared"]

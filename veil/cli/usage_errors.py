@@ -1,0 +1,41 @@
+"""Turns click's complaints about a command line into an error of one line with a hint."""
+
+from collections.abc import Iterator
+from difflib import get_close_matches
+
+import click
+from click.exceptions import NoSuchCommand
+
+from veil.errors import ConfigInvalid
+
+
+def explained(error: click.UsageError) -> ConfigInvalid:
+    """Returns the error as `veil` prints it."""
+    see = f"see `{error.ctx.command_path if error.ctx else 'veil'} --help`"
+    if isinstance(error, NoSuchCommand) and error.ctx:
+        return no_such_command(error.ctx, error.command_name)
+    if isinstance(error, click.MissingParameter) and error.param and error.param.envvar:
+        see = f"give {error.param.opts[-1]} or set {error.param.envvar}; {see}"
+    return ConfigInvalid(error.format_message().replace("\n\t", " "), hint=see)
+
+
+def no_such_command(context: click.Context, name: str) -> ConfigInvalid:
+    """Returns the error for a command that the group of ``context`` lacks. The hint names the commands that may be meant."""
+    path = context.command_path
+    names = context.command.list_commands(context) if isinstance(context.command, click.Group) else []
+    meant = [found for found in _paths(context) if found.endswith(f" {name}")]
+    meant = meant or [f"{path} {near}" for near in get_close_matches(name, names, n=1)]
+    question = f"did you mean {' or '.join(f'`{one}`' for one in meant)}? " if meant else ""
+    see = f"`{path} --help` lists the commands" if names else f"see `{path} --help`"
+    return ConfigInvalid(f"there is no command `{path} {name}`", hint=question + see)
+
+
+def _paths(context: click.Context) -> Iterator[str]:
+    """Yields every command below that of ``context``, as it is typed."""
+    group = context.command
+    if isinstance(group, click.Group):
+        for name in group.list_commands(context):
+            if command := group.get_command(context, name):
+                below = click.Context(command, info_name=name, parent=context)
+                yield below.command_path
+                yield from _paths(below)
