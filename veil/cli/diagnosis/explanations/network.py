@@ -15,7 +15,7 @@ SERVICES: dict[str, tuple[Cause, str, str]] = {
     ),
     "PortNotListed": (
         Cause.SERVICE,
-        "One of its ports leads to a port that the containers do not list. Only listed ports can be reached.",
+        "One of its ports leads to a port that the containers do not list, so some or all clients cannot reach it.",
         "Correct its targetPort, or add the port to the container's ports, and apply it again.",
     ),
     "EntranceTaken": (
