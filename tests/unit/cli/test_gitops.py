@@ -120,7 +120,7 @@ async def test_reconcile_fails_with_the_sources_reason(veil: Veil, served: FakeN
 
 async def test_prune_is_for_the_commit_that_waits_and_for_no_other(veil: Veil, served: FakeNode, shop: Path) -> None:
     refused = await veil("gitops", "reconcile", "shop", "--prune")
-    assert (refused.code, "no commit of shop waits for a word" in refused.err) == (1, True)
+    assert (refused.code, "no commit of shop waits for confirmation" in refused.err) == (1, True)
     say(served, "False", "PruneNeedsConfirmation")
     assert (await veil("gitops", "reconcile", "shop", "--prune", "--no-wait")).code == 0
     assert spec(served)["request"]["prune"] == COMMIT
