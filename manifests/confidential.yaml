@@ -1,4 +1,4 @@
-# What runs here is sealed: on the chain and on other nodes there are digests only.
+# The template is sealed: the chain and other nodes hold only digests.
 apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:
@@ -9,7 +9,7 @@ spec:
   confidential: true
   template:
     terminationGracePeriodSeconds: 5
-    network: none  # it talks to nobody
+    network: none  # it needs no network
     containers:
       - name: worker
         image: docker.io/library/busybox:1.36

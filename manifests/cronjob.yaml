@@ -1,4 +1,4 @@
-# Says the time every ten minutes. The last three runs are kept for their logs.
+# Prints the time every ten minutes. The last three runs are kept for their logs.
 apiVersion: veil.dev/v1alpha1
 kind: CronJob
 metadata:
@@ -10,7 +10,7 @@ spec:
   workload:
     spec:
       template:
-        network: none  # it talks to nobody
+        network: none  # it needs no network
         restartPolicy: OnFailure
         backoffLimit: 3
         containers:

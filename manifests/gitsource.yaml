@@ -1,4 +1,4 @@
-# Follow a folder of a Git repository: what is in its newest commit is what runs. docs/reference/gitsource.md makes this repository.
+# Follow a folder of a Git repository and apply its newest commit. docs/reference/gitsource.md creates this repository.
 apiVersion: veil.dev/v1alpha1
 kind: GitSource
 metadata:

@@ -1,4 +1,4 @@
-# Three replicas that say on which node they run.
+# Three replicas that print the node they run on.
 apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:
@@ -10,7 +10,7 @@ spec:
   replicas: 3
   template:
     terminationGracePeriodSeconds: 5
-    network: none  # it talks to nobody
+    network: none  # it needs no network
     containers:
       - name: hello
         image: docker.io/library/busybox:1.36

@@ -1,4 +1,4 @@
-# The store of service.yaml, as a web site. Its DNS name leads to the home nodes of the namespace.
+# The store of service.yaml, as a web site. Its DNS name points to the home nodes of the namespace.
 apiVersion: networking.k8s.io/v1
 kind: Ingress
 metadata:

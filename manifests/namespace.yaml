@@ -1,4 +1,4 @@
-# A namespace of its own. Its home nodes are by default the node that is asked; name up to three with homePeers.
+# A namespace of its own. Its home node is the node that you apply it to; homePeers names up to three.
 apiVersion: veil.dev/v1alpha1
 kind: Namespace
 metadata:

@@ -1,4 +1,4 @@
-# The store answers its front end alone, and only by http. Everything else of the namespace is as open as before.
+# The store accepts only http from its front end. The rest of the namespace stays open.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# Three replicas, each on a node of its own, the emptiest nodes first. How empty a node is, it says encrypted.
+# Three replicas, each on a node of its own, the emptiest nodes first. Each node reports its free capacity encrypted.
 apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:
@@ -11,7 +11,7 @@ spec:
     antiAffinity: true
   template:
     terminationGracePeriodSeconds: 5
-    network: none  # it talks to nobody
+    network: none  # it needs no network
     containers:
       - name: worker
         image: docker.io/library/busybox:1.36

@@ -1,4 +1,4 @@
-# A web page that counts its visits in a database. Both run wherever there is room, at whichever organisation, and meet by name.
+# A web page that counts its visits in a database. Both run wherever there is room, at any organisation, and connect by name.
 apiVersion: veil.dev/v1alpha1
 kind: Workload
 metadata:

@@ -48,43 +48,49 @@ class MeshLimits:
 
     handshake_burst: int = _setting(
         "VEIL_MESH_HANDSHAKE_BURST",
-        "failed and pending handshakes that one IP address may have at once: more than the nodes behind it that restart together",
+        "failed and pending handshakes that an IP address may have at once; set it above the number of nodes behind one address",
         value.between(8, 4096),
         32,
     )
     handshakes_per_s: int = _setting(
         "VEIL_MESH_HANDSHAKES_PER_S",
-        "how many more each second; of the default 1 to 2 % of a core",
+        "how many more handshakes one address gets each second; the default costs 1 to 2 % of a core",
         value.between(1, 1000),
         2,
     )
     streams: int = _setting(
         "VEIL_MESH_STREAMS",
-        "open streams that a peer began, on one connection; a Veil peer has 16 for requests, 16 for blobs and a few more",
+        "open streams that a peer may start on one connection; a Veil peer uses 16 for requests, 16 for blobs and a few more",
         value.between(40, 4096),
         128,
     )
-    unread_mib: int = _setting(
-        "VEIL_MESH_UNREAD_MIB", "bytes received on one connection that nobody has read", value.between(32, 1024), 64
-    )
+    unread_mib: int = _setting("VEIL_MESH_UNREAD_MIB", "unread bytes that a connection may hold", value.between(32, 1024), 64)
     request_mib_per_s: int = _setting(
-        "VEIL_MESH_REQUEST_MIB_PER_S", "requests of one peer; beyond it the peer is read more slowly", value.between(1, 1024), 32
+        "VEIL_MESH_REQUEST_MIB_PER_S",
+        "requests of one peer; above this limit the node reads from the peer more slowly",
+        value.between(1, 1024),
+        32,
     )
     push_mib_per_s: int = _setting(
         "VEIL_MESH_PUSH_MIB_PER_S",
-        "rate at which one peer may push contents here, with a burst of 16 s; a faster one is slowed down",
+        "rate at which one peer may push blobs to this node, with a burst of 16 s; a faster peer is slowed down",
         value.between(1, 1024),
         16,
     )
     peer_disk_mib: int = _setting(
         "VEIL_MESH_PEER_DISK_MIB",
-        "contents that one peer had this node keep; a workload's are about 40 KB",
+        "size of the blobs that this node keeps for one peer; a workload needs about 40 KB",
         value.between(128, 1 << 20),
         2048,
     )
-    disk_mib: int = _setting("VEIL_MESH_DISK_MIB", "contents of all peers together", value.between(128, 1 << 24), 16384)
+    disk_mib: int = _setting(
+        "VEIL_MESH_DISK_MIB", "size of the blobs that this node keeps for all peers together", value.between(128, 1 << 24), 16384
+    )
     disk_free_mib: int = _setting(
-        "VEIL_MESH_DISK_FREE_MIB", "nothing is kept for others when the disk has less left", value.between(0, 1 << 20), 512
+        "VEIL_MESH_DISK_FREE_MIB",
+        "the node stores nothing for peers when the disk has less free space than this",
+        value.between(0, 1 << 20),
+        512,
     )
 
 
@@ -95,20 +101,21 @@ class NodeSettings:
     directory: Path = _setting("VEIL_DIR", "the node's directory: keys, store.db, journal.db, blobs, logs", Path)
     name: str = _setting("VEIL_NODE_NAME", "the node's name, as it publishes it in the registry")
     rpc_urls: tuple[str, ...] = _setting(
-        "VEIL_CHAIN_RPC", "Ethereum JSON-RPC endpoints, comma separated: with three, one that lies is found out", value.urls
+        "VEIL_CHAIN_RPC", "Ethereum JSON-RPC endpoints, comma separated: with three, the node detects one that lies", value.urls
     )
     contract: str = _setting("VEIL_CONTRACT_ADDRESS", "the VeilRegistry's address (the proxy)")
     contract_block: int = _setting("VEIL_CONTRACT_BLOCK", "the block in which the registry was deployed", int, 0)
     operator_keystore: str = _setting(
         "VEIL_OPERATOR_KEYSTORE",
-        "who signs: a JSON keystore, a file with a raw key, or a signing server (URL#ADDRESS); empty for VEIL_DIR/operator.key",
+        "what signs transactions: a JSON keystore, a file with a raw key, or a signing server (URL#ADDRESS); empty for "
+        "VEIL_DIR/operator.key",
         str,
         "",
     )
     passphrase_file: Path | None = _setting(
         "VEIL_KEYSTORE_PASSPHRASE_FILE", "a file, readable by its owner only, with the keystore's passphrase", Path, None
     )
-    peer_id: str = _setting("VEIL_NODE_PEERID", "the expected peer ID: a start with another key is refused", str, "")
+    peer_id: str = _setting("VEIL_NODE_PEERID", "the expected peer ID: the node refuses to start with another key", str, "")
     listen: str = _setting(
         "VEIL_LIBP2P_LISTEN",
         "the multiaddr that the mesh listens on; several, comma separated; /ip4/0.0.0.0/tcp/4001 for all interfaces",
@@ -117,7 +124,7 @@ class NodeSettings:
     )
     announce: tuple[str, ...] = _setting(
         "VEIL_LIBP2P_ANNOUNCE",
-        "multiaddrs at which others reach this node, comma separated; empty for what it listens on",
+        "multiaddrs at which others reach this node, comma separated; empty for the addresses that it listens on",
         value.texts,
         (),
     )
@@ -139,19 +146,19 @@ class NodeSettings:
     api_listen: str = _setting("VEIL_API_LISTEN", "host:port of the API (TLS, bearer token)", str, "127.0.0.1:0")
     api_names: tuple[str, ...] = _setting(
         "VEIL_API_NAMES",
-        "names and addresses at which others reach the API, comma separated: its certificate has them, the kubeconfig the first",
+        "names and addresses at which others reach the API, comma separated: the certificate has all, the kubeconfig the first",
         value.texts,
         (),
     )
     console_listen: tuple[str, int] | None = _setting(
         "VEIL_CONSOLE_LISTEN",
-        "host:port of the console, for browsers of people without the command line (TLS); empty for none",
+        "host:port of the console, for people who use only a browser (TLS); empty for none",
         value.listen_address,
         None,
     )
     console_certificate: Path | None = _setting(
         "VEIL_CONSOLE_CERTIFICATE",
-        "a PEM file with a certificate for VEIL_API_NAMES that browsers trust, and its key; empty for that of the API",
+        "a PEM file with a certificate for VEIL_API_NAMES that browsers trust, and its key; empty for the API's certificate",
         Path,
         None,
     )
@@ -172,7 +179,7 @@ class NodeSettings:
     cgroup_parent: str = _setting("VEIL_CGROUP_PARENT", "the cgroup below which containers live", str, "/veil")
     docker_socket: Path = _setting(
         "VEIL_DOCKER_SOCKET",
-        "the Docker API's socket; a new node that is given it, and no VEIL_RUNTIME, has its containers there",
+        "the Docker API's socket; a new node with this setting and no VEIL_RUNTIME runs its containers there",
         Path,
         Path("/var/run/docker.sock"),
     )
@@ -184,26 +191,29 @@ class NodeSettings:
     )
     registry_credentials_shared: str = _setting(
         "VEIL_REGISTRY_CREDENTIALS_SHARED",
-        "yes: workloads of every namespace are given images with these logins",
+        "yes: workloads of every namespace may pull images with these logins",
         value.one_of("no", "yes"),
         "no",
     )
     registry_hosts: tuple[str, ...] = _setting(
         "VEIL_REGISTRY_HOSTS",
         "image registries that workloads of every namespace may use besides public ones: names, *.names, addresses and networks, "
-        "comma separated, or * for every one",
+        "comma separated, or * for all",
         value.hosts,
         (),
     )
     runtimes: tuple[tuple[str, str], ...] = _setting(
         "VEIL_RUNTIMES",
-        "runtime classes that workloads may ask for, and what runs each, the weakest first: runc,gvisor=/usr/bin/runsc; "
-        "who asks for none gets the first",
+        "runtime classes that workloads may ask for, and the program for each, the weakest first: runc,gvisor=/usr/bin/runsc; "
+        "the first is the default",
         value.runtimes,
         (),
     )
     runtime_least: str = _setting(
-        "VEIL_RUNTIME_LEAST", "the first of VEIL_RUNTIMES that this node gives to anybody; empty for all", str, ""
+        "VEIL_RUNTIME_LEAST",
+        "the weakest class of VEIL_RUNTIMES that any workload gets on this node; empty to allow all",
+        str,
+        "",
     )
     image_max_gib: int = _setting(
         "VEIL_IMAGE_MAX_GIB",
@@ -228,7 +238,7 @@ class NodeSettings:
     )
     host_pid: str = _setting(
         "VEIL_HOST_PID",
-        "yes: workloads of every namespace may see, and as root end, the processes of this machine (hostPID)",
+        "yes: workloads of every namespace may see the processes of this machine, and kill them as root (hostPID)",
         value.one_of("no", "yes"),
         "no",
     )
@@ -247,7 +257,7 @@ class NodeSettings:
     )
     grace_max_s: int = _setting(
         "VEIL_GRACE_MAX_S",
-        "the longest that a container may take to end, whatever terminationGracePeriodSeconds its workload asks for",
+        "the longest time that a container gets to stop, whatever terminationGracePeriodSeconds its workload asks for",
         value.between(0, 3600),
         3600,
     )
@@ -259,8 +269,8 @@ class NodeSettings:
     )
     git_hosts: tuple[str, ...] = _setting(
         "VEIL_GIT_HOSTS",
-        "servers that a GitSource may read from besides public ones: names, *.names, addresses and networks, comma separated, or "
-        "* for every one",
+        "servers that a GitSource may read from besides public ones: names, *.names, addresses and networks, comma "
+        "separated, or * for all",
         value.hosts,
         (),
     )
@@ -277,14 +287,13 @@ class NodeSettings:
     )
     services_listen: str = _setting(
         "VEIL_SERVICES_LISTEN",
-        "host:port at which other nodes' instances reach those here by name, [::]:4002 for IPv6 as well; port 0: any that is "
-        "free",
+        "host:port at which other nodes' instances reach those here by name, [::]:4002 for IPv6 as well; port 0 picks a free one",
         value.place,
         "0.0.0.0:0",
     )
     site_ports: value.SitePorts = _setting(
         "VEIL_SITE_PORTS",
-        "ports of this machine at which clients reach sites of its operator's namespaces: by HTTP, by HTTPS",
+        "ports of this machine at which clients reach sites of its operator's namespaces: one for HTTP, one for HTTPS",
         value.site_ports,
         value.SitePorts(80, 443),
     )
@@ -296,35 +305,38 @@ class NodeSettings:
     )
     acme_directory: str = _setting(
         "VEIL_ACME_DIRECTORY",
-        "the directory of an ACME server that issues certificates for sites, such as Let's Encrypt's; who names one accepts its "
-        "terms",
+        "the directory of an ACME server that issues certificates for sites, such as Let's Encrypt's; by setting it you "
+        "accept the server's terms",
         value.url,
         "",
     )
     acme_authorities: Path | None = _setting(
         "VEIL_ACME_AUTHORITIES",
-        "a file with the certificate authorities of that server; left out: the machine's",
+        "a file with the certificate authorities of that server; empty for the machine's",
         Path,
         None,
     )
     capacity_share: float = _setting(
-        "VEIL_CAPACITY_SHARE", "which part of the machine is this node's (several nodes on one machine)", value.share, 1.0
+        "VEIL_CAPACITY_SHARE", "the share of the machine that this node uses (for several nodes on one machine)", value.share, 1.0
     )
     capacity_cpus: int = _setting(
-        "VEIL_CAPACITY_CPUS", "the most processors of the machine that this node has; 0 for all of its share", value.count, 0
+        "VEIL_CAPACITY_CPUS", "the most processors that this node uses; 0 for its whole share", value.count, 0
     )
     capacity_memory_gib: int = _setting(
         "VEIL_CAPACITY_MEMORY_GIB",
-        "the most memory that this node has, for itself and its containers; 0 for all of its share",
+        "the most memory that this node and its containers use; 0 for its whole share",
         value.count,
         0,
     )
     capacity_disk_gib: int = _setting(
-        "VEIL_CAPACITY_DISK_GIB", "the most disk that it promises to containers; 0 for all of its share", value.count, 0
+        "VEIL_CAPACITY_DISK_GIB",
+        "the most disk space that this node promises to containers; 0 for its whole share",
+        value.count,
+        0,
     )
     evaluator_threads: int = _setting(
         "VEIL_EVALUATOR_THREADS",
-        "threads of the evaluator; 0 for one a core (several nodes on one machine: fewer)",
+        "threads of the evaluator; 0 for one per core (use fewer with several nodes on one machine)",
         value.count,
         0,
     )
@@ -333,7 +345,7 @@ class NodeSettings:
     )
     taints: tuple[tuple[str, str], ...] = _setting(
         "VEIL_NODE_TAINTS",
-        "keep new instances off whose workload does not tolerate them: name=value, comma separated",
+        "taints that a workload must tolerate to be placed on this node: name=value, comma separated",
         value.taints,
         (),
     )
@@ -342,7 +354,8 @@ class NodeSettings:
     )
     cost: int = _setting(
         "VEIL_NODE_COST",
-        "for the policy LowestCost: 0 to 1000, in the unit the cluster agreed on; encrypted, but who is cheapest shows",
+        "for the policy LowestCost: 0 to 1000, in the unit the cluster agreed on; encrypted, but placements reveal the "
+        "cheapest node",
         value.at_most(1000),
         1000,
     )
@@ -354,48 +367,54 @@ class NodeSettings:
     )
     owners: tuple[str, ...] = _setting(
         "VEIL_ALLOWED_OWNERS",
-        "accounts whose workloads this node takes, beside its operator's, comma separated; empty for everybody's",
+        "accounts whose workloads this node accepts besides its operator's, comma separated; empty for all",
         value.accounts,
         (),
     )
-    quota: int = _setting("VEIL_NODE_QUOTA", "replicas of one owner that this node takes; 0 for any number", value.count, 0)
+    quota: int = _setting(
+        "VEIL_NODE_QUOTA", "the most replicas that this node accepts from one owner; 0 for any number", value.count, 0
+    )
     instances: int = _setting(
-        "VEIL_NODE_INSTANCES", "the most instances on this node, with those that still end; 0 for any number", value.count, 0
+        "VEIL_NODE_INSTANCES",
+        "the most instances on this node, including those that are stopping; 0 for any number",
+        value.count,
+        0,
     )
     hours: tuple[tuple[int, int], ...] = _setting(
         "VEIL_HOURS",
-        "when this node works, by the machine's clock: 22:00-06:00, comma separated; outside it takes nothing new and "
-        "hands over what it runs; empty for always",
+        "when this node works, by the machine's clock: 22:00-06:00, comma separated; at other times it accepts no new "
+        "replicas and moves its replicas away; empty for always",
         value.hours,
         (),
     )
-    preset: str = _setting("VEIL_PRESET", "timeouts and cadences: dev, lan or wan", value.one_of("dev", "lan", "wan"), "lan")
+    preset: str = _setting("VEIL_PRESET", "timeouts and intervals: dev, lan or wan", value.one_of("dev", "lan", "wan"), "lan")
     finality: str = _setting(
         "VEIL_FINALITY",
-        "how deep a placement must be before it starts: finalized takes 13 minutes on Ethereum and 20 on rollups; "
-        "latest where the chain knows no other (QBFT, clique)",
+        "how final a placement's block must be before the replica starts: finalized takes about 15 minutes on Ethereum and "
+        "about 20 on rollups; use latest on chains that have only that (QBFT, clique)",
         value.one_of("latest", "safe", "finalized"),
         "finalized",
     )
     chain_idle_s: int = _setting(
         "VEIL_CHAIN_IDLE_S",
-        "the fewest seconds between looks for new blocks while none is expected; 0: once for each block",
+        "the fewest seconds between polls for new blocks while none is expected; 0: once for each block",
         value.between(0, 30),
         0,
     )
     chain_compare_s: int = _setting(
-        "VEIL_CHAIN_COMPARE_S", "seconds between comparisons of several endpoints; 0: each ten blocks", value.between(0, 3600), 0
+        "VEIL_CHAIN_COMPARE_S", "seconds between comparisons of several endpoints; 0: every ten blocks", value.between(0, 3600), 0
     )
     capture: Path | None = _setting(
-        "VEIL_MESH_CAPTURE", "write everything given to other nodes, as sealed, to this file (for audits)", Path, None
+        "VEIL_MESH_CAPTURE", "a file that records everything sent to other nodes, in sealed form (for audits)", Path, None
     )
     otlp_endpoint: str = _setting(
         "VEIL_OTLP_ENDPOINT",
-        "an OpenTelemetry collector that is told of this node's placement rounds, http://host:4318; needs veil[traces]",
+        "an OpenTelemetry collector that receives traces of this node's placement rounds, http://host:4318; needs Veil's "
+        "extra `traces`",
         value.url,
         "",
     )
-    log_format: str = _setting("VEIL_LOG_FORMAT", "the log's lines: text or json", value.one_of("text", "json"), "text")
+    log_format: str = _setting("VEIL_LOG_FORMAT", "the log format: text or json", value.one_of("text", "json"), "text")
     mesh: MeshLimits = field(default=MeshLimits())
 
 
@@ -423,7 +442,7 @@ def unknown_variables(environment: Mapping[str, str] | None = None) -> list[str]
 def _unknown(names: Iterable[str]) -> list[str]:
     known = settings_by_variable()
     near = {name: difflib.get_close_matches(name, known, 1, 0.8) for name in names if name not in known}
-    return [f"{name}: no such setting" + (f"; is {found[0]} meant?" if found else "") for name, found in near.items()]
+    return [f"{name}: no such setting" + (f"; did you mean {found[0]}?" if found else "") for name, found in near.items()]
 
 
 def load_settings(directory: Path, environment: Mapping[str, str] | None = None) -> NodeSettings:

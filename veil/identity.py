@@ -96,7 +96,7 @@ class Identity:
         try:
             return cls(Secret(bytes.fromhex(path.read_text().strip())))
         except (OSError, ValueError) as error:
-            raise ConfigInvalid(f"{path}: not a node key: {error}", hint="make one with `veil key generate`") from error
+            raise ConfigInvalid(f"{path}: not a node key: {error}", hint="make one with `veil node key`") from error
 
     def save(self, path: Path) -> None:
         """Write the seed, readable by its owner only. Never overwrites."""

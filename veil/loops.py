@@ -65,7 +65,7 @@ async def kept_up(name: str, work: Callable[[], Awaitable[None]]) -> None:
             if loop.time() - began_s > RETRY_MAX_S:
                 backoff.worked()
             pause_s = backoff.failed()
-            log.error("%s failed (%d times), and goes on in %.1f s", name, backoff.failures, pause_s, exc_info=error)
+            log.error("%s failed (%d times), and continues in %.1f s", name, backoff.failures, pause_s, exc_info=error)
             await asyncio.sleep(pause_s)
         else:
             return

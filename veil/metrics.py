@@ -28,12 +28,12 @@ REORGS = Counter("veil_chain_reorgs", "Times that the chain replaced blocks that
 
 TRANSACTIONS = Counter(
     "veil_chain_transactions",
-    "Transactions to the registry: mined, or the error that came of them.",
+    "Transactions to the registry: mined, or the error that they caused.",
     ["function", "result"],
     registry=REGISTRY,
 )
 
-BALANCE = Gauge("veil_operator_balance_wei", "What the operator's account has for transactions.", registry=REGISTRY)
+BALANCE = Gauge("veil_operator_balance_wei", "Balance of the operator's account, which pays for transactions.", registry=REGISTRY)
 BALANCE.set(UNKNOWN)
 
 # the mesh
@@ -49,7 +49,7 @@ ROUNDS = Counter(
     registry=REGISTRY,
 )
 
-WITHHELD = Counter("veil_withheld", "Rounds for which this member gave no part, by reason.", ["reason"], registry=REGISTRY)
+WITHHELD = Counter("veil_withheld", "Rounds in which this member withheld its part, by reason.", ["reason"], registry=REGISTRY)
 
 ROUND_STEP = Histogram(
     "veil_round_step_seconds",
@@ -75,7 +75,7 @@ API_REQUEST = Histogram(
 
 LOOP_LAG = Histogram(
     "veil_event_loop_lag_seconds",
-    "How late a timer came, once a second. Everything that the node does comes so late.",
+    "How late a timer fired, measured once a second. All work of the node is delayed by this much.",
     buckets=(0.005, 0.02, 0.1, 0.5, 2),
     registry=REGISTRY,
 )

@@ -167,7 +167,7 @@ def _destination(text: str) -> Destination:
         return Destination(network)
     given = range(int(found[3]), int(found[4] or found[3]) + 1)
     if not given or given[0] < 1 or given[-1] > PORT_MAX:
-        raise ValueError(f"{text} names no ports: they are 1 to {PORT_MAX}")
+        raise ValueError(f"{text} has no valid port: ports are 1 to {PORT_MAX}")
     return Destination(network, cast(Literal["", "tcp", "udp"], found[2] or ""), given)
 
 
@@ -180,7 +180,8 @@ def runtimes(text: str) -> tuple[tuple[str, str], ...]:
     for name, _, runs in pairs:
         if not (name == "runc" and not runs) and not re.fullmatch(r"/.+|io\.containerd\.[a-z0-9-]+\.v[0-9]+", runs):
             raise ValueError(
-                f"must say what runs {name}: {name}=/path/of/a/program, or the name of a shim such as io.containerd.kata.v2"
+                f"must name the program for {name}: {name}=/path/of/a/program, or the name of a shim such as "
+                "io.containerd.kata.v2"
             )
     return tuple((name, runs) for name, _, runs in pairs)
 
@@ -197,7 +198,7 @@ def minute(text: str) -> int:
     found = re.fullmatch(r"([01]?\d|2[0-4]):([0-5]\d)", text.strip())
     minute = 60 * int(found[1]) + int(found[2]) if found else -1
     if not 0 <= minute <= 24 * 60:
-        raise ValueError(f"must be spans such as 22:00-06:00, comma separated: {text.strip()!r} is no time of day")
+        raise ValueError(f"must be spans such as 22:00-06:00, comma separated: {text.strip()!r} is not a time of day")
     return minute
 
 

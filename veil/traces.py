@@ -32,7 +32,8 @@ def begin(endpoint: str, node: str) -> None:
         from veil.spans import Spans, exporter
     except ImportError as error:
         raise ConfigInvalid(
-            "VEIL_OTLP_ENDPOINT is set, and OpenTelemetry is not installed", hint="pip install 'veil[traces]'"
+            "VEIL_OTLP_ENDPOINT is set, and OpenTelemetry is not installed",
+            hint="install Veil from its repository with the extra: pip install 'veil[traces] @ git+URL@RELEASE'",
         ) from error
     spans = Spans(exporter(endpoint), node)
     _tell, _close = spans.tell, spans.close

@@ -33,7 +33,7 @@ def test_every_wrong_setting_is_named(tmp_path: Path) -> None:
 
 def test_a_mistyped_setting_is_named_wherever_it_is(tmp_path: Path) -> None:
     environment = {"VEIL_LIBP2P_LISTN": "x", "VEIL_KUBECONFIG": "x", "VEIL_TEST_SEED": "1", "VEIL_RUNTIME": "docker", "HOME": "/"}
-    said = "VEIL_LIBP2P_LISTN: no such setting; is VEIL_LIBP2P_LISTEN meant?"
+    said = "VEIL_LIBP2P_LISTN: no such setting; did you mean VEIL_LIBP2P_LISTEN?"
     assert unknown_variables(environment) == [said]
     (tmp_path / "node.env").write_text("VEIL_LIBP2P_LISTN=x\n")
     with pytest.raises(ConfigInvalid, match="is VEIL_LIBP2P_LISTEN meant"):

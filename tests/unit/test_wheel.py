@@ -92,7 +92,7 @@ def test_it_is_installed_without_what_its_packages_ask_for(monkeypatch: pytest.M
     monkeypatch.setattr("veil.cli.nodes.evaluator.shutil.which", lambda name: None)
     with pytest.raises(ConfigInvalid, match="neither pip"):
         installing("/env/bin/python", has_pip=False)
-    with pytest.raises(installed.EvaluatorMissing, match=r"not there for Python 3\.13"):
+    with pytest.raises(installed.EvaluatorMissing, match=r"not available for Python 3\.13"):
         installed.check_python((3, 13))
 
 

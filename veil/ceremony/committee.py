@@ -67,7 +67,7 @@ def committee_of(located: Located, cluster: ClusterId, known: Collection[PeerId]
         where = ("spec", "members", index)
         peer = parse_peer_id(member["peer"])
         if peer in seen:
-            errors.append(located.error((*where, "peer"), f"is there already, in line {seen[peer]}"))
+            errors.append(located.error((*where, "peer"), f"is already listed, in line {seen[peer]}"))
         elif peer not in known:
             errors.append(located.error((*where, "peer"), "is not an Active or Cordoned node of the registry"))
         seen.setdefault(peer, located.line_of((*where, "peer")))
@@ -121,7 +121,7 @@ def agree(committee: Committee, dealer: Reachable, *, needed: int) -> Agreement:
             )
         if report.inputs != dealer.inputs:
             raise ConfigInvalid(
-                f"the report of {named} is of another probe than this machine's",
+                f"the report of {named} comes from another probe than this machine's",
                 hint="install the same release of veil on all members and here, then run `veil key classes` again",
             )
     if len(dealer.classes) != 1:
@@ -137,11 +137,11 @@ def agree(committee: Committee, dealer: Reachable, *, needed: int) -> Agreement:
         listed = "; ".join(f"{peer_id_text(peer)} {_short(classes)}" for peer, classes in reached.items())
         raise ConfigInvalid(
             f"at most {strength[best]} members share a determinism class, {needed} must: {listed}",
-            hint="take members with the same kind of processor, or name more of them",
+            hint="choose members with the same kind of processor, or name more of them",
         )
     if strength.get(known, 0) < needed:
         raise ConfigInvalid(
-            f"{strength[best]} members share a determinism class that this machine is not in, so that it cannot make their "
+            f"{strength[best]} members share a determinism class that this machine is not in, so it cannot compute their "
             "known answer",
             hint="hold the ceremony on a machine like the members'",
         )

@@ -39,7 +39,9 @@ def next_number(projection: Projection, wanted: int | None) -> Epoch:
     """``wanted``, or one more than the registry's last. Raises ConfigInvalid for a number that is not over the last."""
     last = max((row.epoch for row in projection.epochs()), default=0)
     if wanted is not None and wanted <= last:
-        raise ConfigInvalid(f"epoch {wanted} is not over the registry's last, {last}", hint="leave out --epoch for the next one")
+        raise ConfigInvalid(
+            f"epoch {wanted} is not higher than the registry's last, {last}", hint="leave out --epoch for the next one"
+        )
     return Epoch(wanted if wanted is not None else last + 1)
 
 

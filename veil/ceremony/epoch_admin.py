@@ -94,16 +94,17 @@ async def activate(
     """
     found = state_of(projection, epoch)
     if found.state == "Retired":
-        raise ConfigInvalid(f"epoch {epoch} is retired for good", hint="hold a new ceremony")
+        raise ConfigInvalid(f"epoch {epoch} is retired permanently", hint="hold a new ceremony")
     if found.demands < found.workloads and not force:
         raise ConfigInvalid(
-            f"{found.workloads - found.demands} of {found.workloads} workloads have no demand for epoch {epoch} yet: what runs "
-            "goes on running, but they could not be placed (DemandNotInEpoch)",
+            f"{found.workloads - found.demands} of {found.workloads} workloads have no demand for epoch {epoch} yet: their "
+            "replicas would keep running, but new ones could not be placed (DemandNotInEpoch)",
             hint="wait until their home nodes have made it (see `veil key list`), or give --force",
         )
     if found.taken < threshold and not force:
         raise ConfigInvalid(
-            f"{found.taken} members have taken their share of epoch {epoch}, {threshold} decrypt: nothing could be placed",
+            f"{found.taken} members have their share of epoch {epoch}, and {threshold} are needed to decrypt: nothing could "
+            "be placed",
             hint="see NextKeysReady of the members' nodes (`veil doctor`), or give --force",
         )
     before = [one.epoch for one in states(projection) if one.epoch < epoch and one.state != "Retired"]

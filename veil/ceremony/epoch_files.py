@@ -21,7 +21,7 @@ BLOBS = "blobs"
 def check_empty(directory: Path) -> None:
     """Raises ConfigInvalid when something is there that an epoch's files would be mixed with."""
     if directory.exists() and (not directory.is_dir() or any(directory.iterdir())):
-        raise ConfigInvalid(f"{directory} is there already", hint="name a new directory with --out")
+        raise ConfigInvalid(f"{directory} already exists", hint="name a new directory with --out")
 
 
 def save_epoch(directory: Path, epoch: KeyEpoch, blobs: Mapping[Digest, bytes]) -> None:
@@ -42,14 +42,16 @@ def load_epoch(directory: Path) -> tuple[KeyEpoch, BlobStore]:
     try:
         named = Digest(bytes.fromhex((directory / EPOCH_FILE).read_text().strip()))
     except (OSError, ValueError) as error:
-        raise ConfigInvalid(f"{directory} is not what a ceremony left", hint="give the ceremony's --out directory") from error
+        raise ConfigInvalid(f"{directory} is not the output of a ceremony", hint="give the ceremony's --out directory") from error
     store = BlobStore(directory / BLOBS)
     try:
         epoch = decode(store.read(named), KeyEpoch)
         for wanted in blobs_of(epoch):
             store.read(wanted)
     except (NotFound, Untrusted) as error:
-        raise ConfigInvalid(f"{directory} is not whole: {error.message}", hint="copy it again, or hold a new ceremony") from error
+        raise ConfigInvalid(
+            f"{directory} is incomplete or damaged: {error.message}", hint="copy it again, or hold a new ceremony"
+        ) from error
     return epoch, store
 
 

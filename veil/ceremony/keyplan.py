@@ -57,14 +57,14 @@ class KeyPlan:
             )
         if self.mode == "designated" and (members, self.threshold) != (1, 1):
             raise ConfigInvalid(
-                f"in designated mode one node holds the whole key; here are {members} members, threshold {self.threshold}",
-                hint="name one member and threshold 1, or take mode threshold",
+                f"in designated mode one node holds the whole key; the plan has {members} members, threshold {self.threshold}",
+                hint="name one member and threshold 1, or use the mode threshold",
             )
         make_plan(1, members, self.threshold, self.circuits, self.parameters)
         if self.mode == "threshold" and self.threshold == members:
             raise ConfigInvalid(
-                f"with a threshold of {self.threshold} in a committee of {members} there is no member more than decrypt: "
-                "no decryption could ever be checked, and one member away stops placement",
+                f"with a threshold of {self.threshold} in a committee of {members} there is no spare member: no decryption "
+                "could ever be checked, and one absent member stops placement",
                 hint="name one more member, or lower the threshold as long as it is more than half",
             )
         return replace(self, members=members)

@@ -85,7 +85,7 @@ class RegistryChain(AdministrationClient):
         if code.value(str) == "0x":
             raise ConfigInvalid(
                 f"there is no contract at {self.registry} on chain {self._chain_id}",
-                hint="check VEIL_CONTRACT_ADDRESS and the RPC endpoint, or deploy with `veil cluster deploy`",
+                hint="check VEIL_CONTRACT_ADDRESS and the RPC endpoint, or deploy with `veil registry deploy`",
             )
         self._applying.takes_many = _is_known(taken)
         self.cluster = cluster_id(self._chain_id, self.registry)

@@ -134,8 +134,8 @@ class AdministrationClient:
     async def _require_payees(self) -> None:
         if not await self._knows_payees():
             raise Conflict(
-                "the registry's code is of an earlier release: a node keeps its operator, who is paid its stake",
-                hint="have it upgraded: `veil cluster upgrade`",
+                "the registry's code is from an earlier release, which cannot change a node's operator or payee",
+                hint="ask an administrator to run `veil registry upgrade`",
             )
 
     async def stake(self, peer: PeerId, amount_wei: int) -> None:

@@ -61,7 +61,7 @@ class Contract:
             values = map_abi_data(BASE_RETURN_NORMALIZERS, types, _CODER.codec.decode(types, to_bytes(hexstr=HexStr(answer))))
         except (DecodingError, ValueError) as error:
             raise ChainUnavailable(
-                f"{self.address} gave no value of {function}", hint="is there such a contract on this chain?"
+                f"{self.address} returned no value for {function}", hint="is there such a contract on this chain?"
             ) from error
         return values[0] if len(values) == 1 else values
 
@@ -109,7 +109,7 @@ def by_signer(message: dict[str, Any], signatures: Sequence[bytes]) -> list[byte
     for signature in signatures:
         signer = signer_of(message, signature) or contract_of(signature)
         if signer is None:
-            raise Forbidden("one of the signatures is none", hint="each operator signs anew")
+            raise Forbidden("one of the signatures is malformed", hint="each operator must sign again")
         found[signer.lower()] = signature
     return [found[address] for address in sorted(found)]
 

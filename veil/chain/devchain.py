@@ -138,8 +138,8 @@ class DevChain:
     def _launch(self) -> None:
         if self.port and not _is_free(self.port):
             raise ConfigInvalid(
-                f"port {self.port} is taken by another program, and those who use this chain look for it there",
-                hint=f"`ss -ltnp 'sport = :{self.port}'` names it: end it, then try again",
+                f"port {self.port} is used by another program, and this chain's clients expect that port",
+                hint=f"`ss -ltnp 'sport = :{self.port}'` names the program: stop it, then try again",
             )
         self.port = self.port or _free_port()
         command = [find_anvil(), "--host", "127.0.0.1", "--port", str(self.port), "--accounts", "0", "--silent"]
@@ -205,8 +205,11 @@ class DevChain:
         if not self._persist or _is_whole(self._state) or not (self._state.exists() or copy.exists()):
             return
         if not _is_whole(copy):
-            raise ConfigInvalid(f"the chain's state is lost: {self._state} is cut off", hint="begin anew, or put a backup there")
-        log.warning("%s is cut off: the chain goes on from its copy, some seconds older", self._state)
+            raise ConfigInvalid(
+                f"the chain's state is lost: {self._state} is truncated",
+                hint="start a new cluster, or restore the file from a backup",
+            )
+        log.warning("%s is truncated: the chain continues from its copy, which is some seconds older", self._state)
         copy.replace(self._state)
 
     def _recall(self) -> None:
@@ -240,7 +243,7 @@ def _free_port() -> int:
     shuffled = secrets.SystemRandom().sample(PORTS, len(PORTS))
     port = next(filter(_is_free, shuffled), None)
     if port is None:
-        raise ConfigInvalid(f"no port from {PORTS.start} to {PORTS.stop - 1} is free", hint="end programs that listen there")
+        raise ConfigInvalid(f"no port from {PORTS.start} to {PORTS.stop - 1} is free", hint="stop the programs that listen there")
     return port
 
 

@@ -24,9 +24,9 @@ REVERTED = 3
 _REASON = bytes.fromhex("08c379a0")
 """This selector is that of ``Error(string)``: a reason as text, as Safes give it."""
 
-_READ_AGAIN = "somebody changed it first: read it again, apply the change to what is there now"
+_READ_AGAIN = "another writer changed it first: read it again, then repeat your change"
 _ASK = "sign with the account that may do this, or ask its owner"
-_GRANT = "its owner, whom `veil describe namespace` names, gives rights: `veil rights grant NAMESPACE ACCOUNT edit request`"
+_GRANT = "ask its owner (see `veil describe namespace`) to run `veil namespace rights grant NAMESPACE ACCOUNT edit request`"
 
 
 ROLES = ("DEFAULT_ADMIN_ROLE", "NODE_ADMIN", "POLICY_ADMIN", "KEY_ADMIN", "ARBITER", "GUARDIAN", "REQUESTER")
@@ -48,60 +48,74 @@ _MEANINGS: dict[str, Meaning] = {
     "AnothersTurn": Meaning(NotYet, "shard {0}: it is the turn of {1} until {2} (Unix time)", "wait until then"),
     "HasTurn": Meaning(NotYet, "this account has a turn in shard {0} at {1} (Unix time)", "wait until then"),
     "AnotherOperator": Meaning(Conflict, "node {0} is operated by {1} now", "verify its proof and approve that operator"),
-    "NotThere": Meaning(Conflict, "node {0} was no member yet at append {2} of shard {1}", "accuse one that was"),
+    "NotThere": Meaning(
+        Conflict, "node {0} was not yet a member at append {2} of shard {1}", "accuse a node that was a member then"
+    ),
     "StaleIncarnation": Meaning(Conflict, "node {0}: incarnation {1} cannot follow {2}", "use a higher incarnation"),
-    "StaleEpoch": Meaning(Conflict, "epoch {0} is not over the last one, {1}", "use the next number"),
+    "StaleEpoch": Meaning(Conflict, "epoch {0} is not higher than the last one, {1}", "use the next number"),
     "BeingDeleted": Meaning(Conflict, "object {1} of kind {0} is being deleted", "wait until it is gone"),
     "NamespaceNotEmpty": Meaning(Conflict, "namespace {0} has {1} objects", "delete its objects first"),
-    "WrongNodeStatus": Meaning(Conflict, "node {0} has status {1}, from which this step does not lead", "look at the node"),
+    "WrongNodeStatus": Meaning(Conflict, "node {0} has status {1}, which does not allow this step", "check the node's status"),
     "NotProven": Meaning(Conflict, "node {0} has given no proof of possession", "its operator runs `veil node register`"),
-    "WrongEpochStatus": Meaning(Conflict, "epoch {0} has status {1}, from which this step does not lead", "see `veil key list`"),
-    "WrongThreshold": Meaning(InvalidInput, "{0} of a committee of {1}", "at least 1, at most the size"),
-    "StakeTooLow": Meaning(Conflict, "node {0} has a stake of {1} wei, {2} are needed", "its operator stakes more"),
+    "WrongEpochStatus": Meaning(Conflict, "epoch {0} has status {1}, which does not allow this step", "see `veil key list`"),
+    "WrongThreshold": Meaning(
+        InvalidInput, "the threshold {0} does not fit a committee of {1}", "use at least 1 and at most the committee's size"
+    ),
+    "StakeTooLow": Meaning(Conflict, "node {0} has a stake of {1} wei, {2} are needed", "its operator must stake more"),
     "StillBonded": Meaning(Conflict, "node {0} is bonded until {1} (Unix time), {2} disputes are open", "wait until it is over"),
-    "WrongDisputeStatus": Meaning(Conflict, "dispute {0} has status {1}, from which this step does not lead", "look at it"),
+    "WrongDisputeStatus": Meaning(
+        Conflict, "dispute {0} has status {1}, which does not allow this step", "check the dispute's status"
+    ),
     "NotLapsed": Meaning(Conflict, "dispute {0} may be decided until {1} (Unix time)", "wait until then"),
     "NotInLog": Meaning(NotFound, "leaf {2} is not in append {1} of shard {0}", "check the proof with `veil audit`"),
     "NotAppended": Meaning(NotFound, "shard {0} has no append {1}", "see `veil get placements`"),
     "NotAnchored": Meaning(NotFound, "assignment {0} was never anchored", "only what is on chain can be disputed"),
     "NothingToWithdraw": Meaning(NotFound, "{0} is credited with nothing", "stakes are credited when a node is Gone"),
     "BondTooLow": Meaning(InvalidInput, "a bond of {0} wei, {1} are needed", "send more"),
-    "PoolTooSmall": Meaning(LimitExceeded, "{0} wei of a pool of {1}", "ask for less"),
-    "PlainEther": Meaning(InvalidInput, "the registry takes ether only with a call", "stake for a node instead"),
-    "FailedCall": Meaning(Refused, "the account does not take ether", "withdraw to another one"),
+    "PoolTooSmall": Meaning(LimitExceeded, "{0} wei were requested, and the pool holds {1}", "ask for less"),
+    "PlainEther": Meaning(InvalidInput, "the registry accepts ether only with a call", "stake for a node instead"),
+    "FailedCall": Meaning(Refused, "the account does not accept ether", "withdraw to another account"),
     "InsufficientBalance": Meaning(Refused, "the registry has {0} wei, {1} are asked for", "report it: this must not happen"),
     "UnknownRights": Meaning(InvalidInput, "{0} has unknown bits", "EDIT is 1, VIEW 2, REQUEST 4"),
     "NotRequester": Meaning(Forbidden, "{0} may not create namespaces here: it does not hold the role REQUESTER", _ASK),
     "KindHasOwnFunctions": Meaning(InvalidInput, "{0} has functions of its own", "see docs/reference/contract.md"),
-    "NodeExists": Meaning(AlreadyExists, "node {0} is registered", "an administrator can remove a squatter"),
-    "AlreadyAnchored": Meaning(AlreadyExists, "assignment {0} is anchored", "it needs no second note"),
+    "NodeExists": Meaning(AlreadyExists, "node {0} is already registered", "an administrator can remove a squatter"),
+    "AlreadyAnchored": Meaning(AlreadyExists, "assignment {0} is already anchored", "it needs no second note"),
     "UnknownNode": Meaning(NotFound, "node {0} is not registered", "register it first"),
     "UnknownObject": Meaning(NotFound, "object {1} of kind {0} does not exist", "it was never created, or is deleted"),
     "NamespaceMissing": Meaning(NotFound, "namespace {0} does not exist", "create the Namespace first"),
     "NotWriter": Meaning(Forbidden, "{1} has no such right in namespace {0}", _GRANT),
     "NotOperator": Meaning(Forbidden, "{1} does not operate node {0}", _ASK),
     "NotMember": Meaning(Forbidden, "{0} operates no Active node", "register a node and have it approved"),
-    "TooFewSigners": Meaning(Forbidden, "{0} operators sign, {1} must", "collect more signatures"),
+    "TooFewSigners": Meaning(Forbidden, "{0} operators signed, {1} are needed", "collect more signatures"),
     "SignersNotAscending": Meaning(Forbidden, "the signature of {0} counts twice or is out of order", "one per operator"),
     "AccessControlUnauthorizedAccount": Meaning(Forbidden, "{0} does not hold the role {1}", _ASK),
-    "WrongSignature": Meaning(Forbidden, "the contract {0} does not say that a signature is its own", "its owners sign anew"),
-    "ECDSAInvalidSignature": Meaning(Forbidden, "a signature is by nobody", "each operator signs anew"),
-    "ECDSAInvalidSignatureLength": Meaning(Forbidden, "a signature of {0} bytes", "each operator signs anew"),
-    "ECDSAInvalidSignatureS": Meaning(Forbidden, "a malleable signature", "each operator signs anew"),
-    "GasTooLow": Meaning(LimitExceeded, "the gas ended at object {0} of one transaction", "send fewer of them at once"),
-    "TooMuch": Meaning(LimitExceeded, "{1}, the registry takes {2}", "see the limits in docs/reference/contract.md"),
+    "WrongSignature": Meaning(
+        Forbidden, "the contract {0} does not confirm the signature as its own", "its owners must sign again"
+    ),
+    "ECDSAInvalidSignature": Meaning(Forbidden, "a signature is invalid", "each operator must sign again"),
+    "ECDSAInvalidSignatureLength": Meaning(Forbidden, "a signature of {0} bytes", "each operator must sign again"),
+    "ECDSAInvalidSignatureS": Meaning(Forbidden, "a malleable signature", "each operator must sign again"),
+    "GasTooLow": Meaning(LimitExceeded, "the gas ran out at object {0} of one transaction", "send fewer of them at once"),
+    "TooMuch": Meaning(LimitExceeded, "{1} is over the registry's limit of {2}", "see the limits in docs/reference/contract.md"),
     "UnknownKind": Meaning(
-        InvalidInput, "the registry knows no kind {0}", "it is older than this program: `veil cluster upgrade`"
+        InvalidInput, "the registry knows no kind {0}", "it is older than this program: `veil registry upgrade`"
     ),
     "UnknownShard": Meaning(InvalidInput, "there is no shard {0}", "shards are numbered from 0 to 15"),
     "NotNamespaceId": Meaning(InvalidInput, "{0} is not the id of a Namespace", "its lower 16 bytes are zero"),
     "WrongProofLength": Meaning(InvalidInput, "a proof of {0} bytes", "an Ed25519 signature has 64"),
-    "ZeroValue": Meaning(InvalidInput, "zero, which it must not be", "see docs/reference/contract.md"),
+    "ZeroValue": Meaning(InvalidInput, "must not be zero", "see docs/reference/contract.md"),
     "StaleAnchor": Meaning(Conflict, "anchor {0} does not follow the channel's last, {1}", _READ_AGAIN),
     "TooSoon": Meaning(NotYet, "{0} may anchor again at {1} (Unix time)", "wait until then, or let another member anchor"),
-    "NoFork": Meaning(InvalidInput, "these receipts do not exclude each other", "two of one number, by one operator"),
-    "AlreadyJudged": Meaning(AlreadyExists, "node {0} was judged for both receipts", "only a third one would be news"),
-    "NothingAtStake": Meaning(Conflict, "node {0} has no stake", "the policy can ask for one: `veil policy stake-terms`"),
+    "NoFork": Meaning(
+        InvalidInput,
+        "these receipts do not contradict each other",
+        "give two receipts with the same number from the same operator",
+    ),
+    "AlreadyJudged": Meaning(
+        AlreadyExists, "node {0} was already judged for both receipts", "a new accusation needs a third receipt"
+    ),
+    "NothingAtStake": Meaning(Conflict, "node {0} has no stake", "the policy can require one: `veil policy stake-terms`"),
     "EnforcedPause": Meaning(Refused, "the registry is paused", "a guardian's pause ends by itself; an administrator can end it"),
 }
 

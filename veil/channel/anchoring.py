@@ -87,7 +87,7 @@ class Anchoring:
             try:
                 self._covered = await self._heads_under(newest)
             except (Unavailable, Refused, Untrusted) as error:
-                log.warning("anchor %d is passed over: %s", newest.number, error.message)
+                log.warning("anchor %d is skipped: %s", newest.number, error.message)
         if self._last >= 0:
             self._since_s = self._clock.monotonic_s()
         self._last = last
@@ -97,7 +97,7 @@ class Anchoring:
         data = decode(await self._mesh.get(anchor.data), AnchorData)
         leaves = _leaves(data)
         if data.number != anchor.number or root_of(leaves) != anchor.root or len(leaves) != anchor.count:
-            raise Untrusted("its data is not what it is a root of")
+            raise Untrusted("its data does not match its root")
         for head in data.heads:
             for peer in self._members.alive():
                 if not self._catching_up.is_ahead(head):

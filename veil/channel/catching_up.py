@@ -131,7 +131,7 @@ class CatchingUp:
                 rows += page.rows
             if page.head is not None and page.head.update == first.head.update:
                 return assembled(first.head, first.floor, rows)
-        raise Unavailable("it moves on faster than it can be read")
+        raise Unavailable("it changes faster than it can be read")
 
     async def _page(self, peer: PeerId, namespace: bytes, after: bytes) -> LedgerAnswer:
         question = encode(LedgerQuestion(namespace=namespace, after=after))

@@ -36,14 +36,14 @@ class Checking:
         seats, signed = standing.seats(update.namespace), self.receivers(attested)
         count = sum(seat.operator in signed for seat in seats)
         if not seats or count < majority(seats):
-            raise Untrusted(f"update {update.number} has the receipts of {count} home nodes, of {len(seats)} there are")
+            raise Untrusted(f"update {update.number} has the receipts of {count} of {len(seats)} home nodes")
 
     def check_writer(self, attested: Attested, standing: Authority) -> None:
         """Raises SignatureInvalid, Forbidden."""
         update = attested.update
         writer = self._signatures.writer_of(update, attested.signature)
         if writer is None:
-            raise SignatureInvalid("an update that nobody signed")
+            raise SignatureInvalid("an update without a valid signature")
         kinds = {row.kind for row in update.rows} | {kind for kind, _ in update.dropped}
         if standing.is_exact and not standing.may_write(update.namespace, writer, kinds):
             raise Forbidden(

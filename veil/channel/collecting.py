@@ -61,8 +61,8 @@ class Collecting:
         here = [seat for seat in seats if seat.peer in alive]
         if len(here) < majority(seats):
             raise TooFewReceipts(
-                f"{len(here)} of {len(seats)} home nodes are there" if seats else "the namespace has no home nodes",
-                hint="the chain takes it all the same, in its own time",
+                f"{len(here)} of {len(seats)} home nodes are reachable" if seats else "the namespace has no home nodes",
+                hint="a transaction on the chain still works, but takes longer",
             )
         verdicts: dict[Seat, ReceiptAnswer] = {}
         for group in (here[:1], here[1:]):

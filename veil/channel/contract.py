@@ -50,7 +50,7 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
 
     Raises ConfigInvalid, Untrusted.
     """
-    hint = "`veil cluster channel` makes one"
+    hint = "`veil registry channel` makes one"
     try:
         registry = await Contract(chain.endpoints, address, ARTIFACT).read("REGISTRY")
     except (Refused, ChainUnavailable) as error:
@@ -58,7 +58,10 @@ async def check_channel(chain: RegistryChain, address: Address) -> None:
     if registry != chain.registry:
         raise ConfigInvalid(f"{address} is the channel of another registry, {registry}", hint=hint)
     if not await is_released(chain, address):
-        raise Untrusted(f"the code at {address} is not that of this release", hint="compare versions with who put it there")
+        raise Untrusted(
+            f"the code at {address} differs from this release's code",
+            hint="ask the administrator that deployed it which version it is",
+        )
 
 
 async def is_released(chain: RegistryChain, address: Address) -> bool:

@@ -189,5 +189,5 @@ def _is_next(row: Row, ledger: Ledger, block: int, view: View) -> bool:
 def _stale(change: ObjectChange, actual: int) -> Conflict:
     return Conflict(
         f"object 0x{change.object_id.hex()} is at generation {actual}, not {change.expected} (0: it does not exist)",
-        hint="somebody changed it first: read it again, apply the change to what is there now",
+        hint="another writer changed it first: read it again, then repeat your change",
     )

@@ -52,7 +52,7 @@ class Forks:
             key, receipt = (update.namespace, update.number, operator), UpdateReceipt(update, signature)
             before = self._seen.setdefault(key, receipt)
             if digest(before.update) != digest(update) and key not in self._told:
-                log.error("%s signed for two updates with number %d: it answers with its stake", operator, update.number)
+                log.error("%s signed for two updates with number %d: its stake is liable", operator, update.number)
                 self._told.add(key)
                 self.found.append(Fork(operator, before, receipt))
         while len(self._seen) > REMEMBERED:

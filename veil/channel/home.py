@@ -103,7 +103,9 @@ class Home:
         if self._members.own not in {seat.peer for seat in seats}:
             return ReceiptAnswer(reason=Reasons.NOT_HOME, message="this node does not sign for that namespace")
         if self._journal.is_new:
-            return ReceiptAnswer(reason=Reasons.ABSTAINS, message="this node does not know yet what there was before its journal")
+            return ReceiptAnswer(
+                reason=Reasons.ABSTAINS, message="this node has not yet learned what happened before its journal began"
+            )
         if digest(update) != ledger.digest and not self._journal.has_signed(update):
             try:
                 self._require_newest(proposal)
@@ -126,7 +128,7 @@ class Home:
         ledger = self._ledgers.of(update.namespace)
         generation = self._members.generation(update.namespace)
         if not is_drafted(update, ledger, self._projection, generation=generation):
-            raise Conflict("it was made of another state than the one that this node has")
+            raise Conflict("the update is based on another state than this node's")
         try:
             ledger.after(update)
         except Untrusted as error:

@@ -90,7 +90,7 @@ class Ledger:
         for row in update.rows:
             key = (row.kind, ObjectId(row.object_id))
             if row.object_id[:16] != self.namespace or (key in rows and rows[key].generation >= row.generation):
-                raise Untrusted("an update takes an object back, or is about another namespace's")
+                raise Untrusted("an update reverts an object, or changes one of another namespace")
             rows[key] = row
         if len(rows) > LEDGER_ROWS_MAX:
             raise LimitExceeded(
@@ -115,5 +115,5 @@ def assembled(head: Attested, floor: int, rows: Iterable[Row]) -> Ledger:
     """A ledger that was read from another node. Raises Untrusted unless ``head`` is of exactly this state."""
     found = {(row.kind, ObjectId(row.object_id)): row for row in rows}
     if head.update.state != state_of(floor, found.values()):
-        raise Untrusted("a ledger that is not the one its newest update is of")
+        raise Untrusted("a ledger that does not match its newest update")
     return Ledger(head.update.namespace, head, floor, found)

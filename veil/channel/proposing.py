@@ -120,14 +120,14 @@ class Proposing:
                 insist = not await self._helps(error.instead)
             except LedgerBehind as error:
                 await self._catching_up.read(error.peer, namespace)
-        raise TooFewReceipts("others write in the same namespace all the time")
+        raise TooFewReceipts("other writers use the same namespace all the time")
 
     async def _helps(self, other: Attested) -> bool:
         """Whether another writer's update came to count."""
         try:
             await self.finish(other)
         except (Refused, TooFewReceipts) as error:
-            log.info("update %d, which some home nodes hold, cannot be helped through: %s", other.update.number, error.message)
+            log.info("update %d, which some home nodes hold, cannot be completed: %s", other.update.number, error.message)
             return False
         return True
 

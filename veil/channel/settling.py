@@ -50,7 +50,7 @@ class Settling:
         if (seen.generation if seen else 0) != expected:
             raise Conflict(
                 f"object 0x{object_id.hex()} is at generation {seen.generation if seen else 0}, not {expected}",
-                hint="somebody changed it first: read it again, apply the change to what is there now",
+                hint="another writer changed it first: read it again, then repeat your change",
             )
         state = await self._chain.object_state(kind, object_id)
         last = max(state.generation, self._projection.last_generation(kind, object_id))

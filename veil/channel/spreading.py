@@ -64,7 +64,7 @@ class Spreading:
                 try:
                     await self._mesh.request(peer, CERTIFIED, payload, deadline_s=TELL_DEADLINE_S)
                 except VeilError as error:
-                    log.debug("a member was not told of an update: %s", error.message)
+                    log.debug("an update did not reach a member: %s", error.message)
 
         await asyncio.gather(*(tell(peer) for peer in self._members.alive() if peer != self._members.own))
 

@@ -270,13 +270,13 @@ def unavailable(config: KubeConfig, error: Exception, *, open_end: bool = False)
     if isinstance(error, ssl.SSLCertVerificationError):
         return Untrusted(
             f"{config.server}: the server's certificate is not the kubeconfig's: {error.verify_message}",
-            hint="the node was made anew, or somebody else answers: get the kubeconfig from the node again",
+            hint="the node was created again, or another server answers: get the kubeconfig from the node again",
         )
     why = "no answer in time" if isinstance(error, TimeoutError) else str(error) or type(error).__name__
     if open_end:
         return Unanswered(
             f"the node's API at {config.server} has not answered: {why}; whether it did what it was asked is not known",
-            hint="repeat it when the node answers: what was done already stays as it is",
+            hint="repeat it when the node answers: steps that were already done stay as they are",
         )
     return NodeUnavailable(
         f"the node's API at {config.server} does not answer: {why}",

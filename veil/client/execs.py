@@ -47,7 +47,7 @@ class Channels:
             else:
                 yield channel, data
         if self.exit_code is None:
-            raise NodeUnavailable("the node ended the connection before the command ended", hint="is it being restarted?")
+            raise NodeUnavailable("the node closed the connection before the command ended", hint="is it being restarted?")
 
     async def _send(self, data: bytes) -> None:
         if not self._socket.closed:

@@ -137,7 +137,7 @@ def find(word: str) -> Resource:
     for resource in RESOURCES:
         if wanted in (resource.plural, resource.kind.lower(), *resource.short_names):
             return resource
-    known = ", ".join(f"{item.plural} ({', '.join(item.short_names)})" for item in RESOURCES)
+    known = ", ".join(f"{item.plural} ({', '.join(item.short_names)})" if item.short_names else item.plural for item in RESOURCES)
     raise ConfigInvalid(f"there is no kind {word!r}", hint=f"one of: {known}")
 
 

@@ -269,7 +269,7 @@ def parse_encoding(text: bytes) -> Encoding:
             f"the epoch's encoding is not understood: {error}", hint="update veil or check the epoch"
         ) from error
     if wrong := _contradiction(encoding, text):
-        raise CiphertextInvalid(f"the epoch's encoding is not sound: {wrong}", hint="check the epoch's publisher")
+        raise CiphertextInvalid(f"the epoch's encoding is invalid: {wrong}", hint="check the epoch's publisher")
     return encoding
 
 
@@ -277,7 +277,7 @@ def _contradiction(encoding: Encoding, text: bytes) -> str | None:
     """Returns what is wrong with a description whose every field is of its type."""
     celled = {resource.name for resource in encoding.resources[:CELLED]}
     if len({resource.name for resource in encoding.resources}) != len(encoding.resources):
-        return "a resource is there twice"
+        return "a resource is listed twice"
     for place, resource in enumerate(encoding.resources):
         for sizes in (resource.sizes, resource.cells or resource.sizes):
             if sizes[0] != 0 or not all(smaller < larger for smaller, larger in pairwise(sizes)):

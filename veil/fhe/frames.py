@@ -29,7 +29,7 @@ def unpack(data: bytes) -> list[bytes]:
     try:
         (count,) = _COUNT.unpack_from(data)
         if count > PARTS_MAX:
-            raise CiphertextInvalid(f"{count} parts in a frame, at most {PARTS_MAX} are taken")
+            raise CiphertextInvalid(f"{count} parts in a frame, at most {PARTS_MAX} are allowed")
         position, parts = _COUNT.size, []
         for _ in range(count):
             (length,) = LENGTH.unpack_from(data, position)
@@ -50,7 +50,7 @@ def read_frame(read: Callable[[int], bytes]) -> list[bytes] | None:
         return None
     (length,) = LENGTH.unpack(head)
     if length > FRAME_MAX_BYTES:
-        raise CiphertextInvalid(f"a frame of {length} bytes, at most {FRAME_MAX_BYTES} are taken")
+        raise CiphertextInvalid(f"a frame of {length} bytes, at most {FRAME_MAX_BYTES} are allowed")
     body = _exactly(read, length)
     return unpack(body) if len(body) == length else None
 

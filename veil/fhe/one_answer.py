@@ -35,8 +35,8 @@ async def answer_of(module: str, request: Sequence[bytes], *, deadline_s: float)
             process.kill()
             await process.wait()
     if process.returncode != 0:
-        last = (errors.decode(errors="replace").strip().splitlines() or ["without a word"])[-1]
+        last = (errors.decode(errors="replace").strip().splitlines() or ["no output"])[-1]
         raise FheUnavailable(
-            f"the key ceremony ended with code {process.returncode}: {last}", hint="is there 1 GiB of free memory?"
+            f"the key ceremony ended with code {process.returncode}: {last}", hint="make sure that 1 GiB of memory is free"
         )
     return frames.unpack(output[frames.LENGTH.size :])

@@ -49,7 +49,9 @@ def join_secret(shares: Mapping[int, bytes]) -> bytes:
         magic, version, threshold, size, named = _HEADER.unpack_from(share)
         values[holder] = int.from_bytes(share[_HEADER.size :], "big")
         if (magic, version, named) != (_MAGIC, _VERSION, holder) or values[holder] >= FIELD:
-            raise CiphertextInvalid(f"the share of holder {holder} is not its share", hint="ask for it again")
+            raise CiphertextInvalid(
+                f"the share of holder {holder} is malformed or belongs to another holder", hint="ask for it again"
+            )
         forms.add((threshold, size))
     if len(forms) != 1:
         raise CiphertextInvalid("shares of different secrets, or none", hint="ask the holders again")
@@ -59,7 +61,7 @@ def join_secret(shares: Mapping[int, bytes]) -> bytes:
     used = dict(sorted(values.items())[:threshold])
     secret = sum(value * lagrange_at_zero(holder, list(used), FIELD) for holder, value in used.items()) % FIELD
     if secret >> (8 * size):
-        raise CiphertextInvalid("the shares do not join: one of them is wrong", hint="try other holders")
+        raise CiphertextInvalid("the shares do not fit together: one of them is wrong", hint="try other holders")
     return secret.to_bytes(size, "big")
 
 

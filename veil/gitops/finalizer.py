@@ -12,7 +12,7 @@ BIT = 1
 """The registry has the finalizer as this bit."""
 
 BEING_DELETED = "BeingDeleted"
-_MESSAGE = "it is being deleted: first the controller of a home node removes what was applied from it"
+_MESSAGE = "it is being deleted: a home node first removes the objects that were applied from it"
 
 
 _MARKS = ("deletionTimestamp", "deletionGracePeriodSeconds")

@@ -108,7 +108,7 @@ class SyncReport:
             text = f"the history was rewritten: from {done.rewritten} to {done.commit}"
             await self._note("HistoryRewritten", text, warning=True)
         if done.removed:
-            await self._note("Removed", f"not in commit {_short(done.commit)} any more: {listed(done.removed)}")
+            await self._note("Removed", f"removed by commit {_short(done.commit)}: {listed(done.removed)}")
         if done.handed_over and done.is_new:
             await self._note("HandedOver", f"another source describes these objects now: {listed(done.handed_over)}")
         if done.is_new:

@@ -108,7 +108,7 @@ class Syncer(Generic[R]):
             raise PruneNeedsConfirmation(
                 f"commit {commit[:SHORT_DIGITS]} would remove {counted(len(step.remove) + len(step.waiting))}: "
                 f"{listed([*step.remove, *step.waiting])}; nothing of it was applied",
-                hint=f"if that is meant: `veil gitops reconcile {source['metadata']['name']} --prune`",
+                hint=f"if you intend that: `veil gitops reconcile {source['metadata']['name']} --prune`",
             )
         if not is_new and spec.get("driftPolicy") == "Report" and step.drifted:
             await report.drifted(commit, step.drifted)

@@ -21,7 +21,7 @@ def foreseen(error: Exception) -> VeilError:
     if isinstance(cause, VeilError):
         return cause
     name = type(cause).__name__
-    log.error("%s, which nobody foresaw:\n%s", name, "".join(traceback.format_tb(cause.__traceback__)))
+    log.error("unexpected %s:\n%s", name, "".join(traceback.format_tb(cause.__traceback__)))
     return InternalError(
-        f"{name}, which nobody foresaw: this is a defect of Veil", hint="controllers.log in the node's directory says where"
+        f"unexpected {name}: this is a defect of Veil", hint="controllers.log in the node's directory says where"
     )

@@ -9,9 +9,9 @@ from veil.manifest.steering import has_data
 from veil.types import Obj
 
 _WITHOUT = {
-    "everyNode": "count no nodes",
+    "everyNode": "do not count nodes",
     "ordered": "replace its replicas without an order",
-    "parallelism": "begin all of its replicas at once, without their numbers, and again when their node leaves",
+    "parallelism": "start all of its replicas at once, without their numbers, and again when their node leaves",
 }
 """The fields of a spec that nodes of an earlier release do not know, and what those nodes do instead."""
 

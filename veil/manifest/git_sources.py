@@ -38,7 +38,7 @@ def check_url(value: str | float) -> None:
         url = urlsplit(text)
         _ = url.port
     except ValueError:
-        raise InvalidInput("is no URL") from None
+        raise InvalidInput("is not a URL") from None
     if url.scheme not in SCHEMES:
         raise InvalidInput("must begin with https://, ssh:// or file:// (ssh://git@HOST/PATH is the long form of git@HOST:PATH)")
     if url.password is not None or (url.scheme != "ssh" and url.username is not None) or url.query:
@@ -71,7 +71,7 @@ def broken_source(spec: dict[str, Any]) -> Iterator[tuple[Path, str]]:
         yield ("spec", "timeout"), "must be at most 10m"
     signed = spec.get("verify", {}).get("mode", "Commit") if "verify" in spec else "Commit"
     if signed != "Commit" and not {"tag", "semver"} & spec["ref"].keys():
-        yield ("spec", "verify", "mode"), f"{signed} needs a tag: set spec.ref.tag or spec.ref.semver, or take Commit"
+        yield ("spec", "verify", "mode"), f"{signed} needs a tag: set spec.ref.tag or spec.ref.semver, or use Commit"
     yield from _credentials(spec.get("credentials", {}), urlsplit(spec["url"]).scheme)
 
 
@@ -80,11 +80,11 @@ def _credentials(given: dict[str, str], scheme: str) -> Iterator[tuple[Path, str
     for name in given:
         if name not in _BELONGS[scheme]:
             known = ", ".join(_BELONGS[scheme]) or "none"
-            yield (*path, name), f"is of no use for a URL with {scheme}://, which takes {known}"
+            yield (*path, name), f"does not apply to a URL with {scheme}://, which accepts {known}"
     if "token" in given and "password" in given:
-        yield (*path, "token"), "takes the place of a password: remove one of them"
+        yield (*path, "token"), "replaces a password: remove one of them"
     if "password" in given and "username" not in given:
-        yield path, "username is missing: whose password is it?"
+        yield path, "username is missing: a password needs one"
     if scheme == "ssh" and not {"privateKey", "knownHosts"} <= given.keys():
         yield path, "ssh needs privateKey, and knownHosts with the server's keys"
 

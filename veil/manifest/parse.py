@@ -156,7 +156,7 @@ def _explain(error: yaml.YAMLError, text: str, file: str) -> tuple[str, str, int
         character = (text.splitlines()[mark.line : mark.line + 1] or [""])[0][mark.column :][:1]
         message = f"{character!r} cannot begin a value: put it in quotes"
         if character == "\t":
-            message = "a tab is used to indent: YAML wants spaces"
+            message = "a tab is used to indent: YAML requires spaces"
     return " ".join(f"not YAML: {message}".split()), file, mark.line + 1 if mark else 0
 
 
@@ -220,7 +220,7 @@ class _Builder:
 
     def _alias(self, event: AliasEvent, depth: int) -> Any:
         if event.anchor not in self._anchors:
-            self._stop("an alias stands for nothing before it: put a value that begins with * in quotes", event)
+            self._stop("an alias has no anchor before it: put a value that begins with * in quotes", event)
         value, nodes, height = self._anchors[event.anchor]
         self._count(nodes, event)
         if depth + height > DEPTH_MAX:
@@ -233,7 +233,7 @@ class _Builder:
             return ""
         name = _TAGS.get(event.tag, "")
         if name not in allowed:
-            self._stop("such a tag is not taken: put a value that begins with ! in quotes", event)
+            self._stop("such a tag is not supported: put a value that begins with ! in quotes", event)
         return name
 
     def _mapping(self, event: MappingStartEvent, path: Path) -> dict[str, Any]:
@@ -249,7 +249,7 @@ class _Builder:
             key = self._key(key_event)
             if key in value:
                 first = self._lines[(*path, key)]
-                self._stop(f"{path_text((*path, key))} is there twice, first in line {first}", key_event)
+                self._stop(f"{path_text((*path, key))} appears twice, first in line {first}", key_event)
             self._lines[(*path, key)] = _line(key_event)
             value[key] = self._value(next(self._events), (*path, key))
         return {**merged, **value}

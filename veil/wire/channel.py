@@ -58,7 +58,7 @@ class Row(Message, frozen=True, tag="veil/channel-row.1"):
 
     def __post_init__(self) -> None:
         if self.kind in OWN_FUNCTIONS:
-            raise ValueError(f"kind {self.kind} is no object's")
+            raise ValueError(f"kind {self.kind} is not a kind of object")
 
 
 class Update(Message, frozen=True, tag="veil/channel-update.1"):

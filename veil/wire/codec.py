@@ -77,7 +77,7 @@ def decode(data: bytes, kind: type[M], *, max_bytes: int = MESSAGE_MAX_BYTES) ->
     An :class:`ExtensibleMessage` is also read from the canonical bytes of each of its released forms.
     """
     if len(data) > max_bytes:
-        raise WireInvalid(f"{kind.__name__}: {len(data)} bytes, at most {max_bytes} are taken")
+        raise WireInvalid(f"{kind.__name__}: {len(data)} bytes, at most {max_bytes} are allowed")
     try:
         value: Any = cbor2.load(io.BytesIO(data))
         if not issubclass(kind, ExtensibleMessage):
@@ -137,14 +137,14 @@ def _written(value: object) -> str:
     """Returns the text that stands in a message for a value which CBOR does not have."""
     if isinstance(value, IPv4Network):
         return str(value)
-    raise TypeError(f"{type(value).__name__} has no place in a message")
+    raise TypeError(f"{type(value).__name__} cannot be part of a message")
 
 
 def _read(kind: type, value: object) -> object:
     """Returns the value that a text stands for. Raises ValueError for a text that stands for none."""
     if kind is IPv4Network and isinstance(value, str):
         return IPv4Network(value)
-    raise TypeError(f"{type(value).__name__} is no {kind.__name__}")
+    raise TypeError(f"{type(value).__name__} is not a {kind.__name__}")
 
 
 class _Field(NamedTuple):
@@ -203,7 +203,7 @@ def _require_plain(value: Any, *, most: int) -> None:
         elif isinstance(one, list):
             waiting += one
         elif not (one is None or isinstance(one, (int, str, bytes))):
-            raise ValueError(f"this {type(one).__name__} has no place in a message")
+            raise ValueError(f"this {type(one).__name__} cannot be part of a message")
         if len(waiting) > most:
             raise ValueError("not in canonical encoding")
 
@@ -221,7 +221,7 @@ def _sorted_out(fields: Fields, kind: type[ExtensibleMessage]) -> Fields:
         elif name.startswith(MUST_UNDERSTAND):
             raise WireInvalid(
                 f"{kind.__name__}: veil {__version__} must not ignore the unknown field {name[1:64]!r}: update Veil here",
-                hint="`veil policy get` on an updated node shows the least version that the cluster asks for",
+                hint="`veil policy get` on an updated node shows the oldest version that the cluster allows",
             )
         else:
             found["unknown"][name] = canonical(value)

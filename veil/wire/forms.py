@@ -21,7 +21,7 @@ EXTENSIBLE_SINCE = (0, 4, 0)
 
 _SINCE = ".".join(map(str, EXTENSIBLE_SINCE))
 
-RAISE_LEAST_VERSION = f"have an administrator run `veil policy set --least-version {_SINCE}` once all nodes are updated"
+RAISE_LEAST_VERSION = f"ask an administrator to run `veil policy set --least-version {_SINCE}` once all nodes are updated"
 """The next step for a user whose cluster still writes the released forms."""
 
 

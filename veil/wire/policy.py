@@ -102,7 +102,7 @@ def write_policy(policy: ClusterPolicy) -> bytes:
     try:
         policy = decode(data := encode(policy), ClusterPolicy)
     except WireInvalid as error:
-        raise InvalidInput("a setting is out of its bounds", hint="`veil policy set --help` has them") from error
+        raise InvalidInput("a setting is out of its bounds", hint="`veil policy set --help` shows the bounds") from error
     if policy.least_version >= EXTENSIBLE_SINCE:
         return data
     for form in POLICY_FORMS:

@@ -49,7 +49,7 @@ async def test_a_channel_is_known_by_its_code(deployed: Any, address: Address) -
     await check_channel(client, address)
     creation = bytearray(channel_creation(deployed.registry))
     receipt = await client.sender.send(None, bytes([*creation[:-1], creation[-1] + 1]))  # another spacing
-    with pytest.raises(Untrusted, match="not that of this release"):
+    with pytest.raises(Untrusted, match="differs from this release"):
         await check_channel(client, receipt.contract)
     with pytest.raises(ConfigInvalid, match="not the contract of a state channel"):
         await check_channel(client, deployed.registry)

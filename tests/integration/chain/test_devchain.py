@@ -171,7 +171,7 @@ def test_keys_are_private(tmp_path: Path) -> None:
     with pytest.raises(FileExistsError):
         signer.save(path)
     path.chmod(0o640)
-    with pytest.raises(ConfigInvalid, match="others may read"):
+    with pytest.raises(ConfigInvalid, match="other users may read"):
         LocalSigner.load(path)
     with pytest.raises(ConfigInvalid):
         LocalSigner(Secret(bytes(32)))

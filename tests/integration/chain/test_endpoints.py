@@ -137,7 +137,7 @@ async def test_one_that_contradicts_itself_is_named_and_left(deployed: Any, capl
             await equals_a_replay(projection, deployed)
         (complaint,) = chain.endpoints.complaints
         assert complaint.startswith(f"{found.urls[0]} contradicts itself")
-        assert f"leaving the RPC endpoint {found.urls[0]}" in caplog.text
+        assert f"switching away from the RPC endpoint {found.urls[0]}" in caplog.text
         await chain.close()
 
 

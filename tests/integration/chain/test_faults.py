@@ -452,5 +452,5 @@ async def test_follow_reports_within_the_promise(deployed: Any) -> None:
 
 async def test_a_view_of_an_address_without_code_gives_no_value(deployed) -> None:
     chain = await deployed.client()
-    with pytest.raises(ChainUnavailable, match="gave no value of head"):
+    with pytest.raises(ChainUnavailable, match="returned no value for head"):
         await Contract(chain.endpoints, Address("0x" + "77" * 20)).read("head")

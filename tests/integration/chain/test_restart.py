@@ -76,7 +76,7 @@ async def test_it_takes_no_other_port_than_the_one_that_is_known(tmp_path: Path)
         other.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         other.bind(("127.0.0.1", chain.port))
         other.listen()
-        with pytest.raises(ConfigInvalid, match=f"port {chain.port} is taken") as caught:
+        with pytest.raises(ConfigInvalid, match=f"port {chain.port} is used") as caught:
             await chain.start()
         assert str(chain.port) in caught.value.hint
         assert not chain.running()

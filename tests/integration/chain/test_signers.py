@@ -151,7 +151,9 @@ async def test_servers_by_their_own_names(server: str, fees: dict[str, int], cap
         signer = RemoteSigner(url, address)
         assert await signer.sign_transaction(asked) == await LocalSigner(Secret(key)).sign_transaction(asked)
         await signer.check()
-        assert ("never accuse" in caplog.text) == (not names[1]), "said when the node starts, not when it is needed"
+        assert ("cannot sign that another node is dead" in caplog.text) == (not names[1]), (
+            "said when the node starts, not when it is needed"
+        )
         if names[1]:
             assert signer_of(ACCUSATION, await signer.sign_typed(ACCUSATION)) == address
         else:
@@ -189,7 +191,7 @@ def test_a_keystore_as_others_write_it(tmp_path: Path) -> None:
     with pytest.raises(ConfigInvalid, match="is encrypted"):
         open_signer(keystore)
     passphrase.chmod(0o644)
-    with pytest.raises(ConfigInvalid, match="others may read") as refused:
+    with pytest.raises(ConfigInvalid, match="other users may read") as refused:
         open_signer(keystore, passphrase_file=passphrase)
     assert "defaultMode: 0400" in refused.value.hint, "Kubernetes mounts secrets for everybody to read"
     with pytest.raises(ConfigInvalid, match="no passphrase can be read"):
@@ -204,7 +206,7 @@ def test_what_is_no_keystore(tmp_path: Path) -> None:
             open_signer(private(tmp_path / "wrong.json", text), ask=lambda _: "x")
     keystore = private(tmp_path / "open.json", GETH_KEYSTORE)
     keystore.chmod(0o644)
-    with pytest.raises(ConfigInvalid, match="others may read"):
+    with pytest.raises(ConfigInvalid, match="other users may read"):
         open_signer(keystore, ask=lambda _: "testpassword")
 
 

@@ -24,7 +24,7 @@ async def test_a_role_is_given_taken_and_given_again(place: Place) -> None:
     for verb, held in (("grant", True), ("revoke", False), ("grant", True), ("revoke", False)):
         change = ("role", verb, "NODE_ADMIN", who)
         assert (await place.as_admin(*change))["state"] == "Scheduled"
-        await place.refused(1, "the same is scheduled", *change, "--keystore", str(place.admin))
+        await place.refused(1, "is already scheduled", *change, "--keystore", str(place.admin))
         await place.wait(DELAY_S + 1)
         assert (await place.as_admin(*change, "--execute"))["held"] is held
         await place.refused(1, "was executed", *change, "--execute", "--keystore", str(place.admin))
@@ -58,7 +58,7 @@ async def test_what_is_scheduled_is_seen_done_and_cancelled(place: Place) -> Non
     await place.refused(1, "may be executed in", "cluster", "execute", given["operation"], "--keystore", str(place.admin))
     await place.refused(1, "CANCELLER_ROLE", "cluster", "cancel", given["operation"])
     assert (await place.as_admin("cluster", "cancel", given["operation"]))["does"] == first["does"]
-    await place.refused(1, "nothing waits under", "cluster", "cancel", given["operation"], "--keystore", str(place.admin))
+    await place.refused(1, "no scheduled change has", "cluster", "cancel", given["operation"], "--keystore", str(place.admin))
     assert await place.node("cluster", "scheduled") == [second]
     await place.wait(DELAY_S + 1)
     assert "now: `veil cluster execute" in (await place.veil("cluster", "scheduled", "--dir", str(place.home))).out

@@ -49,7 +49,7 @@ async def test_a_multisig_and_an_account_mark_a_node_down(place: Place) -> None:
     by_address = sorted(owners[:2], key=lambda owner: owner.address.lower())
     signed = [bytes(owner._account.sign_message(message).signature).hex() for owner in by_address]
     too_few = ("--signature", f"{safe.address}:0x{signed[0]}")
-    await place.refused(1, "does not say that a signature is its own", *mark, *too_few)
+    await place.refused(1, "does not confirm the signature as its own", *mark, *too_few)
     enough = ("--signature", f"{safe.address}:0x{''.join(signed)}")
     code, out, err = await place.veil(*mark, *enough, "--signature", *first["signatures"], "--print-call", "--dir", safe_s)
     assert (code, "markDown(" in err) == (0, True), err

@@ -94,11 +94,11 @@ async def test_a_vote_grants_a_role_and_another_is_lost(voters: Voters) -> None:
     made = await voters.by(0, *propose)
     proposal = made["proposal"]
     assert made["does"] == [f"{who} gets the role POLICY_ADMIN"]
-    await place.refused(1, "for the same reason", *propose, "--keystore", voters.key(1))
+    await place.refused(1, "with the same reason", *propose, "--keystore", voters.key(1))
     await place.wait(1)
     await place.refused(1, "had no vote", "cluster", "vote", proposal, "for")
     await voters.vote(proposal, 0, 6, "for")
-    await place.refused(1, "has voted", "cluster", "vote", proposal, "against", "--keystore", voters.key(0))
+    await place.refused(1, "has already voted", "cluster", "vote", proposal, "against", "--keystore", voters.key(0))
     await voters.vote(proposal, 6, 11, "against")
     assert await voters.state(proposal) == ("Active", {"against": 5, "for": 6, "abstain": 0})
     await place.refused(1, "it is Active", "cluster", "schedule", proposal)
@@ -152,7 +152,7 @@ async def test_what_cannot_work_is_not_voted_on(voters: Voters, tmp_path: Path) 
 
 
 async def test_a_registry_without_votes_says_so(place: Place) -> None:
-    await place.refused(1, "nobody votes", "cluster", "proposals")
+    await place.refused(1, "has no Governor", "cluster", "proposals")
     one = LocalSigner.generate().address
     deploy = ("cluster", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin))
     for more, said in (((f"{one},{one}",), "named twice"), ((one, "--proposer", one), "either of them")):

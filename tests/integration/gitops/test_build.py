@@ -47,4 +47,4 @@ async def test_kubernetes_own_kinds_are_built_and_needless_ones_counted(work: Wo
     answer = await fetched(remote, resolved, scope=BuildScope(path="live", namespace="shop"))
     [built] = answer.objects
     assert (built.obj["kind"], built.obj["metadata"]["name"], built.file) == ("Workload", "big-web", "live/web.yaml")
-    assert answer.left_out == ["live/web.yaml:11: kind: ServiceAccount big-web is left out: containers get no token of an API"]
+    assert answer.left_out == ["live/web.yaml:11: kind: ServiceAccount big-web is left out: containers get no token for an API"]

@@ -108,7 +108,7 @@ def test_tags_prove_their_own_name_and_commit_only(work: Work, ssh: Ssh) -> None
     assert first != second
     assert "for another commit" in refused(work, policy, Ref(tag="v1.0.0"), commit=second)
     work.git("tag", "light")
-    assert "without an object of its own" in refused(work, policy, Ref(tag="light"))
+    assert "is a lightweight tag" in refused(work, policy, Ref(tag="light"))
     work.git("tag", "-am", "x", "unsigned")
     assert "is not signed" in refused(work, policy, Ref(tag="unsigned"))
     assert "follows no tag" in refused(work, policy)

@@ -91,11 +91,11 @@ async def test_keys_and_paths_that_the_server_does_not_take(work: Work, sshd: Ss
     work.push(a="1")
     resolved = await resolve(sshd.remote(), MAIN)
     for attempt in (resolve(sshd.remote(key="other"), MAIN), fetched(sshd.remote(key="other"), resolved)):
-        with pytest.raises(AuthenticationFailed, match="does not take the ssh key"):
+        with pytest.raises(AuthenticationFailed, match="does not accept the ssh key"):
             await attempt
     with pytest.raises(AuthenticationFailed, match="cannot read it"):
         await resolve(changed(sshd.remote(), credentials=Credentials(private_key=Secret(b"no key"))), MAIN)
-    with pytest.raises(AuthenticationFailed, match="wants an ssh key"):
+    with pytest.raises(AuthenticationFailed, match="requires an ssh key"):
         await resolve(changed(sshd.remote(), credentials=Credentials()), MAIN)
     with pytest.raises(RepositoryNotFound):
         await resolve(changed(sshd.remote(), url=sshd.remote().url + "x"), MAIN)

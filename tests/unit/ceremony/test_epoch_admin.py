@@ -106,7 +106,7 @@ async def test_an_epoch_whose_members_have_not_taken_their_shares_is_not_activat
         )
         projection = await read_registry(chain)
         assert [one.taken for one in states(projection)] == [count, count]
-        with pytest.raises(ConfigInvalid, match=f"{count} members have taken their share of epoch 2, 2 decrypt"):
+        with pytest.raises(ConfigInvalid, match=f"{count} members have their share of epoch 2, and 2 are needed to decrypt"):
             await activate(chain, projection, Epoch(2), threshold=2)
         await chain.publish_node_info(identity.peer_id, encode(sign(identity, chain.cluster, NodeInfoV3.of(info))))
     assert await activate(chain, await read_registry(chain), Epoch(2), threshold=2) == [1]
@@ -118,7 +118,7 @@ async def test_what_cannot_be_activated_or_retired() -> None:
     with pytest.raises(NotFound):
         await registry.activate(7)
     await registry.retire(2)
-    with pytest.raises(ConfigInvalid, match="for good"):
+    with pytest.raises(ConfigInvalid, match="permanently"):
         await registry.activate(2)
     with pytest.raises(ConfigInvalid, match="already"):
         await registry.retire(2)

@@ -93,7 +93,7 @@ async def test_with_too_few_home_nodes_a_transaction_does_it_and_says_so(world: 
         world.network.set_state(node.peer, PeerState.DEAD)
     with remarks_heard() as remarks:
         generation = await world.nodes[3].apply(WEB, envelope(replicas=7))
-    assert remarks == ["written by a transaction, not through the channel: 1 of 3 home nodes are there"]
+    assert remarks == ["written by a transaction, not through the channel: 1 of 3 home nodes are reachable"]
     assert generation == 5, "over the next one of the channel, for which somebody may have signed"
     await world.settle()
     assert [node.replicas() for node in world.nodes] == [7, 7, 7, 7]

@@ -21,7 +21,7 @@ OLD, NEW = node("node-1"), node("node-2", "0.2.0")
     ("spec", "nodes", "said"),
     [
         ({"ordered": True}, [NEW, OLD], "node-1 run an earlier release, whose nodes replace its replicas without an order"),
-        ({"everyNode": True}, [OLD], "count no nodes"),
+        ({"everyNode": True}, [OLD], "do not count nodes"),
         ({"parallelism": 1}, [OLD], "without their numbers"),
         ({"ordered": True, "template": {"volumes": [{"claim": {"size": "1Gi"}}]}}, [OLD], "do not find its data"),
         ({"replicas": 3, "ordered": False}, [OLD], ""),

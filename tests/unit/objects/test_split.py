@@ -106,7 +106,7 @@ def test_a_runtime_class_selects_nodes_and_is_shown_as_it_was_written() -> None:
 def test_a_runtime_class_that_contradicts_the_rest() -> None:
     for template, selector, said in (
         ({"runtimeClass": "gvisor", "runtimeClassName": "kata"}, {}, "runtimeClassName: runtimeClass names another one"),
-        ({"runtimeClass": "gvisor"}, {"veil.dev/runtime.gvisor": "yes"}, "says so already"),
+        ({"runtimeClass": "gvisor"}, {"veil.dev/runtime.gvisor": "yes"}, "already implies it"),
         ({"runtimeClass": "gVisor"}, {}, "runtimeClass"),
     ):
         obj = example("hello.yaml")

@@ -52,7 +52,7 @@ show its state as that of the block before, for some milliseconds."""
 FORKS_MAX = 3
 """How often in a row endpoints may show different blocks at one height: during a reorg honest ones do."""
 
-RPC_HINT = "set VEIL_CHAIN_RPC to endpoints of different operators; three show which one lies"
+RPC_HINT = "set VEIL_CHAIN_RPC to endpoints of different operators; with three, the node can tell which one lies"
 
 
 @dataclass(slots=True)
@@ -92,7 +92,7 @@ class Endpoints:
         clock: Clock | None = None,
     ) -> None:
         if not urls:
-            raise ConfigInvalid("no RPC endpoint is named", hint="set VEIL_CHAIN_RPC to one or more, comma separated")
+            raise ConfigInvalid("no RPC endpoint is set", hint="set VEIL_CHAIN_RPC to one or more, comma separated")
         self._registry = registry
         self._lag_max_s = lag_max_s
         self._left_s = left_s
@@ -152,7 +152,7 @@ class Endpoints:
 
     def _complain(self, state: _EndpointState, complaint: str, *, lied: bool) -> None:
         if state.complaint != complaint:
-            logger.warning("leaving the RPC endpoint %s: it %s", state.rpc.name, complaint)
+            logger.warning("switching away from the RPC endpoint %s: it %s", state.rpc.name, complaint)
         state.complaint = complaint
         if lied:
             state.until_s = self._clock.monotonic_s() + self._left_s
@@ -284,7 +284,7 @@ class Endpoints:
         if 2 * count <= len(answers):
             names = ", ".join(one.rpc.name for one, _ in answers)
             if not self._dispute:
-                logger.error("the RPC endpoints %s contradict each other: none is believed", names)
+                logger.error("the RPC endpoints %s contradict each other: the node trusts none of them", names)
             self._dispute = f"the RPC endpoints {names} contradict each other: one {what} the others"
             return
         self._dispute = ""

@@ -10,7 +10,10 @@ from veil.types import Address
 YOUNG_BLOCKS = 64
 """A chain with fewer blocks may say that only its first one is final."""
 
-HINT = "set VEIL_FINALITY=latest on all nodes if the chain's blocks are final at once (QBFT, IBFT), or ask an endpoint that knows"
+HINT = (
+    "set VEIL_FINALITY=latest on all nodes if the chain's blocks are final at once (QBFT, IBFT), or use an endpoint that "
+    "reports final blocks"
+)
 
 
 def ask(level: str) -> Call:

@@ -84,4 +84,6 @@ def hint(status: int) -> str:
         return "check the key in VEIL_CHAIN_RPC"
     if status == 404:
         return "check the path in VEIL_CHAIN_RPC"
-    return "the endpoint, or a proxy before it, is down: wait, or use another" if status >= 500 else "is this an RPC endpoint?"
+    return (
+        "the endpoint, or a proxy in front of it, is down: wait, or use another" if status >= 500 else "is this an RPC endpoint?"
+    )

@@ -165,7 +165,7 @@ class Rpc:
     async def _answer(self, method: str, params: Sequence[Any]) -> "RpcAnswer":
         found = await self._post({"jsonrpc": "2.0", "id": 0, "method": method, "params": params})
         if isinstance(found, list):
-            raise ChainUnavailable(f"{self.name}: many answers to one call", hint=NO_ENDPOINT_HINT)
+            raise ChainUnavailable(f"{self.name}: several answers to one call", hint=NO_ENDPOINT_HINT)
         return RpcAnswer(self.name, found, method)
 
     async def batch(self, calls: Sequence[Call]) -> list["RpcAnswer"]:
@@ -193,7 +193,7 @@ class Rpc:
         )
         if isinstance(found, _Response):
             self._batch_max = max(1, len(calls) // 2)
-            logger.info("%s takes no batch of %d calls (%s)", self.name, len(calls), found.error and found.error.message)
+            logger.info("%s refuses a batch of %d calls (%s)", self.name, len(calls), found.error and found.error.message)
             return None
         by_id = {str(response.id): response for response in found}
         if missing := [method for index, (method, _) in enumerate(calls) if str(index) not in by_id]:
@@ -246,7 +246,7 @@ class Rpc:
         now_s = self._clock.monotonic_s()
         level = logging.WARNING if now_s > self._rested_s + REST_MAX_S else logging.DEBUG  # not for each of many in a row
         self._rested_s = now_s + rest_s
-        logger.log(level, "%s wants fewer calls: none for %.0f s", self.name, rest_s)
+        logger.log(level, "%s wants fewer calls: pausing for %.0f s", self.name, rest_s)
 
     async def _rest(self) -> None:
         """Waits until it may be asked again. Raises AskedTooOften where that is long."""
@@ -305,4 +305,4 @@ class RpcAnswer:
         try:
             return msgspec.json.decode(self._response.result, type=kind)
         except (msgspec.DecodeError, UnicodeDecodeError) as error:
-            raise ChainUnavailable(f"{self._endpoint}: {self._method} gave something else: {error}") from error
+            raise ChainUnavailable(f"{self._endpoint}: {self._method} returned an unexpected result: {error}") from error

@@ -25,7 +25,7 @@ async def keep_up(chain: Chain, projection: Projection, hear: Callable[[BlockEve
         try:
             await follow(chain, projection, hear)
         except TooDeep as error:
-            logger.warning("%s: reading the registry's history anew", error.message)
+            logger.warning("%s: reading the registry's history again", error.message)
             fresh = await read_registry(chain)
             try:
                 projection.become(fresh)

@@ -345,7 +345,7 @@ class Informer:
             if reached != 0:
                 self._without[level] = 0 if reached else self._without[level] + 1
             if self._without[level] == LEVEL_LOOKS:
-                logger.warning("the chain has no %s block: what waits for one waits for ever", level)
+                logger.warning("the chain has no %s block: everything that waits for such a block will wait forever", level)
             number = min(reached or 0, cursor.tip)
             if number > cursor.levels.get(level, 0):
                 cursor.levels[level] = number

@@ -47,7 +47,7 @@ def parse(entry: LogEntry) -> RawLog:
         topics = tuple([bytes.fromhex(topic[2:]) for topic in entry.topics])
         return RawLog(block, block_hash, timestamp_s, topics, bytes.fromhex(entry.data[2:]))
     except ValueError as error:
-        raise HeadMismatch(f"the RPC endpoint gave a log that is none: {error}", hint="ask another endpoint") from error
+        raise HeadMismatch(f"the RPC endpoint returned a malformed log: {error}", hint="ask another endpoint") from error
 
 
 @functools.lru_cache(maxsize=16)
@@ -77,7 +77,7 @@ def decode(log: RawLog) -> ChainEvent:
     try:
         return reader(log)
     except (IndexError, ValueError) as error:
-        raise HeadMismatch(f"event {log.rv} ({name}) has another layout: {error}", hint="upgrade this program") from error
+        raise HeadMismatch(f"event {log.rv} ({name}) has an unknown layout: {error}", hint="upgrade this program") from error
 
 
 def topic_of(name: str) -> bytes:

@@ -97,7 +97,7 @@ class PollPace:
         """Polls at once, and often for a while: something is about to be on the chain, or is there already."""
         now = self._clock.monotonic_s()
         if now >= self._until_s:
-            logger.debug("looking at the chain more often: %s", reason)
+            logger.debug("polling the chain more often: %s", reason)
         self._until_s = now + max(EXPECTED_S, 2 * self._block_time_s)
         self._said.set()
 

@@ -311,6 +311,6 @@ def _checked_info(data: bytes, peer: PeerId, before: NodeRow, cluster: ClusterId
         logger.warning("the node info of %s is ignored: it describes another peer", peer_id_text(peer))
         return None
     if before.info is not None and info.sequence <= before.info.sequence:
-        logger.warning("the node info of %s is ignored: an older one than what is known", peer_id_text(peer))
+        logger.warning("the node info of %s is ignored: the node already has a newer one", peer_id_text(peer))
         return None
     return info

@@ -69,7 +69,7 @@ class Unproven:
             with self._path.open("wb" if begin else "ab") as file:
                 file.write(lines)
         except OSError as error:
-            logger.warning("what is read of the chain is not kept for a restart: %s", error)
+            logger.warning("the events read from the chain cannot be saved for a restart: %s", error)
             self._path = None
         self._written = len(logs)
 

@@ -27,12 +27,12 @@ _EFFECTS = {
     "upgradeToAndCall": "the registry's code becomes that at {newImplementation}",
     "grantRole": "{account} gets the role {role}",
     "revokeRole": "{account} loses the role {role}",
-    "setRoleAdmin": "who holds {adminRole} gives and takes the role {role}",
+    "setRoleAdmin": "holders of {adminRole} grant and revoke the role {role}",
     "unpause": "the pause ends",
     "setNamespaceOwner": "{owner} owns the namespace {namespace}",
-    "setNamespaceOwnerRole": "who holds {role} owns the namespace {namespace}",
-    "payPool": "{to} is credited with {amount} wei of what was forfeited",
-    "updateDelay": "whatever is scheduled afterwards waits {newDelay} s",
+    "setNamespaceOwnerRole": "holders of {role} own the namespace {namespace}",
+    "payPool": "{to} is credited with {amount} wei from the pool of forfeited stakes and bonds",
+    "updateDelay": "changes that are scheduled afterwards wait {newDelay} s",
 }
 
 _ROLES = {role_id(name): name for name in (*ROLES, *timelock.ROLES)}
@@ -95,7 +95,7 @@ def _value(text: str, kind: str) -> Any:
         return bytes.fromhex(text[2:])
     if re.fullmatch(r"uint\d+", kind) and text.isdigit():
         return int(text)
-    raise ValueError(f"{text!r} is no {kind}; lists and records are written as the call's data, 0x…")
+    raise ValueError(f"{text!r} is not a valid {kind}; lists and records are written as the call's data, 0x…")
 
 
 def _said(value: Any, part: dict[str, Any]) -> str:

@@ -162,11 +162,13 @@ def _proposal(data: bytes) -> Proposal:
         )
         found = Proposal(Address(to_checksum_address(proposer)), tuple(made), reason, ends_at_s)
     except (DecodingError, ValueError, OverflowError) as error:
-        raise Untrusted(f"an endpoint gave an event of the Governor that is none: {error}", hint="ask another one") from error
+        raise Untrusted(
+            f"an endpoint returned a malformed event of the Governor: {error}", hint="ask another endpoint"
+        ) from error
     if _number(found.id) != name:
         raise Untrusted(
-            f"an endpoint says of the proposal {name:064x} what it does not do",
-            hint="ask another one, and do not believe this one",
+            f"an endpoint gave a false description of the proposal {name:064x}",
+            hint="ask another endpoint, and do not trust this one",
         )
     return found
 

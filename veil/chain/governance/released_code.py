@@ -21,14 +21,15 @@ ANYBODY = Address("0x" + "11" * 20)
 async def check_code(endpoints: Endpoints, code: Address) -> None:
     """Checks that the implementation at ``code`` and its extension are this release's. Raises Untrusted, NotFound."""
     if not await _code_at(endpoints, code):
-        raise NotFound(f"there is no code at {code}", hint="`veil cluster upgrade --only-code` puts it on the chain")
+        raise NotFound(f"there is no code at {code}", hint="`veil registry upgrade --only-code` puts it on the chain")
     try:
         extension = Address(await Contract(endpoints, code).read("extension"))
     except VeilError as error:
-        raise Untrusted(f"the code at {code} is no registry's", hint="sign nothing that names it") from error
+        raise Untrusted(f"the code at {code} is no registry's code", hint="sign nothing that names it") from error
     if not await _is_released(endpoints, code, extension):
         raise Untrusted(
-            f"the code at {code} is not that of this release", hint="compare versions with who put it there, and sign nothing"
+            f"the code at {code} differs from this release's code",
+            hint="sign nothing: ask the administrator that deployed it which version it is",
         )
 
 

@@ -72,7 +72,7 @@ async def told_by_all(endpoints: Endpoints, ask: Callable[[str], Awaitable[T]]) 
     if not found:
         raise failures[0]
     for failure in failures:
-        logger.warning("one endpoint less was asked: %s", failure.message)
+        logger.warning("an endpoint was skipped: %s", failure.message)
     return found
 
 
@@ -168,7 +168,9 @@ def waiting(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
             elif name in ("CallExecuted", "Cancelled"):
                 ended.add(event.topics[1])
     except (DecodingError, IndexError, ValueError, OverflowError) as error:
-        raise Untrusted(f"an endpoint gave an event of the timelock that is none: {error}", hint="ask another one") from error
+        raise Untrusted(
+            f"an endpoint returned a malformed event of the timelock: {error}", hint="ask another endpoint"
+        ) from error
     return [
         _operation(name, timelock, tuple(one for _, one in sorted(made.items())), predecessors[name], salts.get(name, bytes(32)))
         for name, made in calls.items()
@@ -179,8 +181,8 @@ def waiting(timelock: Address, events: Sequence[RawLog]) -> list[Operation]:
 def _operation(name: bytes, timelock: Address, calls: tuple[ContractCall, ...], predecessor: bytes, salt: bytes) -> Operation:
     if name not in (id_of(calls, predecessor, salt), id_of(calls, predecessor, salt, is_batch=True)):
         raise Untrusted(
-            f"an endpoint says of the operation {name.hex()} what it does not do",
-            hint="ask another endpoint, and do not believe this one",
+            f"an endpoint gave a false description of the operation {name.hex()}",
+            hint="ask another endpoint, and do not trust this one",
         )
     return Operation(name, timelock, 0, calls, predecessor, salt)
 

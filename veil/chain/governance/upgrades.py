@@ -53,8 +53,9 @@ def too_short(delay_s: int, unbond_period_s: int) -> str:
     if delay_s > unbond_period_s:
         return ""
     return (
-        f"an upgrade works {delay_s:,} s after it is scheduled, and a stake is free {unbond_period_s:,} s after its node left: "
-        "who disagrees with an upgrade cannot leave before it"
+        f"an upgrade takes effect {delay_s:,} s after it is scheduled, and a stake is free {unbond_period_s:,} s after its "
+        "node left: "
+        "an operator that disagrees with an upgrade cannot leave before it"
     )
 
 
@@ -156,8 +157,8 @@ async def change_role_admin(chain: RegistryChain, role: str, admin_role: str, *,
     """Lets the holders of ``admin_role`` grant and revoke ``role``. As :func:`change_role`."""
     call = chain.encode("setRoleAdmin", role_id(role), role_id(admin_role))
     if execute:
-        return await _execute(chain, ADMIN, call, f"change of who administers {role}")
-    return await _do(chain, await _way(chain, ADMIN, f"change who administers {role}"), call)
+        return await _execute(chain, ADMIN, call, f"change of the administrator role of {role}")
+    return await _do(chain, await _way(chain, ADMIN, f"change the administrator role of {role}"), call)
 
 
 async def pay_pool(chain: RegistryChain, to: Address, amount_wei: int, *, execute: bool) -> Operation | None:
@@ -208,7 +209,7 @@ async def cancel(chain: RegistryChain, name: bytes, near_block: int) -> Operatio
 def _named(waiting: Sequence[Operation], name: bytes) -> Operation:
     found = next((one for one in waiting if one.id == name), None)
     if found is None:
-        raise NotFound(f"nothing waits under the name {name.hex()}", hint="see `veil cluster scheduled`")
+        raise NotFound(f"no scheduled change has the name {name.hex()}", hint="see `veil registry changes`")
     return found
 
 
@@ -216,7 +217,7 @@ async def the_timelock(chain: RegistryChain) -> Timelock:
     """Returns the registry's timelock. Raises NotFound if there is none."""
     timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
     if timelock is None:
-        raise NotFound("the registry has no timelock", hint="what its administrators do works at once")
+        raise NotFound("the registry has no timelock", hint="changes by its administrators take effect at once")
     return timelock
 
 
@@ -239,7 +240,7 @@ async def _way(chain: RegistryChain, role: str, what: str) -> Timelock | None:
     if timelock is None:
         if account is None:
             return None
-        named = f"sign as {', '.join(holders)}" if holders else "nobody holds it"
+        named = f"sign as {', '.join(holders)}" if holders else "no account holds it"
         raise Forbidden(f"{account} may not {what}: it does not hold {role}", hint=named)
     await _may(chain, timelock, "PROPOSER_ROLE")
     return timelock
@@ -253,7 +254,8 @@ async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Op
     operation, _ = await through.newest(ContractCall(chain.registry, call))
     if operation.is_waiting:
         raise Conflict(
-            f"the same is scheduled, and may be done from {rfc3339(operation.ready_at_s)} on", hint="then the same with --execute"
+            f"this change is already scheduled, and can be executed from {rfc3339(operation.ready_at_s)}",
+            hint="then run the same command with --execute",
         )
     await chain.sender.send(through.address, through.schedule(operation, await through.delay_s()))
     return replace(operation, ready_at_s=await through.ready_at_s(operation.id))
@@ -262,12 +264,12 @@ async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Op
 async def _execute(chain: RegistryChain, role: str, call: bytes, what: str) -> Operation:
     timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(role, []))
     if timelock is None:
-        raise NotFound(f"no timelock holds {role}", hint="the same without --execute works at once")
+        raise NotFound(f"no timelock holds {role}", hint="run the command without --execute: it takes effect at once")
     operation, was_executed = await timelock.newest(ContractCall(chain.registry, call))
     if not operation.is_waiting and was_executed:
-        raise Conflict(f"the {what} was executed", hint="see `veil cluster status`")
+        raise Conflict(f"the {what} was executed already", hint="see `veil registry status`")
     if not operation.is_waiting:
-        raise NotFound(f"no {what} is scheduled", hint="the same without --execute schedules it")
+        raise NotFound(f"no {what} is scheduled", hint="run the command without --execute to schedule it")
     await _execute_now(chain, timelock, operation, what)
     return operation
 
@@ -287,7 +289,9 @@ async def _execute_now(chain: RegistryChain, timelock: Timelock, operation: Oper
 async def _may(chain: RegistryChain, timelock: Timelock, role: str) -> None:
     account = sender_of(chain)
     if account is not None and not await timelock.may(role, account):
-        raise Forbidden(f"{account} does not hold {role} of the timelock {timelock.address}", hint="sign as one who does")
+        raise Forbidden(
+            f"{account} does not hold {role} of the timelock {timelock.address}", hint="sign with an account that holds it"
+        )
 
 
 async def timelock_among(chain: RegistryChain, holders: list[Address]) -> tuple[Timelock | None, int]:

@@ -38,7 +38,7 @@ def calls_of(printed: bytes) -> list[ContractCall]:
     except (msgspec.DecodeError, ValueError) as error:
         raise InvalidInput(f"the file has no call: {error}", hint=hint) from error
     if not made or not all(is_address(to) and data and value >= 0 for to, data, value in made):
-        raise InvalidInput("a call in the file has no data, or nobody whom it calls", hint=hint)
+        raise InvalidInput("a call in the file has no data or no target address", hint=hint)
     return [ContractCall(Address(to_checksum_address(to)), data, value) for to, data, value in made]
 
 
@@ -56,7 +56,8 @@ async def propose(
     votes, account = await governor.votes(), sender_of(chain)
     if account is not None and not await votes.read("getPastVotes", account, await now_s_of(chain) - 1):
         raise Forbidden(
-            f"{account} has no vote, or only since the newest block", hint="see `veil cluster status` for who has one"
+            f"{account} has no vote, or got it only in the newest block",
+            hint="see `veil registry status` for the accounts that have one",
         )
     for who, held in [*((one, True) for one in admitted), *((one, False) for one in expelled)]:
         if bool(await votes.read("getVotes", who)) is held:
@@ -66,7 +67,9 @@ async def propose(
         await _try(chain, timelock, call)
     wanted = Proposal(account or NOWHERE, tuple(calls), reason, 0)
     if await governor.exists(wanted.id):
-        raise Conflict("the same was proposed for the same reason", hint="say with --reason why it is proposed again")
+        raise Conflict(
+            "the same change was already proposed with the same reason", hint="say with --reason why it is proposed again"
+        )
     await chain.sender.send(governor.address, governor.propose(calls, reason))
     return replace(wanted, ends_at_s=await governor.ends_at_s(wanted.id))
 
@@ -93,13 +96,15 @@ async def vote(chain: RegistryChain, near_block: int, name: bytes, choice: str) 
     governor, _ = await _governor(chain, near_block)
     proposal, account = await _proposed(governor, near_block, name), sender_of(chain)
     if (state := await governor.state(name)) == "Pending":
-        raise Conflict("nobody can vote on that yet", hint="votes are taken from the chain's next block on")
+        raise Conflict("voting on this proposal has not started", hint="voting starts with the chain's next block")
     if state != "Active":
-        raise Conflict(f"nobody votes on that: it is {state}", hint=f"votes were taken until {rfc3339(proposal.ends_at_s)}")
+        raise Conflict(f"voting on this proposal is closed: it is {state}", hint=f"voting ended at {rfc3339(proposal.ends_at_s)}")
     if account is not None and not await governor.could_vote(name, account):
-        raise Forbidden(f"{account} had no vote when that was proposed", hint="see `veil cluster status` for who has one")
+        raise Forbidden(
+            f"{account} had no vote when the proposal was made", hint="see `veil registry status` for the accounts that have one"
+        )
     if account is not None and await governor.has_voted(name, account):
-        raise Conflict(f"{account} has voted", hint="a vote is not changed")
+        raise Conflict(f"{account} has already voted", hint="a vote cannot be changed")
     await chain.sender.send(governor.address, governor.vote(name, choice))
     return await governor.tally(name)
 
@@ -109,7 +114,7 @@ async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operat
     governor, timelock = await _governor(chain, near_block)
     proposal = await _proposed(governor, near_block, name)
     if (state := await governor.state(name)) != "Succeeded":
-        raise Conflict(f"that cannot be scheduled: it is {state}", hint=f"votes are taken until {rfc3339(proposal.ends_at_s)}")
+        raise Conflict(f"the proposal cannot be scheduled: it is {state}", hint=f"voting ends at {rfc3339(proposal.ends_at_s)}")
     await chain.sender.send(governor.address, governor.schedule(proposal))
     operation = governor.operation(proposal, timelock.address)
     return replace(operation, ready_at_s=await timelock.ready_at_s(operation.id))
@@ -120,12 +125,15 @@ async def _governor(chain: RegistryChain, near_block: int) -> tuple[Governor, Ti
     state = await read_timelock(chain.endpoints, timelock.address, near_block)
     governor = await governor_among(chain.endpoints, timelock.address, state.holders.get("PROPOSER_ROLE", ()))
     if governor is None:
-        raise NotFound("nobody votes on what this registry's timelock does", hint="`veil cluster deploy --governor` sets that up")
+        raise NotFound(
+            "this registry's timelock has no Governor, so there is no voting",
+            hint="`veil registry deploy --governor` deploys a registry with one",
+        )
     return governor, timelock
 
 
 async def _proposed(governor: Governor, near_block: int, name: bytes) -> Proposal:
     found = next((one for one in await governor.proposals(near_block) if one.id == name), None)
     if found is None:
-        raise NotFound(f"nothing was proposed under the name {name.hex()}", hint="see `veil cluster proposals`")
+        raise NotFound(f"nothing was proposed under the name {name.hex()}", hint="see `veil registry proposals`")
     return found

@@ -75,5 +75,5 @@ def _give(wanted: "Sequence[tuple[Question, asyncio.Future[Reply]]]", replies: S
 def closed() -> ChainUnavailable:
     """Returns the error that waiting callers get when a client of the chain is closed."""
     return ChainUnavailable(
-        "this client of the chain was closed", hint="what was sent may still be mined: look before you repeat it"
+        "this client of the chain was closed", hint="what was sent may still be mined: check the chain before you repeat it"
     )

@@ -258,7 +258,7 @@ class Departures:
         try:
             found = await reach(self._endpoints, send) if flights else []
         except ChainUnavailable as error:
-            logger.warning("whether %d transactions were taken is not known: %s", len(flights), error.message)
+            logger.warning("it is unknown whether the endpoint accepted %d transactions: %s", len(flights), error.message)
             found = [None] * len(flights)
         self._learn(flights, found)
         return found

@@ -89,7 +89,7 @@ def _decrypted(path: Path, keystore: dict[str, Any], passphrase: str) -> LocalSi
         return LocalSigner(Secret(bytes(Account.decrypt(keystore, passphrase))))
     except ValueError as error:
         if "MAC" in str(error):
-            raise Forbidden(f"{path}: wrong passphrase", hint="try again; nobody can recover a forgotten one") from error
+            raise Forbidden(f"{path}: wrong passphrase", hint="try again; a forgotten passphrase cannot be recovered") from error
         raise ConfigInvalid(f"{path}: not an Ethereum keystore: {error}", hint="version 3, as geth writes it") from error
     except (KeyError, TypeError, NotImplementedError) as error:
         raise ConfigInvalid(f"{path}: not an Ethereum keystore: {error}", hint="version 3, as geth writes it") from error

@@ -179,7 +179,7 @@ class Applying:
 def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:
     return Conflict(
         f"object {wanted.object_id.hex()} was refused in transaction 0x{receipt.tx_hash.hex()}",
-        hint="somebody was faster: read again, then repeat",
+        hint="another transaction came first: read the current state, then try again",
     )
 
 

@@ -68,7 +68,8 @@ class RemoteSigner:
             if not _is_unknown(error):
                 raise
             logger.warning(
-                "%s signs no typed data (EIP-712): this node can write, but never accuse a dead one. web3signer and clef can",
+                "%s signs no typed data (EIP-712): this node can write, but cannot sign that another node is dead. "
+                "web3signer and clef support it",
                 self._rpc.name,
             )
 

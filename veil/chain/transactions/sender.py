@@ -159,7 +159,7 @@ class Sender:
             if now > deadline:
                 raise DeadlineExceeded(
                     f"transaction {flight.hash} is not mined after {self._deadline_s:.0f} s",
-                    hint="it may still be: look at the object again before you repeat it",
+                    hint="it may still be mined: check the object before you repeat it",
                 )
 
     @contextlib.contextmanager
@@ -220,7 +220,7 @@ class Sender:
             await self._replace(flight)
             return True
         except (EndpointBehind, VeilError) as error:
-            logger.info("transaction %s is not taken once more, and may be mined all the same: %s", flight.hash, error)
+            logger.info("transaction %s was refused when sent again, and may still be mined: %s", flight.hash, error)
             return True
         # A nonce of our own is no gap: its transaction is sent again and replaced, and would lose its place to the filler.
         gap = free if free < flight.nonce and free not in self._waiting else None
@@ -281,9 +281,9 @@ class Sender:
                     return known
                 continue
             except ChainUnavailable:
-                logger.debug("the endpoint left before it told why a transaction reverted")
+                logger.debug("the endpoint failed before it reported why a transaction reverted")
             break
         return Refused(
-            f"transaction {receipt.transaction_hash} was reverted, and would not be now",
-            hint="somebody was faster: read again, then repeat",
+            f"transaction {receipt.transaction_hash} was reverted, but would succeed now",
+            hint="another transaction came first: read the current state, then try again",
         )

@@ -97,6 +97,7 @@ def private_text(path: Path) -> str:
     """Returns what is in ``path``, which its owner alone may read. Raises ConfigInvalid, OSError."""
     if path.stat().st_mode & 0o077:
         raise ConfigInvalid(
-            f"{path}: others may read this key", hint=f"chmod 600 {path}; for a secret that Kubernetes mounts: defaultMode: 0400"
+            f"{path}: other users may read this key",
+            hint=f"chmod 600 {path}; for a secret that Kubernetes mounts: defaultMode: 0400",
         )
     return path.read_text()

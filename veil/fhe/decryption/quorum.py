@@ -26,7 +26,7 @@ def check_quorum(quorum: Sequence[int], threshold: int) -> Subset:
     sound = len(ordered) == len(quorum) and all(1 <= member <= MEMBERS_MAX for member in ordered)
     if not sound or not threshold <= len(ordered) <= threshold + QUORUM_EXTRA_MAX:
         raise CiphertextInvalid(
-            f"{list(quorum)} is no quorum for a threshold of {threshold}",
+            f"{list(quorum)} is not a quorum for a threshold of {threshold}",
             hint=f"name {threshold} to {threshold + QUORUM_EXTRA_MAX} distinct members",
         )
     return ordered
@@ -73,5 +73,5 @@ def _disputed(quorum: Subset, threshold: int) -> DecryptionDisputed:
     larger = len(quorum) < threshold + QUORUM_EXTRA_MAX
     return DecryptionDisputed(
         f"the partial decryptions of members {list(quorum)} contradict each other",
-        hint="one of them is wrong: ask one member more" if larger else "more than one of them is wrong: decide anew",
+        hint="one of them is wrong: ask one more member" if larger else "more than one of them is wrong: decide again",
     )

@@ -114,7 +114,7 @@ def generate(secret: npt.NDArray[np.int64], deviation: float, epoch: int) -> Pub
     """Makes a public key for the secret bits, and their square, in the ceremony."""
     if secret.shape != (vectors.DIMENSION,) or not np.isin(secret, (0, 1)).all():
         raise CiphertextInvalid(
-            "the circuits' input key is no ring key", hint="the compiler chose other parameters: see the circuits' tests"
+            "the circuits' input key is not a ring key", hint="the compiler chose other parameters: see the circuits' tests"
         )
     key = PublicKey(epoch, deviation, os.urandom(32), np.zeros(vectors.DIMENSION, dtype=np.uint64))
     b = ring.negacyclic_product(key.a, secret) + ring.gaussian(vectors.DIMENSION, deviation)

@@ -167,7 +167,7 @@ def _check_header(data: bytes, kind: int, key: KeyName, count: int, what: str) -
     if (magic, version) != (_MAGIC, LAYOUT_VERSION):
         raise CiphertextInvalid(f"a {what} of an unknown layout", hint="all members of a round need the same version of veil")
     if (found_kind, found_count) != (kind, count):
-        raise CiphertextInvalid(f"a ciphertext that is no {what}", hint="send each ciphertext where it belongs")
+        raise CiphertextInvalid(f"a ciphertext that is not a {what}", hint="send each ciphertext where it belongs")
     if (epoch, key_id) != (key.epoch, key.key_id):
         raise CiphertextInvalid(
             f"a {what} under another key than epoch {key.epoch}'s", hint="encrypt it again for the current epoch"

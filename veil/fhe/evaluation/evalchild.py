@@ -147,7 +147,7 @@ class EvalChild:
         await self._reader
         if code == EXIT_MEMORY:
             return "the evaluator passed its memory limit and ended"
-        last = self._stderr[-1] if self._stderr else "without a word"
+        last = self._stderr[-1] if self._stderr else "no output"
         return f"the evaluator ended with code {code}: {last}"
 
     async def _read_stderr(self) -> None:

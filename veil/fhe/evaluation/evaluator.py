@@ -126,7 +126,7 @@ class ChildEvaluator:
             try:
                 return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
             except FheUnavailable as error:
-                log.warning("%s; trying once more in a new one", error)
+                log.warning("%s; trying once more in a new evaluator", error)
             child = await self._ready()
             return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
 

@@ -37,14 +37,14 @@ def check() -> None:
     """Raises EvaluatorMissing unless the packages are installed in their versions."""
     if what := missing():
         check_python(sys.version_info[:2])
-        raise EvaluatorMissing(f"what evaluates is not installed here: {what}", hint=f"install it with `{INSTALL}`")
+        raise EvaluatorMissing(f"the evaluator is not installed here: {what}", hint=f"install it with `{INSTALL}`")
 
 
 def check_python(version: tuple[int, int]) -> None:
     """Raises EvaluatorMissing if Concrete cannot be installed for this version of Python."""
     if version not in PYTHONS:
         raise EvaluatorMissing(
-            f"what evaluates, Zama's Concrete, is not there for Python {version[0]}.{version[1]}",
+            f"the evaluator, Zama's Concrete, is not available for Python {version[0]}.{version[1]}",
             hint="install Veil in an environment of Python 3.12 or 3.11",
         )
 

@@ -56,7 +56,7 @@ async def reachable_classes(parameters: Parameters) -> Reachable:
     while not found[0].pinned and len(found) < PROBES_MAX:
         found.append(await _probe(parameters))
     if len({one.inputs for one in found}) != 1:
-        raise FheUnavailable("the probe is not the same twice on this machine", hint="install veil's pinned dependencies again")
+        raise FheUnavailable("the probe gives different results on this machine", hint="install veil's pinned dependencies again")
     return Reachable(
         parameters=parameters,
         inputs=Digest(bytes.fromhex(found[0].inputs)),
@@ -85,7 +85,9 @@ async def _probe(parameters: Parameters) -> DeterminismProbe:
             process.kill()
             await process.wait()
     if process.returncode != 0:
-        last = (errors.decode(errors="replace").strip().splitlines() or ["without a word"])[-1]
-        raise FheUnavailable(f"the probe ended with code {process.returncode}: {last}", hint="is there 1 GiB of free memory?")
+        last = (errors.decode(errors="replace").strip().splitlines() or ["no output"])[-1]
+        raise FheUnavailable(
+            f"the probe ended with code {process.returncode}: {last}", hint="make sure that 1 GiB of memory is free"
+        )
     (answer,) = frames.unpack(output[frames.LENGTH.size :])
     return msgspec.json.decode(answer, type=DeterminismProbe)

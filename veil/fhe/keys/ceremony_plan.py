@@ -44,7 +44,7 @@ def make_plan(epoch: int, members: int, threshold: int, circuits: tuple[CircuitS
     if 2 * threshold <= members:
         raise ConfigInvalid(
             f"a threshold of {threshold} in a committee of {members} lets two disjoint groups decrypt",
-            hint=f"take at least {members // 2 + 1}",
+            hint=f"use at least {members // 2 + 1}",
         )
     if epoch < 1:
         raise ConfigInvalid(f"epoch {epoch}", hint="epochs count from 1")
@@ -59,6 +59,6 @@ def make_plan(epoch: int, members: int, threshold: int, circuits: tuple[CircuitS
     if max_decryptions(known, members, threshold, bits) < 1:
         raise ConfigInvalid(
             f"with {threshold} of {members} members the parameter set {parameters!r} hides too little for one decryption",
-            hint="take fewer members, smaller circuits, or the parameter set 'flooded'",
+            hint="use fewer members, smaller circuits, or the parameter set 'flooded'",
         )
     return CeremonyPlan(epoch=epoch, members=members, threshold=threshold, circuits=circuits, parameters=known)

@@ -44,7 +44,9 @@ def prove(key: PublicKey, context: bytes, pads: ring.Polynomial, openings: PadOp
         answers = PadOpenings(blinds.r + hidden.r, blinds.errors + hidden.errors, (blinds.tables + hidden.tables) % PHASES)
         if blinding.keeps(answers, hidden):
             return PadProof(seed, answers)
-    raise FheUnavailable("no proof for a batch of pads came about", hint="does this machine's /dev/urandom give random numbers?")
+    raise FheUnavailable(
+        "no proof could be made for a batch of pads", hint="does this machine's /dev/urandom give random numbers?"
+    )
 
 
 def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: PadProof, blinding: Blinding = WIDE) -> bool:

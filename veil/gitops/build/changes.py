@@ -74,7 +74,7 @@ class _Changes:
     def _patched_by(self, objects: list[BuiltObject], patch: Located, target: Path) -> list[BuiltObject]:
         if target:
             meant = targeted(objects, self._kustomization.located, target)
-            self._require(bool(meant), target, "fits no object")
+            self._require(bool(meant), target, "matches no object")
         else:
             meant = patches.the_named(objects, patch, all_read=not self._problems)
         chosen = {id(obj) for obj in meant}

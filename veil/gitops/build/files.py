@@ -83,7 +83,7 @@ def below(folder: str, path: str) -> str:
     Raises InvalidInput when it leaves the commit.
     """
     if path.startswith("/"):
-        raise InvalidInput(f"{path} is an absolute path: write it from this folder on")
+        raise InvalidInput(f"{path} is an absolute path: write it relative to this folder")
     whole = normpath(join(folder, path))
     if whole == ".." or whole.startswith("../"):
         raise InvalidInput(f"{path} leads out of the repository")

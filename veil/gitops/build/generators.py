@@ -50,9 +50,9 @@ def _added(objects: list[BuiltObject], new: BuiltObject, behavior: str) -> list[
     if behavior in ("create", "unspecified") and not known:
         return [*objects, new]
     if behavior in ("create", "unspecified"):
-        raise InvalidInput(f"{new.kind} {new.name} is there already, in {known[0].begins}: give this one `behavior: merge`")
+        raise InvalidInput(f"{new.kind} {new.name} already exists, in {known[0].begins}: give this one `behavior: merge`")
     if len(known) != 1:
-        others = f"{len(known)} objects are called so" if known else "there is none"
+        others = f"{len(known)} objects have that name" if known else "there is none"
         raise InvalidInput(f"`behavior: {behavior}` needs one {new.kind} {new.name} of resources, and {others}")
     return [_over(obj, new, behavior) if obj is known[0] else obj for obj in objects]
 
@@ -105,7 +105,7 @@ class _Generator:
         for content_path, name, content in self._contents():
             part, text = self._stored(content)
             if name in value.setdefault(part, {}) or ("data", name) in changed or ("binaryData", name) in changed:
-                raise invalid(self._kustomization.located, content_path, f"{name} is there already")
+                raise invalid(self._kustomization.located, content_path, f"{name} already exists")
             value[part][name] = text
             changed[part, name] = self._kustomization.origin(content_path)
         if self._kind == "Secret":
@@ -137,7 +137,7 @@ class _Generator:
             path = (*self._path, "literals", index)
             key, equals, literal = text.partition("=")
             if not key or not equals:
-                raise invalid(self._kustomization.located, path, f"{text} is no literal: write NAME=TEXT")
+                raise invalid(self._kustomization.located, path, f"{text} is not a literal: write NAME=TEXT")
             if len(literal) > 1 and literal[0] == literal[-1] and literal[0] in "\"'":
                 literal = literal[1:-1]
             yield path, key, literal.encode()
@@ -145,7 +145,7 @@ class _Generator:
             path = (*self._path, "files", index)
             key, equals, name = text.rpartition("=")
             if "=" in key or (equals and not (key and name)):
-                raise invalid(self._kustomization.located, path, f"{text} is no file: write PATH or NAME=PATH")
+                raise invalid(self._kustomization.located, path, f"{text} is not a file: write PATH or NAME=PATH")
             yield path, key or basename(name), self._file(name)
 
     def _file(self, name: str) -> bytes:
@@ -167,7 +167,9 @@ def _variables(content: bytes, name: str) -> Iterator[tuple[str, str]]:
             continue
         key, equals, value = text.partition("=")
         if not equals:
-            raise InvalidInput(f"{name}:{number}: {key} has no value, and the machine that builds gives none: write {key}=…")
+            raise InvalidInput(
+                f"{name}:{number}: {key} has no value, and Veil does not read the builder's environment: write {key}=…"
+            )
         yield key, value
 
 

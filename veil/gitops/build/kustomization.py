@@ -24,14 +24,14 @@ _ELSEWHERE = {
     "helmGlobals": "render the chart, and commit the manifests",
     "vars": "write the values out, or set them by patches",
     "replacements": "write the values out, or set them by patches",
-    "generators": "commit what they make",
+    "generators": "commit their output",
     "transformers": "use patches, images, labels and replicas",
     "validators": "check before you commit",
     "configurations": "Veil knows the fields of its own kinds",
     "crds": "Veil knows the fields of its own kinds",
     "openapi": "Veil knows the fields of its own kinds",
     "buildMetadata": "leave it out",
-    "sortOptions": "leave it out: the order of objects means nothing",
+    "sortOptions": "leave it out: the order of objects has no effect",
 }
 """Holds what kustomize has and Veil does not build, and what to do instead."""
 
@@ -75,10 +75,10 @@ class Kustomization:
             raise InvalidInput(error.message, hint=error.hint) from error  # to be reported with the line that names it
         except NotFound as error:
             if _REMOTE.match(name):
-                raise InvalidInput(f"{name} is elsewhere, and one commit says everything: copy it, or follow it too") from error
+                raise InvalidInput(f"{name} is outside this commit: copy it here, or follow it with another GitSource") from error
             raise
         if path in above:
-            raise InvalidInput(f"{name} leads back to {path or 'the root'}, which this is a part of")
+            raise InvalidInput(f"{name} leads back to {path or 'the root'}, which includes this folder")
         return path, kind
 
 
@@ -112,12 +112,12 @@ def read(files: CommitFiles, folder: str, path: str, problems: Problems) -> Kust
 def _errors(located: Located) -> Iterator[FieldError]:
     value = located.value
     if not isinstance(value, dict):
-        yield located.error((), "is no kustomization: it has no fields")
+        yield located.error((), "is not a kustomization: it has no fields")
         return
     said = {key: item for key, item in value.items() if item is not None}
     for field in [field for field in said if field in _ELSEWHERE]:
         if said.pop(field) not in ([], {}):
-            yield located.error((field,), f"is not built here: {_ELSEWHERE[field]}")
+            yield located.error((field,), f"is not supported: {_ELSEWHERE[field]}")
     if not conforms(said, schema("Kustomization")):
         from veil.manifest.validation.schema_errors import schema_errors
 

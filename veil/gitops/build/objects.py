@@ -1,7 +1,7 @@
 """Builds the objects that a commit describes: plain manifests, or what a kustomization file makes of them.
 
 Everything that is wrong is found in one go, and nothing of a commit with a problem is given out. The rules are kustomize's, with
-what is Veil's own in docs/reference/kustomization.md.
+what is Veil's own in docs/reference/gitsource.md.
 """
 
 from collections.abc import Callable, Sequence
@@ -98,7 +98,7 @@ class _Building:
     def resource(self, path: str, kind: EntryKind, above: tuple[str, ...]) -> list[BuiltObject]:
         """Returns the objects of a file or folder. ``above``: the folders of the kustomizations that lead there."""
         if kind is EntryKind.FILE:
-            return self._manifest(path, "take it out of resources")
+            return self._manifest(path, "remove it from resources")
         self.files.count(path)
         if file := kustomization_in(self.files, path):
             kustomization = read(self.files, path, file, self.problems)
@@ -153,7 +153,7 @@ class _Building:
                     raise LimitExceeded(f"with {path} there are more than OBJECTS_MAX={OBJECTS_MAX} objects: split the source")
                 with self.problems.collected(located):
                     if not isinstance(located.value, dict) or not {"apiVersion", "kind"} & located.value.keys():
-                        raise invalid(located, (), f"is no manifest, it has neither apiVersion nor kind: {way_out}")
+                        raise invalid(located, (), f"is not a manifest, it has neither apiVersion nor kind: {way_out}")
                     if not has_metadata(located.value):
                         validate(located, kinds=ANCHORED_KINDS)
                     found.append(BuiltObject.of(located))
@@ -176,7 +176,7 @@ class _Building:
                 folder, kind = kustomization.find(self.files, name, above)
                 file = kustomization_in(self.files, folder) if kind is EntryKind.FOLDER else ""
                 if not file:
-                    raise InvalidInput(f"{name} is no folder with a kustomization file")
+                    raise InvalidInput(f"{name} is not a folder with a kustomization file")
                 self.files.count(folder)
                 component = read(self.files, folder, file, self.problems)
                 if not component.is_component:
@@ -203,7 +203,7 @@ class _Building:
                 other = first.setdefault(identity_of(valid), obj)
                 if other is not obj:
                     also = f", and both are {valid['kind']}s: give one another name" if other.kind != obj.kind else ""
-                    message = f"{other.kind} {obj.name} is there already, {_where(other, obj)}{also}"
+                    message = f"{other.kind} {obj.name} already exists, {_where(other, obj)}{also}"
                     raise invalid(obj, ("metadata", "name"), message)
                 built.append(Built(valid, *obj.begins))
         return built

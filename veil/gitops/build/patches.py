@@ -35,7 +35,7 @@ def the_named(objects: Sequence[BuiltObject], patch: Located, *, all_read: bool)
         raise invalid(patch, (), "a JSON patch needs a target that says what it changes")
     metadata = value.get("metadata") if isinstance(value, dict) else None
     if not isinstance(metadata, dict) or "name" not in metadata or "kind" not in value:
-        raise invalid(patch, (), "says not what it changes: give it kind and metadata.name, or a target")
+        raise invalid(patch, (), "does not say what it changes: give it kind and metadata.name, or a target")
     found = named(objects, value)
     if len(found) > 1:
         raise invalid(patch, ("metadata", "name"), _ambiguous(found, metadata["name"]))
@@ -53,7 +53,7 @@ def _ambiguous(found: Sequence[BuiltObject], name: str) -> str:
     names = sorted({obj.name for obj in found})
     if len(names) == 1:
         return f"{len(found)} objects are called {name}: name the namespace too"
-    return f"{len(found)} objects were called {name}: write the name that one has now, {' or '.join(names)}"
+    return f"{len(found)} objects were called {name}: write the current name, {' or '.join(names)}"
 
 
 def patched(obj: BuiltObject, patch: Located) -> BuiltObject | None:
@@ -67,7 +67,7 @@ def patched(obj: BuiltObject, patch: Located) -> BuiltObject | None:
     if value is _DELETED:
         return None
     if not has_metadata(value):
-        raise invalid(patch, (), f"{obj.kind} {obj.name} would have no valid kind, metadata or spec any more")
+        raise invalid(patch, (), f"{obj.kind} {obj.name} would be left without a valid kind, metadata or spec")
     return obj.become(value, Origin(patch.file, patch.line_of(())), patch if isinstance(patch.value, dict) else None)
 
 
@@ -132,7 +132,7 @@ def _merged_items(old: list[Any], new: list[Any], patch: Located, path: Path) ->
     for index, item in enumerate(new):
         own = identity(path, item)
         if own is None:
-            raise invalid(patch, (*path, index), f"{merge_key(path)} is missing, by which a merge patch finds its part")
+            raise invalid(patch, (*path, index), f"{merge_key(path)} is missing: a merge patch needs it to find the item")
         merged.append(_merged(left.pop(own, None), item, patch, (*path, index)))
     return [item for item in (*merged, *left.values()) if item is not _DELETED]
 
@@ -140,5 +140,5 @@ def _merged_items(old: list[Any], new: list[Any], patch: Located, path: Path) ->
 def _directive(value: dict[str, Any], patch: Located, path: Path) -> str:
     for key in value:
         if key.startswith("$") and (key != "$patch" or value[key] not in ("delete", "replace", "merge")):
-            raise invalid(patch, (*path, key), "is not taken: of directives only $patch is, with delete, replace or merge")
+            raise invalid(patch, (*path, key), "is not supported: the only directive is $patch, with delete, replace or merge")
     return str(value.get("$patch", "merge"))

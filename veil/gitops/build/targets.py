@@ -66,13 +66,14 @@ def _matcher(text: str) -> Callable[[str], bool]:
     repeats = len(_REPEATS.findall(text))
     if not _PATTERN.match(text) or ")*" in text or ")+" in text or ")?" in text or repeats > REPEATS_MAX:
         raise InvalidInput(
-            f"{text} is no pattern that is taken: letters, digits, ., [abc], | and at most REPEATS_MAX={REPEATS_MAX} of groups, "
+            f"{text} is not a supported pattern: use letters, digits, ., [abc], | and at most REPEATS_MAX={REPEATS_MAX} of "
+            "groups, "
             "*, + and ?, none of them behind a group"
         )
     try:
         pattern = re.compile(f"(?:{text})")
     except re.error as error:
-        raise InvalidInput(f"{text} is no pattern: {error}") from error
+        raise InvalidInput(f"{text} is not a valid pattern: {error}") from error
     return lambda name: len(name) <= NAME_MAX_CHARS and pattern.fullmatch(name) is not None
 
 

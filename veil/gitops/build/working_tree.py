@@ -73,7 +73,7 @@ class WorkingTree:
             raise _invalid(path, "is a link out of the repository")
         inside = [real, *real.parents]
         if any((one / ".git").exists() for one in inside[: inside.index(self.root)]):
-            raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository by a GitSource too")
+            raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository with another GitSource")
         return self.path_of(real)
 
     def _kind(self, entry: "os.DirEntry[str]") -> EntryKind:

@@ -79,7 +79,7 @@ async def _ask(request: FetchRequest) -> FetchAnswer:
     except TimeoutError:
         raise FetchTimeout(
             f"{request.remote.host} did not give the commit {request.resolved.commit[:12]} in {deadline_s:.0f} s",
-            hint="it is tried again",
+            hint="Veil tries again",
         ) from None
     finally:
         with contextlib.suppress(ProcessLookupError):
@@ -96,5 +96,5 @@ async def _ask(request: FetchRequest) -> FetchAnswer:
 def _death(request: FetchRequest, code: int | None, words: str) -> VeilError:
     if code in _BY_MEMORY:
         return fetchd.out_of_memory(request)
-    last = words.splitlines()[-1] if words else "without a word"
+    last = words.splitlines()[-1] if words else "no output"
     return GitUnavailable(f"the process that fetches ended with code {code}: {last}", hint="see the node's log")

@@ -89,12 +89,14 @@ class CommitTree:
                     raise _invalid(path, f"is a link to {f'{here.path}/{name}'.lstrip('/')}, which the commit does not have")
                 raise NotFound(f"the commit has no {path}")
             if kind is EntryKind.SUBMODULE:
-                raise _invalid(path, "is in a submodule, which is not fetched", hint="follow its repository by a GitSource too")
+                raise _invalid(
+                    path, "is in a submodule, which is not fetched", hint="follow its repository with another GitSource"
+                )
             if kind is EntryKind.LINK:
                 links += 1
                 target = (self._blob(id_, way) or b"/").decode(errors="replace")
                 if target.startswith("/") or links > LINKS_MAX:
-                    raise _invalid(path, "is a link in a circle" if links > LINKS_MAX else "is a link out of the repository")
+                    raise _invalid(path, "is a circular link" if links > LINKS_MAX else "is a link out of the repository")
                 todo.extendleft(reversed(target.split("/")))
                 continue
             way.append(Found(f"{here.path}/{name}".lstrip("/"), kind, id_))

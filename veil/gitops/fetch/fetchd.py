@@ -178,7 +178,7 @@ def _answer(request: FetchRequest) -> FetchAnswer:
             raise RewriteNeedsConfirmation(
                 f"{resolved.ref.removeprefix(BRANCHES).removeprefix(TAGS)} was rewritten:"
                 f" {resolved.commit[:12]} does not continue {request.applied.commit[:12]}",
-                hint="an old signature stays valid, so a person has to confirm this commit",
+                hint="an old signature stays valid, so you have to confirm this commit",
             )
         tree = CommitTree(repository.object_store, commit.tree, rest.bring if rest else None)
         needless: list[str] = []
@@ -209,9 +209,11 @@ def _commit(repository: Repo, resolved: ResolvedRef) -> Commit:
     try:
         commit = repository[resolved.commit.encode()]
     except KeyError:
-        raise errors.CommitGone(f"the repository has no commit {resolved.commit}", hint="it is resolved again") from None
+        raise errors.CommitGone(f"the repository has no commit {resolved.commit}", hint="Veil resolves the ref again") from None
     if not isinstance(commit, Commit):
-        raise RefNotFound(f"{resolved.ref or resolved.commit} is no commit", hint="name a branch, a tag of a commit, or a commit")
+        raise RefNotFound(
+            f"{resolved.ref or resolved.commit} is not a commit", hint="name a branch, a tag of a commit, or a commit"
+        )
     return commit
 
 
@@ -255,7 +257,7 @@ def _limit(request: FetchRequest) -> None:
 def _disk(request: FetchRequest, error: OSError) -> VeilError:
     if error.errno == errno.EFBIG:
         return _too_large(f"{request.limits.disk_bytes >> 20} MB on disk")
-    return StorageUnavailable(f"the commit cannot be kept while it is read: {error.strerror}", hint="see the disk of this node")
+    return StorageUnavailable(f"the commit cannot be kept while it is read: {error.strerror}", hint="check the disk of this node")
 
 
 def out_of_memory(request: FetchRequest) -> LimitExceeded:

@@ -52,7 +52,7 @@ def untrusted(remote: Remote, why: Exception) -> CertificateUntrusted:
 def unreachable(remote: Remote, why: Exception) -> GitUnavailable:
     """Returns the error for a connection that failed or broke."""
     reason = redacted(str(why) or type(why).__name__, remote.credentials)
-    return GitUnavailable(f"{remote.host} cannot be reached, or broke off: {reason}", hint="it is tried again")
+    return GitUnavailable(f"{remote.host} cannot be reached, or broke off: {reason}", hint="Veil tries again")
 
 
 def followed(remote: Remote, url: str, status: int, location: str | None) -> str | None:
@@ -69,12 +69,12 @@ def refusal(remote: Remote, status: int, location: str | None, content_type: str
     host, login = remote.host, remote.credentials.login()
     credentials = _RENEW if login else _NONE_GIVEN
     if status in (401, 403, 407):
-        given = "does not take the credentials" if login else "wants credentials"
+        given = "does not accept the credentials" if login else "wants credentials"
         return AuthenticationFailed(f"{host} {given} (HTTP {status})", hint=credentials)
     if 300 <= status < 400:
         to = urlsplit(urljoin(remote.url, location or ""))
         return AuthenticationFailed(
-            f"{host} leads to {to.scheme}://{to.hostname}{to.path} instead of the repository (HTTP {status})",
+            f"{host} redirects to {to.scheme}://{to.hostname}{to.path} instead of the repository (HTTP {status})",
             hint=f"{credentials}; if the repository has moved, change its URL",
         )
     if status in (404, 410):
@@ -83,9 +83,9 @@ def refusal(remote: Remote, status: int, location: str | None, content_type: str
             hint="check the URL and the rights of the credentials" if login else _NONE_GIVEN,
         )
     if status != 200:
-        return GitUnavailable(f"{host} answers with HTTP {status}", hint="it is tried again")
+        return GitUnavailable(f"{host} answers with HTTP {status}", hint="Veil tries again")
     if content_type.startswith("text/html"):
-        return AuthenticationFailed(f"{host} answers with a page for people, probably to log in", hint=credentials)
+        return AuthenticationFailed(f"{host} answers with a web page, probably a login page", hint=credentials)
     if not content_type.startswith("application/x-git-"):
         return RepositoryNotFound(f"{host} does not speak Git's protocol at {remote.path}", hint="check the URL")
     return None

@@ -51,7 +51,7 @@ class Ref(msgspec.Struct, frozen=True, kw_only=True):
         if len(given) != 1:
             raise ConfigInvalid(f"ref names {' and '.join(given) or 'nothing'}", hint="give one of branch, tag, semver, commit")
         if self.commit and not _COMMIT.fullmatch(self.commit):
-            raise ConfigInvalid(f"{self.commit!r} is not a whole commit id", hint="give all 40 digits: git rev-parse COMMIT")
+            raise ConfigInvalid(f"{self.commit!r} is not a full commit id", hint="give all 40 digits: git rev-parse COMMIT")
         if self.semver:
             VersionRange(self.semver)
 

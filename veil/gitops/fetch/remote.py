@@ -76,7 +76,7 @@ async def resolve(
                 raise await _asked(remote, ref.near, session, ref.missing)
         except TimeoutError as error:
             raise FetchTimeout(
-                f"{remote.host} did not say in {deadline_s:.0f} s which commit {ref} is", hint="it is tried again"
+                f"{remote.host} did not say in {deadline_s:.0f} s which commit {ref} is", hint="Veil tries again"
             ) from error
         except (GitProtocolError, HangupException, ValueError, AssertionError, IndexError) as error:
             raise GitUnavailable(
@@ -158,7 +158,7 @@ async def _exchange(
         raise https.untrusted(remote, error.certificate_error) from None
     except aiohttp.ClientError as error:
         raise https.unreachable(remote, error) from None
-    raise GitUnavailable(f"{remote.host} redirects in a circle", hint="check the URL")
+    raise GitUnavailable(f"{remote.host} redirects in a loop", hint="check the URL")
 
 
 async def _over_ssh(remote: Remote, prefixes: Sequence[str], choose: Callable[[Refs], T]) -> T:

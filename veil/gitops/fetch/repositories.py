@@ -75,7 +75,7 @@ class Repositories:
         if spec.get("verify") and not confirmed and Ref(**spec["ref"]).goes_back(resolved, applied_ref):
             raise RewriteNeedsConfirmation(
                 f"the newest version is {resolved.ref.removeprefix(TAGS)}, and {applied_ref.removeprefix(TAGS)} runs",
-                hint="an old signature stays valid, so a person has to confirm this commit, or set a range without the newer one",
+                hint="an old signature stays valid, so you have to confirm this commit, or set a range without the newer one",
             )
         async with self._place():
             return await checkout(
@@ -109,8 +109,8 @@ class Repositories:
         remote = Remote.of(spec, hosts)
         if remote.parts.scheme == "file" and not any(Path(remote.path).resolve().is_relative_to(path) for path in self._local):
             raise Forbidden(
-                f"the operator of the home node that acts lets no GitSource read its files in {remote.path}",
-                hint=f"add the folder to that node's settings, VEIL_GIT_PATHS={remote.path}, and start the node again",
+                f"the home node that syncs lets no GitSource read its files in {remote.path}",
+                hint=f"add the folder to that node's settings, VEIL_GIT_PATHS={remote.path}, and restart the node",
             )
         return remote
 

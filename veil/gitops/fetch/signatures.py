@@ -70,13 +70,15 @@ def _tag(repository: Repo, resolved: ResolvedRef) -> Tag:
     """Returns the tag's object, if it says of itself what the ref says of it: a signed tag can be put under any name."""
     name = resolved.ref.removeprefix(TAGS)
     if not resolved.tag:
-        what = f"{name} is a tag without an object of its own" if resolved.ref.startswith(TAGS) else "the source follows no tag"
-        raise SignatureRefused(f"a signed tag is wanted, and {what}", hint="follow a tag that was made with git tag -s")
+        what = f"{name} is a lightweight tag" if resolved.ref.startswith(TAGS) else "the source follows no tag"
+        raise SignatureRefused(f"a signed tag is required, and {what}", hint="follow a tag that was made with git tag -s")
     tag = repository[resolved.tag.encode()]
     assert isinstance(tag, Tag)
     if tag.name.decode(errors="replace") != name:
         signed = tag.name.decode(errors="replace")
-        raise SignatureRefused(f"the tag {name} was signed as {signed}", hint="somebody renamed it: ask who")
+        raise SignatureRefused(
+            f"the tag {name} was signed as {signed}", hint="the tag was renamed: ask the repository's maintainers why"
+        )
     if tag.object != (Commit, resolved.commit.encode()):
         raise SignatureRefused(f"the tag {name} was signed for another commit", hint="sign the commit itself, not another tag")
     return tag

@@ -92,7 +92,7 @@ def upload_pack(remote: Remote) -> str:
 
 def missing() -> GitUnavailable:
     """Returns the error for a node that has no ssh."""
-    return GitUnavailable("this node has no ssh", hint="its operator installs openssh-client")
+    return GitUnavailable("this node has no ssh", hint="ask its operator to install openssh-client")
 
 
 def explained(remote: Remote, said: str) -> VeilError:
@@ -108,15 +108,15 @@ def explained(remote: Remote, said: str) -> VeilError:
         )
     if "Host key verification failed" in said:
         return HostKeyUnknown(
-            f"no ssh key of {host} is pinned that fits the one that it has: {new}",
+            f"no ssh key of {host} is pinned that matches its key: {new}",
             hint=f"compare it with what {host} publishes, and put it {_into_known_hosts(remote)}",
         )
     if "Permission denied" in said or "Too many authentication failures" in said:
         if remote.credentials.private_key is None:
-            return AuthenticationFailed(f"{host} wants an ssh key", hint="give the source a private key")
+            return AuthenticationFailed(f"{host} requires an ssh key", hint="give the source a private key")
         unreadable = "error in libcrypto" in said or "invalid format" in said or "passphrase" in said
         return AuthenticationFailed(
-            f"{host} does not take the ssh key" + (", and ssh cannot read it" if unreadable else ""),
+            f"{host} does not accept the ssh key" + (", and ssh cannot read it" if unreadable else ""),
             hint="give a private key without a passphrase" if unreadable else f"add its public key at {host}",
         )
     own = [line.strip() for line in said.splitlines() if line.strip() and not _OWN_WORDS.match(line)]
@@ -128,7 +128,7 @@ def explained(remote: Remote, said: str) -> VeilError:
             hint="check the URL and the key's rights",
         )
     if "Authenticated to" in said:
-        return GitUnavailable(f"{host} broke off: {last}", hint="it is tried again")
+        return GitUnavailable(f"{host} broke off: {last}", hint="Veil tries again")
     return GitUnavailable(f"{host} cannot be reached by ssh: {last}", hint="check the URL and the network")
 
 

@@ -105,7 +105,7 @@ def _explained(remote: Remote, want: str, error: Exception, said: str, heard: by
     words = redacted(f"{error}", remote.credentials)
     everything = f"{words} {said} {heard.decode(errors='replace')}"
     if _NOT_FILTERED.search(everything):
-        return _FilterRefused(f"{remote.host} does not take a filter that it offers", hint="ask its operator to allow filters")
+        return _FilterRefused(f"{remote.host} does not accept a filter that it offers", hint="ask its operator to allow filters")
     if _NOT_GIVEN.search(everything):
         return CommitGone(
             f"{remote.host} does not give the commit {want[:12]}: its ref was moved, or the server gives only the newest ones",
@@ -113,7 +113,7 @@ def _explained(remote: Remote, want: str, error: Exception, said: str, heard: by
         )
     if remote.parts.scheme == "ssh":
         return ssh.explained(remote, said)
-    return GitUnavailable(f"{remote.host} broke off: {words or type(error).__name__}", hint="it is tried again")
+    return GitUnavailable(f"{remote.host} broke off: {words or type(error).__name__}", hint="Veil tries again")
 
 
 def _room_bytes(repository: Repo) -> int:
@@ -135,7 +135,7 @@ class _Limited:
     def write(self, data: bytes) -> int:
         self._left -= len(data)
         if self._left < 0:
-            raise LimitExceeded("the server sends more than was to be expected")
+            raise LimitExceeded("the server sends more data than expected")
         self._room -= len(data)
         if self._room < 0:
             raise OSError(errno.EFBIG, os.strerror(errno.EFBIG))
@@ -245,7 +245,9 @@ class _Https(HttpGitClient):
     ) -> tuple[Any, Callable[[int], bytes]]:
         remote, asked = self._remote, url
         if urlsplit(url)[:2] != urlsplit(https.address(remote))[:2]:
-            raise GitUnavailable(f"{remote.host} sends its objects from another server", hint="use the address of that one")
+            raise GitUnavailable(
+                f"{remote.host} sends its objects from another server", hint="use the address of the other server"
+            )
         sent = {"User-Agent": https.USER_AGENT, **(headers or {})}
         if login := remote.credentials.login():
             sent["Authorization"] = https.authorization(*login)

@@ -98,7 +98,7 @@ def _wrong(located: Located, path: Path) -> Iterator[None]:
     try:
         yield
     except (ValueError, TypeError, KeyError, AttributeError) as error:
-        why = str(error) if isinstance(error, ValueError) else "has a form that compose files do not have"
+        why = str(error) if isinstance(error, ValueError) else "is not valid in a compose file"
         raise ManifestInvalid([located.error(path, why)]) from error
 
 
@@ -126,7 +126,7 @@ def _service(located: Located, name: str, service: Obj, project: Project) -> lis
     own = dns_name(name)
     draft = ServiceDraft(own, service, project, {"name": own, "image": f"{own}:latest"})
     if own != name:
-        draft.remarks.append(f"others find it as {own}, not {name}")
+        draft.remarks.append(f"other services reach it as {own}, not {name}")
     errors: list[FieldError] = []
     lines: list[int] = [located.line_of(("services", name))] * len(draft.remarks)
     for key in sorted(service, key=lambda key: ORDER.get(key, len(ORDER))):
@@ -156,7 +156,7 @@ def _apply(draft: ServiceDraft, key: str, value: Any) -> None:
     if key in FIELDS:
         FIELDS[key](draft, value)
     else:
-        draft.remarks.append(f"{key}: {WITHOUT.get(key, 'nothing here is like it')}")
+        draft.remarks.append(f"{key}: {WITHOUT.get(key, 'Veil has no equivalent')}")
 
 
 def _finished(draft: ServiceDraft) -> list[Converted]:

@@ -49,14 +49,16 @@ def _env_file(draft: ServiceDraft, value: Any) -> None:
 def _restart(draft: ServiceDraft, value: Any) -> None:
     """Remarks on other policies than ``always``: a container that ends is always started again."""
     if text(value).partition(":")[0] in ("no", "false", "on-failure") and draft.name not in map(dns_name, draft.project.awaited):
-        draft.remarks.append("restart: it is started again whenever it ends; make a Job of it if it is to run once")
+        draft.remarks.append("restart: Veil restarts it whenever it ends; make it a Job to run it once")
 
 
 def _entrypoint(draft: ServiceDraft, value: Any) -> None:
     """Sets the command; an empty entrypoint takes the image's away. Raises ValueError where nothing is left to run."""
     command = words(draft.service.get("command") or ())
     if not value and not command:
-        raise ValueError("is empty, and there is no command: name what is to run, as the image's own command is not known here")
+        raise ValueError(
+            "is empty, and there is no command: name the command to run, as the image's own command is not known here"
+        )
     draft.container["command"] = _escaped(value or command)
 
 
@@ -66,7 +68,7 @@ def _command(draft: ServiceDraft, value: Any) -> None:
     if value:
         draft.container["args"] = _escaped(value)
     elif "entrypoint" not in draft.service:
-        draft.remarks.append("command: the image's own stays; an entrypoint takes its place")
+        draft.remarks.append("command: the image's own command stays; set an entrypoint to replace it")
 
 
 def _kept(kind: str, folder: str) -> Callable[[ServiceDraft, Any], None]:
@@ -133,7 +135,7 @@ def _deploy(draft: ServiceDraft, value: Obj) -> None:
             for kind, figures in (("limits", one.get("limits") or {}), ("requests", one.get("reservations") or {})):
                 _figures(draft, kind, figures)
         elif key not in ("restart_policy", "update_config", "rollback_config", "labels", "endpoint_mode") and one != "replicated":
-            draft.remarks.append(f"deploy.{key}: {WITHOUT.get(f'deploy.{key}', 'nothing here is like it')}")
+            draft.remarks.append(f"deploy.{key}: {WITHOUT.get(f'deploy.{key}', 'Veil has no equivalent')}")
 
 
 def _figures(draft: ServiceDraft, kind: str, figures: Obj) -> None:
@@ -148,7 +150,7 @@ def _figures(draft: ServiceDraft, kind: str, figures: Obj) -> None:
         count = device.get("count", 1)
         if count == "all":
             count = 1
-            draft.remarks.append("deploy: one GPU, where all were asked for; say how many")
+            draft.remarks.append("deploy: one GPU, although the file asks for all; set the number")
         draft.restrict("limits", {"nvidia.com/gpu": int(count)})
 
 
@@ -179,9 +181,9 @@ def _of_the_machine(field: str, setting: str) -> Callable[[ServiceDraft, Any], N
         name = field.removeprefix("host").lower()
         if value == "host":
             draft.pod[field] = True
-            draft.remarks.append(f"{name}: only on nodes whose operator gives it ({setting})")
+            draft.remarks.append(f"{name}: only on nodes whose operator allows it ({setting})")
         else:
-            draft.remarks.append(f"{name}: nothing here is like {text(value)}")
+            draft.remarks.append(f"{name}: Veil has no equivalent of {text(value)}")
 
     return apply
 
@@ -211,7 +213,9 @@ def _build(draft: ServiceDraft, value: Any) -> None:
 
 
 def _depends_on(draft: ServiceDraft, value: Any) -> None:
-    draft.remarks.append(f"depends_on: all begin at once; it has to try again until {', '.join(map(text, value))} can be reached")
+    draft.remarks.append(
+        f"depends_on: all services start at once; it has to retry until {', '.join(map(text, value))} can be reached"
+    )
 
 
 def _hostname(draft: ServiceDraft, value: Any) -> None:
@@ -284,10 +288,10 @@ NEEDLESS = ("profiles", "expose", "init", "tty", "stdin_open", "logging", "platf
 """These fields ask for what is so anyway, as services find each other at any port, or they are read for the whole file."""
 
 WITHOUT = {
-    "privileged": "no container is; ask for what it needs by capabilities",
+    "privileged": "no container is privileged; request what it needs as capabilities",
     "devices": "containers get no devices but GPUs",
-    "labels": "nothing reads them here; an Ingress publishes a web site",
-    "deploy.mode": "write a DaemonSet for one on each node, a Job for what ends",
+    "labels": "Veil does not read them; an Ingress publishes a web site",
+    "deploy.mode": "write a DaemonSet for one on each node, or a Job for work that ends",
     "deploy.placement": "choose nodes by nodeSelector",
 }
 """Maps each field that has no equal to what the author can do instead."""

@@ -31,13 +31,15 @@ def network_mode(draft: ServiceDraft, value: Any) -> None:
     kind, _, of = mode.partition(":")
     if mode == "host":
         draft.pod["hostNetwork"] = True
-        draft.remarks.append("network_mode: only on nodes whose operator gives the machine's network")
+        draft.remarks.append("network_mode: only on nodes whose operator allows the machine's network")
     elif mode == "none":
         draft.notes["veil.dev/network"] = "none"
     elif kind in ("service", "container"):
         raise ValueError(
-            f"{draft.name} would get a way out of its own, beside the network of {of}. If it may speak through {of} alone, as "
-            f"through a VPN, leave both in Docker. If it may connect by itself, remove this line: others find it as {draft.name}"
+            f"{draft.name} would get its own outside access, beside the network of {of}. If it must connect only through "
+            f"{of}, as "
+            "through a VPN, leave both in Docker. If it may connect by itself, remove this line: other services reach it as "
+            f"{draft.name}"
         )
     elif mode not in ("", "bridge", "default"):
         raise ValueError(f"the network {mode} is not in this file, and may be a closed one: name it under `networks`")
@@ -51,7 +53,9 @@ def networks(draft: ServiceDraft, value: Any) -> None:
             called(draft, draft.name, text(name))
     for name in map(text, value):
         if isinstance(known.get(name), dict) and known[name].get("external"):
-            draft.remarks.append(f"networks: {name} is made elsewhere; here it has a way out, and this file's services alone")
+            draft.remarks.append(
+                f"networks: {name} is external; here it has outside access and contains only this file's services"
+            )
 
 
 def links(draft: ServiceDraft, value: Any) -> None:
@@ -71,7 +75,9 @@ def called(draft: ServiceDraft, service: str, name: str) -> None:
     if name == service or name in map(dns_name, draft.project.document["services"]):
         return
     if name != dns_name(name):
-        draft.remarks.append(f"others find {service} by that name alone, not as {name}: names have small letters, digits and -")
+        draft.remarks.append(
+            f"other services reach {service} only by that name, not as {name}: names have lower-case letters, digits and -"
+        )
         return
     spec = {"clusterIP": "None", "selector": {"app": service}}
     draft.project.shared[f"Service/{name}"] = {"apiVersion": "v1", "kind": "Service", "metadata": {"name": name}, "spec": spec}

@@ -34,7 +34,9 @@ def ports(draft: ServiceDraft, value: Any) -> None:
         inside = {port.inside for port in found if port.protocol == "TCP"}
         inside |= {port.inside for one in draft.service.get("expose") or () for port in ports_of(one) if port.protocol == "TCP"}
         draft.container["ports"] = [*listed, *({"containerPort": port} for port in sorted(inside))]
-        draft.remarks.append("ports: as UDP is published, others reach the ports that this file lists alone; add what they need")
+        draft.remarks.append(
+            "ports: as UDP is published, other services reach only the ports that this file lists; add what they need"
+        )
 
 
 def _is_everywhere(port: Port) -> bool:

@@ -58,7 +58,7 @@ def quantity(value: Any) -> str:
     """Returns a size as manifests have it. Raises ValueError."""
     match = _SIZE.match(text(value))
     if match is None:
-        raise ValueError(f"{value!r} is no size: for example 512m")
+        raise ValueError(f"{value!r} is not a size: for example 512m")
     size = math.ceil(float(match[1]) * _UNITS[(match[2] or "b")[0].lower()])
     return next(
         (f"{size // unit}{name}" for name, unit in (("Gi", 2**30), ("Mi", 2**20), ("Ki", 2**10)) if size % unit == 0), str(size)
@@ -69,7 +69,7 @@ def seconds(value: Any) -> int:
     """Returns a duration, in whole seconds, one at least. Raises ValueError."""
     pieces = _DURATION.findall(text(value))
     if "".join(number + unit for number, unit in pieces) != text(value) or not pieces:
-        raise ValueError(f"{value!r} is no duration: for example 1m30s")
+        raise ValueError(f"{value!r} is not a duration: for example 1m30s")
     return max(1, math.ceil(sum(float(number) * _SECONDS[unit] for number, unit in pieces)))
 
 
@@ -92,11 +92,11 @@ def ports_of(value: Any) -> list[Port]:
     else:
         match = _PORT.match(text(value))
         if match is None:
-            raise ValueError(f"{value!r} is no port: for example 8080:80")
+            raise ValueError(f"{value!r} is not a port: for example 8080:80")
         protocol, address, outside, inside = match["protocol"] or "tcp", match["ip"] or "", match["host"] or "", match["inside"]
     within, without = _range(inside), _range(outside) if outside else []
     if without and len(within) > 1 and len(without) != len(within):
-        raise ValueError(f"{value!r}: as many ports outside as inside")
+        raise ValueError(f"{value!r}: the outside and inside ranges must have the same length")
     return [
         Port(port, without[index] if without else 0, protocol.upper(), address.strip("[]")) for index, port in enumerate(within)
     ]

@@ -67,7 +67,7 @@ def variables_of(content: str, environment: Mapping[str, str], unset: set[str]) 
             continue
         value = _QUOTED.match(content, at)
         if value is None and content[at : at + 1] in ('"', "'"):
-            raise ValueError(f"line {line}: the value of {name[1]} has no end: a quote is missing")
+            raise ValueError(f"line {line}: the value of {name[1]} has no closing quote")
         value = value or _PLAIN.match(content, at)
         assert value is not None
         at = value.end()

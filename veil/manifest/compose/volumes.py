@@ -114,7 +114,7 @@ def _claim(
     if f"{CLAIM}/{name}" not in shared:
         spec = asked_of(VOLUME_SIZE) | ({"storageClassName": storage_class} if storage_class else {})
         shared[f"{CLAIM}/{name}"] = {"apiVersion": "v1", "kind": CLAIM, "metadata": {"name": name}, "spec": spec}
-        draft.remarks.append(f"{name}: {VOLUME_SIZE}; say in its claim how much data there can be")
+        draft.remarks.append(f"{name}: {VOLUME_SIZE}; set the size that you need in its claim")
     more = {**({"subPath": part} if part else {}), **({"readOnly": True} if read_only else {})}
     draft.mount({"name": name, "persistentVolumeClaim": {"claimName": name}}, target, **more)
 
@@ -122,7 +122,7 @@ def _claim(
 def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> None:
     source = _beside(source, draft.project.folder)
     if any(source == one or source.startswith(f"{one}/") for one in _OF_THE_MACHINE):
-        draft.remarks.append(f"{source}: left out, since it is a part of one machine")
+        draft.remarks.append(f"{source}: left out, since it belongs to one machine")
         return
     found = draft.project.look(source)
     if isinstance(found, bytes):
@@ -130,11 +130,11 @@ def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> 
         if not read_only:
             draft.remarks.append(f"{source}: {draft.name} can only read it; what it writes has to be in a folder")
     elif found is None and _is_called_as_a_file(source) and _is_called_as_a_file(target):
-        draft.remarks.append(f"{source}: left out, since it is not there")
+        draft.remarks.append(f"{source}: left out, since it does not exist")
     elif not read_only:
         _folder(draft, source, target)
         if found:
-            draft.remarks.append(f"{source}: what is in it is not copied; `veil cp` does that")
+            draft.remarks.append(f"{source}: its contents are not copied; use `veil cp`")
     elif source in draft.project.written:
         _claim(draft, f"folder-{source}", target, read_only=True)
     elif found:
@@ -144,11 +144,11 @@ def _bind(draft: ServiceDraft, source: str, target: str, *, read_only: bool) -> 
             _file(draft, f"{target.rstrip('/')}/{name}", content)
     elif source.startswith(("/", "~")):
         raise ValueError(
-            f"{source} has no files on this machine that could travel along: copy its data into a named volume, "
-            "or write a hostPath, which the node's operator has to give"
+            f"{source} has no files on this machine that could go into the manifest: copy its data into a named volume, "
+            "or write a hostPath, which the node's operator has to allow"
         )
     else:
-        draft.remarks.append(f"{source}: left out, since it is not there")
+        draft.remarks.append(f"{source}: left out, since it does not exist")
 
 
 def _is_called_as_a_file(path: str) -> bool:

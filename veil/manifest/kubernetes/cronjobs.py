@@ -95,7 +95,7 @@ def schema() -> Schema:
     spec = whole["properties"]["spec"]
     fields = {name: field for name, field in spec["properties"].items() if name != "workload"}
     metadata = spec["properties"]["workload"]["properties"]["metadata"]
-    template = described("The Job that each run is.", {"metadata": metadata, "spec": job})
+    template = described("The Job of each run.", {"metadata": metadata, "spec": job})
     properties = {
         **whole["properties"],
         "apiVersion": {"type": "string", "description": jobs.BATCH_VERSION},

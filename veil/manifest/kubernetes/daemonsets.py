@@ -85,11 +85,11 @@ def schema() -> Schema:
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     strategy = fields["strategy"]
     figures = {name: strategy["properties"][name] for name in ("maxSurge", "maxUnavailable")}
-    rolling = {"type": {"enum": ["RollingUpdate"]}, "rollingUpdate": described("How far it may go at once.", figures)}
+    rolling = {"type": {"enum": ["RollingUpdate"]}, "rollingUpdate": described("The limits of a rolling update.", figures)}
     return OWNER.schema(
         {
             "minReadySeconds": fields["minReadySeconds"],
-            "selector": described("Which pods are its own: always those of its template.", {}),
+            "selector": described("The pods that it owns: always those of its template.", {}),
             "updateStrategy": described(strategy["description"], rolling),
         }
     )

@@ -144,14 +144,14 @@ def schema() -> Schema:
     figures = {name: fields["strategy"]["properties"][name] for name in ("maxSurge", "maxUnavailable")}
     rolling = {
         "type": fields["strategy"]["properties"]["type"],
-        "rollingUpdate": described("How far it may go at once.", figures),
+        "rollingUpdate": described("The limits of a rolling update.", figures),
     }
     return OWNER.schema(
         {
             "replicas": fields["replicas"],
             "paused": fields["paused"],
             "minReadySeconds": fields["minReadySeconds"],
-            "selector": described("Which pods are its own: always those of its template.", {}),
+            "selector": described("The pods that it owns: always those of its template.", {}),
             "strategy": described(fields["strategy"]["description"], rolling),
         }
     )

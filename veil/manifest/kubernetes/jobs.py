@@ -33,8 +33,8 @@ IGNORED = {
 """These fields of a Job change nothing here; each maps to what its author should know."""
 
 _INSTEAD = {
-    "backoffLimitPerIndex": "is not taken: write backoffLimit, which counts for each pod here",
-    "maxFailedIndexes": "is not taken: once a pod has failed for good no further one is begun",
+    "backoffLimitPerIndex": "is not supported: write backoffLimit, which counts for each pod here",
+    "maxFailedIndexes": "is not supported: once a pod has failed permanently, no further one starts",
 }
 """Maps each field that Veil refuses to what the author can do instead."""
 
@@ -114,13 +114,13 @@ def schema() -> Schema:
     return OWNER.schema(
         instead=_INSTEAD,
         fields={
-            "completions": {**fields["replicas"], "description": "How many pods have to end well. Public."},
+            "completions": {**fields["replicas"], "description": "How many pods have to succeed. Public."},
             "parallelism": fields["parallelism"],
             "backoffLimit": {**template["backoffLimit"], "default": BACKOFF_LIMIT_DEFAULT},
             **{name: template[name] for name in _OF_TEMPLATE},
             "ttlSecondsAfterFinished": fields["ttlSecondsAfterFinished"],
             "suspend": fields["paused"],
-            "selector": described("Which pods are its own: always those with its name.", {}),
+            "selector": described("The pods that it owns: always those with its name.", {}),
         },
     )
 

@@ -139,11 +139,11 @@ class PodOwner(NamedTuple):
         for index, init in enumerate(template.get("initContainers") or ()):
             if more := larger(kept.containers.get(init["name"], {}), template):
                 where = ("spec", "template", "spec", "initContainers", index, "resources")
-                yield where, f"is ignored: it has what all containers ask for together, which is less {' and '.join(more)}"
+                yield where, f"is ignored: it gets what all containers request together, which is less {' and '.join(more)}"
         if prefers(kept.pod.get("affinity")):
             yield (
                 ("spec", "template", "spec", "affinity"),
-                "is ignored where it only prefers: veil.dev/policy: Spread does a part of it",
+                "is ignored where it states a preference: veil.dev/policy: Spread has a similar effect",
             )
 
     def schema(self, fields: Schema, instead: Mapping[str, str] | None = None) -> Schema:

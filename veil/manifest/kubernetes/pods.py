@@ -15,19 +15,19 @@ from veil.types import LABEL_WORKLOAD, Obj
 
 IGNORED: Mapping[str, Mapping[str, str]] = {
     "pod": {
-        "serviceAccountName": "containers get no token of an API",
-        "serviceAccount": "containers get no token of an API",
+        "serviceAccountName": "containers get no token for an API",
+        "serviceAccount": "containers get no token for an API",
         "automountServiceAccountToken": "",
         "enableServiceLinks": "",
         "schedulerName": "nodes are chosen by a decision on ciphertexts",
-        "priorityClassName": "nothing is ended to make room",
-        "priority": "nothing is ended to make room",
+        "priorityClassName": "Veil stops no pod to make room",
+        "priority": "Veil stops no pod to make room",
         "preemptionPolicy": "",
-        "topologySpreadConstraints": "the annotation veil.dev/policy: Spread does a part of it",
-        "readinessGates": "nobody sets such conditions here: a pod is ready when its containers are",
-        "hostname": "programs know themselves by the name of their pod",
-        "subdomain": "a Service gives names",
-        "setHostnameAsFQDN": "programs know themselves by the name of their pod",
+        "topologySpreadConstraints": "the annotation veil.dev/policy: Spread has a similar effect",
+        "readinessGates": "Veil sets no such conditions: a pod is ready when its containers are",
+        "hostname": "the host name is the pod's name",
+        "subdomain": "use a Service for names",
+        "setHostnameAsFQDN": "the host name is the pod's name",
         "hostUsers": "",
         "os": "",
         "overhead": "",
@@ -58,14 +58,14 @@ _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
 
 _INSTEAD = {
     "pod": {
-        "shareProcessNamespace": "is not taken: containers of a pod share a network and volumes, not their processes",
+        "shareProcessNamespace": "is not supported: containers of a pod share a network and volumes, not their processes",
         "affinity": "can require single values of nodes' labels, and a podAntiAffinity of these pods by kubernetes.io/hostname: "
         "choose nodes by nodeSelector",
-        "nodeName": "is not taken: select the node by its label kubernetes.io/hostname (nodeSelector)",
+        "nodeName": "is not supported: select the node by its label kubernetes.io/hostname (nodeSelector)",
     },
     "container": {
-        "restartPolicy": "is not taken: all containers have that of their pod",
-        "volumeDevices": "is not taken: data is in directories, which volumeMounts name",
+        "restartPolicy": "is not supported: all containers have that of their pod",
+        "volumeDevices": "is not supported: data is in directories, which volumeMounts name",
     },
 }
 """Maps each field that Veil refuses to what the author can do instead."""
@@ -187,7 +187,7 @@ def described(description: str, properties: Schema) -> Schema:
 
 def nothing(ignored: Mapping[str, str]) -> Schema:
     """Returns the schemas of fields that change nothing."""
-    return {name: {"description": f"Changes nothing here{why and ': '}{why}."} for name, why in ignored.items()}
+    return {name: {"description": f"Has no effect{why and ': '}{why}."} for name, why in ignored.items()}
 
 
 def template_schema(workload: Schema) -> Schema:

@@ -22,7 +22,7 @@ KIND = "StatefulSet"
 
 IGNORED = {
     "revisionHistoryLimit": "",
-    "persistentVolumeClaimRetentionPolicy": "data stays for a week after its StatefulSet, and as long as that is there",
+    "persistentVolumeClaimRetentionPolicy": "data stays for a week after its StatefulSet, and as long as the StatefulSet exists",
 }
 """These fields of a StatefulSet change nothing here; each maps to what its author should know."""
 
@@ -147,17 +147,19 @@ def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
 def schema() -> Schema:
     """Returns the schema of a StatefulSet, made of the Workload's, for clients that ask which fields there are."""
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
-    partition = described("How far it goes.", {"partition": fields["partition"]})
+    partition = described("The limits of a rolling update.", {"partition": fields["partition"]})
     rolling = {"type": {"type": "string", "enum": ["RollingUpdate"]}, "rollingUpdate": partition}
-    claims = "For each replica a directory of the node on which it first ran, where it stays. Of each: its name, and how large."
+    claims = (
+        "Each replica gets a directory on the node where it first ran, and stays there. Veil reads each claim's name and size."
+    )
     return OWNER.schema(
         {
             "replicas": fields["replicas"],
             "minReadySeconds": fields["minReadySeconds"],
-            "selector": described("Which pods are its own: always those of its template.", {}),
+            "selector": described("The pods that it owns: always those of its template.", {}),
             "podManagementPolicy": described(fields["parallel"]["description"], {}) | {"type": "string", "enum": [*_POLICIES]},
             "updateStrategy": described("Always from the highest number down, one after the other.", rolling),
-            "serviceName": {"type": "string", "description": "Kept, and shown again."},
+            "serviceName": {"type": "string", "description": "Stored and shown, without effect."},
             TEMPLATES: {"type": "array", "description": claims, "items": {"type": "object"}},
         }
     )

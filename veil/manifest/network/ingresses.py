@@ -75,22 +75,25 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
     for name, value in (obj["metadata"].get("annotations") or {}).items():
         controller, said = _split(name)
         if controller in _CONTROLLERS and said not in _LIFTED and _USUAL.get(said) != value:
-            yield ("metadata", "annotations", name), "is not supported: remove it, and see that the site is right without it"
+            yield ("metadata", "annotations", name), "is not supported: remove it, and check that the site works without it"
     if "defaultBackend" not in spec and not spec.get("rules"):
-        yield ("spec",), "leads nowhere: name rules, or a defaultBackend"
+        yield ("spec",), "has no backend: name rules, or a defaultBackend"
     for path, backend in _backends(spec):
         if len(backend["service"]["port"]) != 1:
             yield (*path, "service", "port"), "needs exactly one of number, name"
     for index, rule in enumerate(spec.get("rules") or ()):
         if "http" not in rule and "defaultBackend" not in spec:
-            yield ("spec", "rules", index), "leads nowhere: name its paths (http.paths), or a defaultBackend"
+            yield ("spec", "rules", index), "has no backend: name its paths (http.paths), or a defaultBackend"
     for index, entry in enumerate(spec.get("tls") or ()):
         if not entry.get("hosts") and not hosts(spec):
             yield ("spec", "tls", index, "hosts"), "must name hosts where no rule does"
         if "issuer" in spec and "secretName" not in entry:
             yield ("spec", "tls", index, "secretName"), "is needed for the certificate that the issuer gives"
         if "issuer" in spec and any(host.startswith("*") for host in entry.get("hosts") or hosts(spec)):
-            yield ("spec", "tls", index), "an issuer proves single names alone: have *.… certified elsewhere, or name each host"
+            yield (
+                ("spec", "tls", index),
+                "an issuer certifies only single names: get the certificate for *.… elsewhere, or name each host",
+            )
 
 
 def hosts(spec: Obj) -> list[str]:

@@ -282,7 +282,7 @@ def _broken_peer(peer: Obj, path: Path) -> Iterator[tuple[Path, str]]:
     if "ipBlock" not in peer:
         return
     if len(peer) > 1:
-        yield (*path, "ipBlock"), "stands alone: write the selector as a peer of its own"
+        yield (*path, "ipBlock"), "cannot be combined with a selector: write the selector as a peer of its own"
     inside: Any = ip_network(str(peer["ipBlock"]["cidr"]), strict=False)
     for number, text in enumerate(peer["ipBlock"].get("except") or ()):
         one: Any = ip_network(str(text), strict=False)
@@ -299,7 +299,7 @@ def _broken_selector(selector: Obj, path: Path) -> Iterator[tuple[Path, str]]:
         if expression["key"] in OF_REPLICAS:
             yield (*path, "matchExpressions", index, "key"), one_by_one
         if bool(expression.get("values")) != (expression["operator"] in ("In", "NotIn")):
-            yield (*path, "matchExpressions", index, "values"), "belong to In and NotIn, which need some"
+            yield (*path, "matchExpressions", index, "values"), "are required for In and NotIn, and allowed only there"
 
 
 def _broken_port(port: Obj, path: Path) -> Iterator[tuple[Path, str]]:

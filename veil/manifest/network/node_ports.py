@@ -63,7 +63,7 @@ def _free(wish: str, taken: set[int]) -> int:
     for step in range(count):
         if (port := FIRST + (start + step) % count) not in taken:
             return port
-    raise InvalidInput(f"all ports from {FIRST} to {LAST} are taken", hint="delete a Service of type NodePort")
+    raise InvalidInput(f"all ports from {FIRST} to {LAST} are in use", hint="delete a Service of type NodePort")
 
 
 def _is_plain(port: Any) -> bool:

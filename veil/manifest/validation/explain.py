@@ -61,10 +61,10 @@ def _message(error: Any, typed: str = "") -> str:
         "maximum": lambda: f"must be at most {wanted}, not {value}",
         "pattern": lambda: f"{value} {part.get('x-veil-message', f'does not match {wanted}')}",
         "minLength": lambda: f"{value} is too short" if error.instance else "must not be empty",
-        "maxLength": lambda: f"has {len(error.instance)} characters, at most {wanted} are taken",
+        "maxLength": lambda: f"has {len(error.instance)} characters, at most {wanted} are allowed",
         "minItems": lambda: f"needs at least {wanted} of them",
-        "maxItems": lambda: f"has {len(error.instance)} items, at most {wanted} are taken",
-        "maxProperties": lambda: f"has {len(error.instance)} entries, at most {wanted} are taken",
+        "maxItems": lambda: f"has {len(error.instance)} items, at most {wanted} are allowed",
+        "maxProperties": lambda: f"has {len(error.instance)} entries, at most {wanted} are allowed",
         "uniqueItems": lambda: "has an item twice",
     }
     message = messages.get(str(error.validator))

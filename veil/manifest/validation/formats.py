@@ -41,7 +41,7 @@ def _cidr(value: object) -> object:
     try:
         return ip_network(str(value), strict=False)
     except ValueError as error:
-        raise InvalidInput("is no network: write it as 203.0.113.0/24") from error
+        raise InvalidInput("is not a network: write it as 203.0.113.0/24") from error
 
 
 def _base64(value: object) -> object:

@@ -94,14 +94,14 @@ def _service(spec: dict[str, Any]) -> Iterator[Broken]:
     if not ports and spec.get("clusterIP") != "None":
         yield ("spec", "ports"), "name the ports at which it is reached, or set clusterIP to None for those of the containers"
     if spec.get("type") == "NodePort" and spec.get("clusterIP") == "None":
-        yield ("spec", "clusterIP"), "None is for names alone: remove it, or the type NodePort"
+        yield ("spec", "clusterIP"), "None makes a headless Service: remove it, or the type NodePort"
     given = [(port["nodePort"], port.get("protocol", "TCP")) if "nodePort" in port else None for port in ports]
     for index, one in enumerate(given):
         where = ("spec", "ports", index, "nodePort")
         if one is not None and not opens:
             yield where, "needs the type NodePort or LoadBalancer"
         elif one is not None and one in given[:index]:
-            yield where, f"{one[0]} is there twice"
+            yield where, f"{one[0]} appears twice"
 
 
 def _everywhere(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -109,9 +109,9 @@ def _everywhere(spec: dict[str, Any]) -> Iterator[Broken]:
         if name in spec:
             yield ("spec", name), "is for replicas that are known by their number: set ordered, or remove it"
     if spec.get("everyNode") and spec.get("placement", {}).get("antiAffinity"):
-        yield ("spec", "placement", "antiAffinity"), "everyNode says so already: remove it"
+        yield ("spec", "placement", "antiAffinity"), "everyNode already implies it: remove it"
     if spec.get("everyNode") and ends(spec["template"]):
-        yield ("spec", "everyNode"), "is for what runs for ever: remove it, or set the template's restartPolicy to Always"
+        yield ("spec", "everyNode"), "is for workloads that run forever: remove it, or set the template's restartPolicy to Always"
 
 
 def _bare(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -139,15 +139,15 @@ def _data(spec: dict[str, Any]) -> Iterator[Broken]:
     if not spec.get("ordered"):
         yield ("spec", "ordered"), "must be true where replicas have data: two of one number would share it"
     if spec.get("everyNode") or ends(spec["template"]):
-        yield ("spec", "template", "volumes"), "a claim is for replicas that run for ever and are known by their number"
+        yield ("spec", "template", "volumes"), "a claim is for replicas that run forever and are known by their number"
 
 
 def _placement(placement: dict[str, Any]) -> Iterator[Broken]:
     nearest = placement.get("policy", "BinPack") == "LowestLatency"
     if nearest and "region" not in placement:
-        yield ("spec", "placement", "policy"), "LowestLatency needs to know towards where: set spec.placement.region"
+        yield ("spec", "placement", "policy"), "LowestLatency needs a region: set spec.placement.region"
     if not nearest and "region" in placement:
-        yield ("spec", "placement", "region"), "only the policy LowestLatency looks at it: remove it, or set that policy"
+        yield ("spec", "placement", "region"), "only the policy LowestLatency uses it: remove it, or set that policy"
 
 
 def _runtime_class(spec: dict[str, Any]) -> Iterator[Broken]:
@@ -156,7 +156,7 @@ def _runtime_class(spec: dict[str, Any]) -> Iterator[Broken]:
         yield ("spec", "template", "runtimeClassName"), "runtimeClass names another one: remove one of them"
     for label in selecting(template):
         if label in selector:
-            yield ("spec", "placement", "nodeSelector", label), "the template's runtime class says so already: remove it"
+            yield ("spec", "placement", "nodeSelector", label), "the template's runtime class already implies it: remove it"
 
 
 def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
@@ -174,7 +174,7 @@ def _strategy(strategy: dict[str, Any]) -> Iterator[Broken]:
 
 def _ending(spec: dict[str, Any], path: Path) -> Iterator[Broken]:
     """Yields what breaks the rules for fields that only work that is to end can have."""
-    why = "its containers are started again for ever: set the template's restartPolicy to OnFailure or Never"
+    why = "its containers would restart forever: set the template's restartPolicy to OnFailure or Never"
     if not ends(spec["template"]):
         yield from (((*path, name), why) for name in ("parallelism", "ttlSecondsAfterFinished") if name in spec)
         of_template = ("backoffLimit", "podFailurePolicy", "successPolicy")
@@ -248,14 +248,14 @@ def _network(template: dict[str, Any], path: Path) -> Iterator[Broken]:
         if name in template:
             yield (*path, name), "hostNetwork is set: its programs resolve names as the machine does"
     if template.get("network") == "none" and listed:
-        yield (*path, "network"), "nobody could reach the containers' ports: remove it, or them"
+        yield (*path, "network"), "the containers' ports would be unreachable: remove this field or the ports"
     taken: set[tuple[int, str]] = set()
     for where, port in listed:
         published = (port.get("hostPort", 0), port.get("protocol", "TCP"))
         if host and published[0] not in (0, port["containerPort"]):
             yield (*where, "hostPort"), "hostNetwork is set: must be the containerPort, or left out"
         if published in taken:
-            yield (*where, "hostPort"), f"{published[0]}/{published[1]} is there twice"
+            yield (*where, "hostPort"), f"{published[0]}/{published[1]} appears twice"
         taken |= {published} if published[0] else set()
 
 
@@ -327,11 +327,11 @@ def _mounts(mounts: list[dict[str, Any]], known: dict[str, dict[str, Any]], path
         if mount["name"] not in known:
             yield (*path, index, "name"), f'there is no volume "{mount["name"]}"'
         if mount.get("subPath", "").startswith("/") or ".." in mount.get("subPath", "").split("/"):
-            yield (*path, index, "subPath"), 'must lead into the volume: no "/" at the begin, and no ".."'
+            yield (*path, index, "subPath"), 'must lead into the volume: no "/" at the start, and no ".."'
         if ".." in parts or (parts[1:2] in (["proc"], ["sys"], ["dev"], []) and parts != ["", "dev", "shm"]):
             yield (*path, index, "mountPath"), 'must not have ".." in it, nor be below /proc, /sys or /dev (but /dev/shm)'
         if parts in places:
-            yield (*path, index, "mountPath"), "is the place of another volume"
+            yield (*path, index, "mountPath"), "is the mount path of another volume"
         places.append(parts)
 
 
@@ -347,7 +347,7 @@ def _probes(container: dict[str, Any], path: Path) -> Iterator[Broken]:
         if sum(action in probe for action in PROBE_ACTIONS) != 1:
             yield (*path, name), f"needs exactly one of {', '.join(PROBE_ACTIONS)}"
         if name != "readinessProbe" and probe.get("successThreshold", 1) != 1:
-            yield (*path, name, "successThreshold"), "must be 1: one success is enough for it"
+            yield (*path, name, "successThreshold"), "must be 1: one success is enough for this probe"
 
 
 def _hooks(container: dict[str, Any], path: Path) -> Iterator[Broken]:
@@ -362,7 +362,7 @@ def _hooks(container: dict[str, Any], path: Path) -> Iterator[Broken]:
 def _twice(names: list[str], path: Path) -> Iterator[Broken]:
     for index, name in enumerate(names):
         if name in names[:index]:
-            yield (*path, index, "name"), f'"{name}" is there twice'
+            yield (*path, index, "name"), f'"{name}" appears twice'
 
 
 def asked(resources: dict[str, Any]) -> dict[str, Any]:
@@ -371,10 +371,10 @@ def asked(resources: dict[str, Any]) -> dict[str, Any]:
 
 
 HARMLESS = {
-    "IPC_LOCK": "programs lock as little memory as any other does",
+    "IPC_LOCK": "the limit on locked memory stays the same",
     "SYS_NICE": "a container's share of the processors is what it asks for",
     "SYS_RESOURCE": "a container's limits are what it asks for",
-    "SYS_TIME": "nobody sets the machine's clock, and programs read it all the same",
+    "SYS_TIME": "containers can read the machine's clock, but cannot set it",
 }
 """Capabilities that databases ask for and do without, and why nothing comes of them."""
 
@@ -410,13 +410,13 @@ def _without_network(obj: dict[str, Any]) -> Iterator[Broken]:
     template = (obj["spec"]["workload"] if is_run else obj)["spec"]["template"]
     listed = any(container.get("ports") for container in template["containers"])
     if "network" not in template and not listed and not template.get("hostNetwork"):
-        yield (*where, "network"), "is none, as no container lists ports: say bridge for a way out, or none if that is meant"
+        yield (*where, "network"), "is none, as no container lists ports: set bridge for outside access, or none to confirm this"
 
 
 def _mounted_by_operators(template: dict[str, Any]) -> Iterator[Broken]:
     for index, volume in enumerate(template.get("volumes", [])):
         if "nfs" in volume:
-            why = "is there on nodes of the namespace's owner that have mounted it (VEIL_NFS_MOUNTS), and runs on no other: "
+            why = "works only on nodes of the namespace's owner that have mounted it (VEIL_NFS_MOUNTS): "
             yield ("spec", "template", "volumes", index, "nfs"), f"{why}a persistentVolumeClaim needs no server"
 
 

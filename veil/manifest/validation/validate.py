@@ -5,7 +5,7 @@ say (unique names, limits that are no less than requests, room in the public env
 :mod:`veil.manifest.validation.rules`.
 """
 
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import deepcopy
 from dataclasses import replace
 from typing import TYPE_CHECKING, Any
@@ -30,17 +30,17 @@ DEFAULT_NAMESPACE = "default"
 _INSTEAD = {
     "ReplicaSet": "write a Deployment",
     "ReplicationController": "write a Deployment",
-    "PersistentVolume": "data that stays is in directories of nodes, which a PersistentVolumeClaim gets without it",
+    "PersistentVolume": "persistent data is in directories of nodes, which a PersistentVolumeClaim gets without it",
     "HorizontalPodAutoscaler": "set the number of replicas, here or with `veil scale`",
 }
 """Kinds of Kubernetes that nobody writes here, and the way out."""
 
 NEEDLESS = {
     **dict.fromkeys(
-        ("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), "containers get no token of an API"
+        ("ServiceAccount", "Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"), "containers get no token for an API"
     ),
-    "PodDisruptionBudget": "nodes are emptied one replica after the other",
-    "StorageClass": "data that stays is in directories of nodes",
+    "PodDisruptionBudget": "Veil drains nodes one replica at a time",
+    "StorageClass": "persistent data is in directories of nodes",
 }
 """Kinds of Kubernetes without which everything runs as well here, and why."""
 
@@ -59,9 +59,10 @@ def read(
     """
     objects: list[Obj] = []
     errors: list[FieldError] = []
+    faulty: list[object] = []
     seen: dict[tuple[str, str, str], int] = {}
     for located in (one for document in load(text, file) for one in document.listed()):
-        kind = located.value.get("kind") if isinstance(located.value, dict) else None
+        kind = _kind_of(located)
         if left_out is not None and isinstance(kind, str) and kind in NEEDLESS:
             left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))
             continue
@@ -69,18 +70,28 @@ def read(
             obj = validate(located, kinds=kinds)
         except ManifestInvalid as invalid:
             errors += invalid.errors
+            faulty.append(kind)
             continue
         key = identity_of(obj)
         if key in seen:
-            errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is there already, in line {seen[key]}"))
+            errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is already defined, in line {seen[key]}"))
+            faulty.append(kind)
         seen.setdefault(key, located.line_of(("metadata", "name")))
         objects.append(obj)
     if errors:
-        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_HINT)
+        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint(faulty))
     return objects
 
 
-_HINT = "`veil explain <kind>` shows every field"
+def _hint(faulty: Iterable[object]) -> str:
+    """Names `veil explain` for each known kind among the kinds of the objects that have errors."""
+    known = (*KINDS, *(form.kind for form in FORMS))
+    commands = dict.fromkeys(f"`veil explain {str(kind).lower()}`" for kind in faulty if kind in known)
+    return f"{' or '.join(commands) or '`veil explain KIND`'} shows every field"
+
+
+def _kind_of(located: Located) -> object:
+    return located.value.get("kind") if isinstance(located.value, dict) else None
 
 
 def identity_of(obj: Obj) -> tuple[str, str, str]:
@@ -91,11 +102,12 @@ def identity_of(obj: Obj) -> tuple[str, str, str]:
 
 def validate(located: Located, *, kinds: Sequence[str] = KINDS) -> Obj:
     """Returns the object, a copy without defaults. Raises ManifestInvalid with every error, in the order of the file."""
+    kind = _kind_of(located)  # as the user wrote it
     located = in_our_form(replace(located, value=_without_nulls(located.value)))
     errors = list(_errors(located, kinds))
     if errors:
         errors = sorted(dict.fromkeys(errors), key=lambda error: error.line)
-        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_HINT)
+        raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint([kind]))
     obj: Obj = located.value
     return obj
 
@@ -166,10 +178,10 @@ def _schema_errors(value: Obj) -> "list[ValidationError]":
 def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[FieldError]:
     version, kind = value.get("apiVersion"), value.get("kind")
     if version is None and kind is None and isinstance(value.get("services"), dict):
-        yield located.error((), "is a compose file: `veil convert -f` makes manifests of it")
+        yield located.error((), "is a compose file: `veil convert -f` converts it to manifests")
         return
     if isinstance(kind, str) and kind in _INSTEAD:
-        yield located.error(("kind",), f"{kind} is not taken: {_INSTEAD[kind]}")
+        yield located.error(("kind",), f"{kind} is not supported: {_INSTEAD[kind]}")
         return
     if "apiVersion" in value and version != API_VERSION:
         versions = [form.api_version for form in FORMS if form.kind == kind and form.stored in kinds]

@@ -37,7 +37,7 @@ class CronSchedule:
         self._text = _NAMED.get(text.strip().lower(), text).replace("?", "*")
         self._zone = time_zone(zone)
         if text.strip().startswith("@every"):
-            raise InvalidInput("has no begin to count from: write minutes and hours, such as */5 * * * *")
+            raise InvalidInput("has no start to count from: write minutes and hours, such as */5 * * * *")
         if len(fields := self._text.split()) != FIELDS:
             raise InvalidInput(f"needs {FIELDS} fields: minute, hour, day of the month, month, day of the week")
         self._text = _with_steps(fields)
@@ -60,7 +60,9 @@ class CronSchedule:
             times = CronSim(self._text, datetime.fromtimestamp(int(at_s), self._zone), reverse=reverse)
             found: datetime | None = next(times, None)
         except CronSimError as error:
-            raise InvalidInput(f"is no schedule: {str(error).lower()}, for example 0 3 * * * for every night at three") from error
+            raise InvalidInput(
+                f"is not a valid schedule: {str(error).lower()}, for example 0 3 * * * for every night at three"
+            ) from error
         return None if found is None else int(found.timestamp())
 
 
@@ -73,4 +75,4 @@ def time_zone(name: str) -> tzinfo:
     try:
         return ZoneInfo(name)
     except (KeyError, ValueError, OSError) as error:
-        raise InvalidInput("is no time zone that this machine knows, such as Europe/Zurich") from error
+        raise InvalidInput("is not a time zone that this machine knows, such as Europe/Zurich") from error

@@ -15,5 +15,5 @@ def parse_duration(text: str | float) -> float:
     pieces = _PIECE.findall(str(text)) if len(str(text)) <= DURATION_MAX_CHARS else []
     if not pieces or "".join(number + unit for number, unit in pieces) != text:
         shown = json.dumps(text, ensure_ascii=False)[:DURATION_MAX_CHARS]
-        raise InvalidInput(f"{shown} is no duration: its units are {', '.join(_UNITS)}, for example 30s, 1m or 1h30m")
+        raise InvalidInput(f"{shown} is not a duration: its units are {', '.join(_UNITS)}, for example 30s, 1m or 1h30m")
     return sum(float(number) * _UNITS[unit] for number, unit in pieces)

@@ -57,5 +57,5 @@ def json_patch(target: Obj, operations: Any) -> Obj:
     ) as error:
         raise InvalidInput(f"the JSON patch does not fit the object: {error}") from error
     if not isinstance(result, dict):
-        raise InvalidInput("the JSON patch makes something of the object that is no object")
+        raise InvalidInput("the JSON patch turns the object into a value that is not an object")
     return result

@@ -202,9 +202,9 @@ def test_errors_name_the_argument_that_was_wrong() -> None:
     assert stale.field == "expectedGeneration"
     long_types = ["bytes32", "uint256", "uint256"]
     long = _reverted("TooMuch(bytes32,uint256,uint256)", long_types, [b"envelope", 600, 512], apply, applied)
-    assert (long.field, long.message) == ("envelope", "envelope: 600, the registry takes 512")
+    assert (long.field, long.message) == ("envelope", "envelope: 600 is over the registry's limit of 512")
     anchored = _reverted("ZeroValue(bytes32)", ["bytes32"], [b"root"], "anchorDeployment(bytes32)", (["bytes32"], [bytes(32)]))
-    assert (anchored.field, anchored.message) == ("root", "root: zero, which it must not be")
+    assert (anchored.field, anchored.message) == ("root", "root: must not be zero")
     little = _reverted("BondTooLow(uint256,uint128)", ["uint256", "uint128"], [1, 5], "stake(bytes32)", (["bytes32"], [id_]))
     assert little.field == "value", "ether that goes with a call"
     status = _reverted("WrongEpochStatus(uint64,uint8)", ["uint64", "uint8"], [7, 3], "retireEpoch(uint64)", (["uint64"], [7]))

@@ -52,7 +52,7 @@ async def test_a_kind_that_is_not_needed_is_left_out_with_a_word(
     (production.parent / "base" / "web.yaml").write_text(f"{WORKLOAD}---\n{ACCOUNT}")
     code, out, err = await veil("apply", "-k", ".")
     assert (code, out) == (0, "workload.veil.dev/big-web created\n")
-    assert "../base/web.yaml:7: kind: ServiceAccount big-web is left out: containers get no token of an API" in err
+    assert "../base/web.yaml:7: kind: ServiceAccount big-web is left out: containers get no token for an API" in err
 
 
 async def test_what_is_wrong_is_told_with_the_file_as_the_shell_knows_it(

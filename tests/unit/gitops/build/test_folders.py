@@ -61,7 +61,7 @@ def test_files_without_objects_are_nothing() -> None:
 def test_a_key_twice_is_refused_with_both_lines() -> None:
     """Case 21."""
     twice = workload("a") + "metadata: {name: b}\n"
-    assert problems({"a.yaml": twice}) == ["a.yaml:5: metadata is there twice, first in line 3"]
+    assert problems({"a.yaml": twice}) == ["a.yaml:5: metadata appears twice, first in line 3"]
 
 
 def test_anchors_and_merge_keys_work_within_a_document() -> None:
@@ -70,7 +70,7 @@ def test_anchors_and_merge_keys_work_within_a_document() -> None:
     found = build(MemoryCommit({"a.yaml": workload("a").replace("metadata: {name: a}", shared)}), "")
     assert found[0].obj["metadata"]["annotations"] == {"p": "x"}
     assert problems({"a.yaml": "x: &a {p: 1}\n---\ny: *a\n"}) == [
-        "a.yaml:3: an alias stands for nothing before it: put a value that begins with * in quotes"
+        "a.yaml:3: an alias has no anchor before it: put a value that begins with * in quotes"
     ]
     merged = workload("a").replace("metadata: {name: a}", "metadata: {name: a, labels: &l {p: x}, annotations: {<<: *l, q: y}}")
     assert build(MemoryCommit({"a.yaml": merged}), "")[0].obj["metadata"]["annotations"] == {"p": "x", "q": "y"}
@@ -78,7 +78,7 @@ def test_anchors_and_merge_keys_work_within_a_document() -> None:
 
 def test_the_same_object_in_two_files_is_refused_with_both() -> None:
     """Case 23, also when one of them writes the default namespace out."""
-    said = ["copy.yaml:3: metadata.name: Workload a is there already, in 1.yaml:1"]
+    said = ["copy.yaml:3: metadata.name: Workload a already exists, in 1.yaml:1"]
     assert problems({"1.yaml": workload("a"), "copy.yaml": workload("a")}) == said
     assert problems({"1.yaml": workload("a"), "copy.yaml": workload("a", metadata=", namespace: default")}) == said
     assert names({"1.yaml": workload("a"), "2.yaml": workload("a", metadata=", namespace: shop")}) == ["a", "a"]
@@ -86,7 +86,7 @@ def test_the_same_object_in_two_files_is_refused_with_both() -> None:
 
 def test_objects_without_a_namespace_go_where_the_source_is() -> None:
     files = {"1.yaml": workload("a"), "2.yaml": workload("a", metadata=", namespace: shop")}
-    with pytest.raises(ManifestInvalid, match=r"is there already, in 1\.yaml:1"):
+    with pytest.raises(ManifestInvalid, match=r"already exists, in 1\.yaml:1"):
         build(MemoryCommit(files), "", namespace="shop")
     [found] = build(MemoryCommit({"1.yaml": workload("a")}), "", namespace="shop")
     assert found.obj["metadata"]["namespace"] == "shop"
@@ -96,7 +96,9 @@ def test_other_yaml_is_refused_with_the_way_out() -> None:
     """Case 24: the typing error is found, and is not taken for another file."""
     wrong = workload("b").replace("kind", "knid")
     files = {"values.yaml": "port: 1\n", "a.yaml": workload("a"), "b.yaml": wrong, "ci/c.json": "[1]"}
-    other = "is no manifest, it has neither apiVersion nor kind: name it under `ignore` in the GitSource if it is something else"
+    other = (
+        "is not a manifest, it has neither apiVersion nor kind: name it under `ignore` in the GitSource if it is something else"
+    )
     missing = f"b.yaml:1: kind is missing: one of {', '.join(ANCHORED_KINDS)}"
     assert problems(files) == [missing, f"ci/c.json:1: {other}", f"values.yaml:1: {other}"]
     del files["b.yaml"]
@@ -121,8 +123,8 @@ def test_links_hidden_folders_and_capital_letters() -> None:
 
 def test_links_in_a_circle_come_to_an_end() -> None:
     assert problems({"a.yaml": Link("b.yaml"), "b.yaml": Link("a.yaml")}) == [
-        "a.yaml: is a link in a circle",
-        "b.yaml: is a link in a circle",
+        "a.yaml: is a circular link",
+        "b.yaml: is a circular link",
     ]
 
 

@@ -135,7 +135,7 @@ def test_a_patch_of_one_of_two_that_had_one_name() -> None:
     assert {name: obj["spec"].get("replicas") for (_, name), obj in built(files).items()} == {"web": 3, "web-b": None}
     files["a/kustomization.yaml"] += "nameSuffix: -a\n"
     assert problems(files) == [
-        "kustomization.yaml:4: metadata.name: 2 objects were called web: write the name that one has now, web-a or web-b"
+        "kustomization.yaml:4: metadata.name: 2 objects were called web: write the current name, web-a or web-b"
     ]
     files["kustomization.yaml"] = "resources: [a, b]\n" + patch % "web-b"
     assert built(files)["Workload", "web-b"]["spec"]["replicas"] == 3
@@ -155,13 +155,13 @@ def test_generated_objects_have_kustomize_s_names() -> None:
 @pytest.mark.parametrize(
     ("entry", "why"),
     [
-        ("literals: [A]", "literals[0]: A is no literal: write NAME=TEXT"),
-        ("literals: [A=1, A=2]", "literals[1]: A is there already"),
-        ("files: [a=b=c]", "files[0]: a=b=c is no file: write PATH or NAME=PATH"),
+        ("literals: [A]", "literals[0]: A is not a literal: write NAME=TEXT"),
+        ("literals: [A=1, A=2]", "literals[1]: A already exists"),
+        ("files: [a=b=c]", "files[0]: a=b=c is not a file: write PATH or NAME=PATH"),
         ("files: [none]", "there is no none in this commit"),
         ("files: [d]", "d is a folder: name its files"),
         ("files: [../../x]", "../../x leads out of the repository"),
-        ("envs: [e]", "e:2: HOME has no value, and the machine that builds gives none: write HOME=…"),
+        ("envs: [e]", "e:2: HOME has no value, and Veil does not read the builder's environment: write HOME=…"),
         ("behavior: merge", "`behavior: merge` needs one ConfigMap c of resources, and there is none"),
         ("behavior: add", 'behavior: unsupported value "add"'),
     ],
@@ -177,7 +177,7 @@ def test_an_object_that_is_there_already_is_not_generated_over() -> None:
     said = "resources: [all.yaml]\nconfigMapGenerator:\n- {name: settings, literals: [A=2]}\n"
     assert problems({"all.yaml": SETTINGS, "kustomization.yaml": said}) == [
         "kustomization.yaml:3: configMapGenerator[0]: "
-        "ConfigMap settings is there already, in all.yaml:1: give this one `behavior: merge`"
+        "ConfigMap settings already exists, in all.yaml:1: give this one `behavior: merge`"
     ]
 
 
@@ -188,7 +188,7 @@ def test_two_kinds_with_pods_cannot_share_a_name() -> None:
         "kustomization.yaml": "resources: [a.yaml, b.yaml]\n",
     }
     assert problems(files) == [
-        "b.yaml:3: metadata.name: Deployment web is there already, in a.yaml:1, and both are Workloads: give one another name"
+        "b.yaml:3: metadata.name: Deployment web already exists, in a.yaml:1, and both are Workloads: give one another name"
     ]
 
 
@@ -204,6 +204,8 @@ def test_a_secret_s_texts_are_not_lost_in_a_merge() -> None:
 def test_kinds_that_are_not_taken_can_be_deleted_above() -> None:
     account = "apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: web}\n"
     files = {"all.yaml": f"{WEB}---\n{account}", "kustomization.yaml": "resources: [all.yaml]\n"}
-    assert problems(files) == ["all.yaml:15: kind: ServiceAccount is not taken: leave it out: containers get no token of an API"]
+    assert problems(files) == [
+        "all.yaml:15: kind: ServiceAccount is not supported: leave it out: containers get no token for an API"
+    ]
     files["kustomization.yaml"] += "patches:\n- {target: {kind: ServiceAccount}, patch: '$patch: delete'}\n"
     assert list(built(files)) == [("Workload", "web")]

@@ -170,9 +170,9 @@ def test_what_is_not_built_is_refused_by_name_and_all_at_once() -> None:
     said += "images:\n- {name: a, newTag: 1.10}\n"
     found = refused(said)
     assert found == [
-        "kustomization.yaml:2: transformers: is not built here: use patches, images, labels and replicas",
-        "kustomization.yaml:4: helmCharts: is not built here: render the chart, and commit the manifests",
-        "kustomization.yaml:5: crds: is not built here: Veil knows the fields of its own kinds",
+        "kustomization.yaml:2: transformers: is not supported: use patches, images, labels and replicas",
+        "kustomization.yaml:4: helmCharts: is not supported: render the chart, and commit the manifests",
+        "kustomization.yaml:5: crds: is not supported: Veil knows the fields of its own kinds",
         "kustomization.yaml:6: namePrefx: unknown field, did you mean namePrefix?",
         "kustomization.yaml:9: images[0].newTag: must be a string, not 1.10: put it in quotes",
     ]
@@ -181,7 +181,7 @@ def test_what_is_not_built_is_refused_by_name_and_all_at_once() -> None:
 def test_a_key_twice_in_a_kustomization_is_refused_with_both_lines() -> None:
     """Case 21."""
     files = {"kustomization.yaml": "resources: [a.yaml]\nresources: [b.yaml]\n", "a.yaml": workload("a"), "b.yaml": workload("b")}
-    assert problems(files) == ["kustomization.yaml:2: resources is there twice, first in line 1"]
+    assert problems(files) == ["kustomization.yaml:2: resources appears twice, first in line 1"]
 
 
 def test_the_same_object_twice_is_seen_after_namespace_and_prefix() -> None:
@@ -192,12 +192,12 @@ def test_the_same_object_twice_is_seen_after_namespace_and_prefix() -> None:
         "a/w.yaml": workload("web"),
         "b/w.yaml": "# b\n" + workload("x-web", metadata=", namespace: n"),
     }
-    assert problems(files) == ["b/w.yaml:4: metadata.name: Workload x-web is there already, in a/w.yaml:1"]
+    assert problems(files) == ["b/w.yaml:4: metadata.name: Workload x-web already exists, in a/w.yaml:1"]
     files["a/kustomization.yaml"] = "resources: [w.yaml]\nnamePrefix: y-\nnamespace: n\n"
     assert set(built(files)) == {"y-web", "x-web"}
     again = {"kustomization.yaml": "resources:\n- shop.yaml\n- shop.yaml\n", "shop.yaml": SHOP}
     assert problems(again) == [
-        "shop.yaml:3: metadata.name: Workload shop is there already, "
+        "shop.yaml:3: metadata.name: Workload shop already exists, "
         "for kustomization.yaml:2 and kustomization.yaml:3 both name shop.yaml"
     ]
 
@@ -227,7 +227,7 @@ def test_one_base_may_be_used_under_several_names() -> None:
 def test_a_remote_base_is_refused_with_what_to_do(base: str) -> None:
     """Case 27. Nothing here could connect anywhere: a tree is all that a build knows."""
     assert problems({"kustomization.yaml": f"resources:\n- {json.dumps(base)}\n"}) == [
-        f"kustomization.yaml:2: resources[0]: {base} is elsewhere, and one commit says everything: copy it, or follow it too"
+        f"kustomization.yaml:2: resources[0]: {base} is outside this commit: copy it here, or follow it with another GitSource"
     ]
 
 
@@ -244,8 +244,8 @@ def test_resources_that_cannot_be_had_are_named_with_their_line() -> None:
         "deploy/kustomization.yaml:2: resources[0]: there is no deploy/wbe.yaml in this commit, did you mean web.yaml?",
         "deploy/kustomization.yaml:3: resources[1]: lib/x: is in a submodule, which is not fetched",
         "deploy/kustomization.yaml:4: resources[2]: ../../out leads out of the repository",
-        "deploy/kustomization.yaml:5: resources[3]: /etc is an absolute path: write it from this folder on",
-        "deploy/kustomization.yaml:6: resources[4]: ../deploy leads back to deploy, which this is a part of",
+        "deploy/kustomization.yaml:5: resources[3]: /etc is an absolute path: write it relative to this folder",
+        "deploy/kustomization.yaml:6: resources[4]: ../deploy leads back to deploy, which includes this folder",
         "deploy/kustomization.yaml:7: resources[5]: deploy/l.yaml: is a link out of the repository",
     ]
 
@@ -272,7 +272,7 @@ def test_changes_that_change_nothing_are_wrong_names() -> None:
         "images: [{name: shp, newTag: a}]\nreplicas: [{name: web, count: 1}]\npatches:\n- target: {name: web}\n  patch: '{}'\n"
         "- patch: |-\n    kind: Workload\n    metadata: {name: shpo}\n"
     )
-    assert found == ["kustomization.yaml:5: patches[0].target: fits no object"]
+    assert found == ["kustomization.yaml:5: patches[0].target: matches no object"]
     found = refused("patches:\n- patch: |-\n    kind: Workload\n    metadata: {name: shpo}\n")
     assert found == ["kustomization.yaml:5: metadata.name: there is no Workload shpo for this patch, did you mean shop?"]
     assert refused("images: [{name: shp, newTag: a}]") == ["kustomization.yaml:2: images[0].name: no container has the image shp"]
@@ -286,19 +286,22 @@ def test_changes_that_change_nothing_are_wrong_names() -> None:
     [
         ("patches: [{target: {}}]", "patches[0]: needs either path or patch"),
         ("patches: [{patch: '[]'}]", "a JSON patch needs a target"),
-        ("patches: [{patch: 'spec: {}'}]", "says not what it changes"),
+        ("patches: [{patch: 'spec: {}'}]", "does not say what it changes"),
         ("patches: [{patch: '', target: {}}]", "there is no patch in it"),
         ("patches: [{path: lost.yaml}]", "there is no lost.yaml in this commit"),
-        ("patches: [{patch: '{}', target: {name: '(a+)+'}}]", "is no pattern that is taken"),
-        ("patches: [{patch: '{}', target: {name: '.*.*.*.*x'}}]", "is no pattern that is taken"),
+        ("patches: [{patch: '{}', target: {name: '(a+)+'}}]", "is not a supported pattern"),
+        ("patches: [{patch: '{}', target: {name: '.*.*.*.*x'}}]", "is not a supported pattern"),
         ("patches: [{patch: '{}', target: {labelSelector: 'a b'}}]", "unable to parse the label selector"),
         ("patches: [{patch: '[{op: remove, path: /x}]', target: {}}]", "[0]: Workload shop: the JSON patch does not fit"),
         ("patches: [{patch: '[{op: remove, path: /metadata}]', target: {}}]", "metadata"),
-        ("patches: [{patch: '{spec: {template: {containers: [{image: x}]}}}', target: {}}]", "name is missing, by which"),
-        ("patches: [{patch: '{spec: {$retainKeys: [a]}}', target: {}}]", "of directives only $patch is"),
+        (
+            "patches: [{patch: '{spec: {template: {containers: [{image: x}]}}}', target: {}}]",
+            "name is missing: a merge patch needs it",
+        ),
+        ("patches: [{patch: '{spec: {$retainKeys: [a]}}', target: {}}]", "the only directive is $patch"),
         ("patches: [{patch: '{metadata: {$patch: delete}}', target: {}}]", "metadata"),
         ("patches: [{patch: '{}', target: {}, options: {allowNameChange: true}}]", "options: unknown field"),
-        ("resources: [shop.yaml]", "resources is there twice"),
+        ("resources: [shop.yaml]", "resources appears twice"),
         ("---\na: b", "has several documents"),
     ],
 )

@@ -24,7 +24,7 @@ REMOTE = Remote(url="ssh://git@git.example.org/team/it's.git", credentials=Crede
             GitUnavailable,
             "Name or service not known",
         ),
-        ("git@git.example.org: Permission denied (publickey).", AuthenticationFailed, "does not take the ssh key"),
+        ("git@git.example.org: Permission denied (publickey).", AuthenticationFailed, "does not accept the ssh key"),
         (
             "Authenticated to git.example.org\nERROR: Repository not found.\nfatal: Could not read",
             RepositoryNotFound,

@@ -283,23 +283,23 @@ def test_what_others_wait_for_is_a_job() -> None:
     ("service", "said"),
     [
         ("privileged: true", "privileged: no container is"),
-        ("sysctls: {a: 1}", "sysctls: nothing here is like it"),
+        ("sysctls: {a: 1}", "sysctls: Veil has no equivalent"),
         ("volumes: ['/var/run/docker.sock:/var/run/docker.sock']", "/var/run/docker.sock: left out"),
-        ("volumes: ['./none.conf:/etc/none.conf']", "./none.conf: left out, since it is not there"),
+        ("volumes: ['./none.conf:/etc/none.conf']", "./none.conf: left out, since it does not exist"),
         ("ports: ['127.0.0.1:80:80']", "80 is closed outside: a node would open it on all addresses"),
         ("ports: [80]", "no port of the machine is named: 80; 8080:80 names one"),
-        ("ports: ['53:53/udp']", "others reach the ports that this file lists alone"),
+        ("ports: ['53:53/udp']", "other services reach only the ports that this file lists"),
         ("environment: [NOWHERE]", "NOWHERE is not set here"),
         ("environment: {A: '${NOWHERE}'}", "NOWHERE: not set, and empty here"),
         ("extra_hosts: ['host.docker.internal:host-gateway']", "extra_hosts: host.docker.internal left out"),
-        ("ipc: shareable", "ipc: nothing here is like shareable"),
-        ("restart: 'no'", "restart: it is started again whenever it ends"),
-        ("restart: on-failure:3", "restart: it is started again whenever it ends"),
-        ("pid: host", "pid: only on nodes whose operator gives it (VEIL_HOST_PID)"),
+        ("ipc: shareable", "ipc: Veil has no equivalent of shareable"),
+        ("restart: 'no'", "restart: Veil restarts it whenever it ends"),
+        ("restart: on-failure:3", "restart: Veil restarts it whenever it ends"),
+        ("pid: host", "pid: only on nodes whose operator allows it (VEIL_HOST_PID)"),
         ("build: .", "build: build the image"),
         ("user: www-data", "user: www-data is left out"),
         ("secrets: [outside]", "make the Secret outside"),
-        ("container_name: Shop_Web", "others find web by that name alone, not as Shop_Web"),
+        ("container_name: Shop_Web", "other services reach web only by that name, not as Shop_Web"),
         ("deploy: {mode: global}", "write a DaemonSet"),
     ],
 )
@@ -312,10 +312,13 @@ def test_what_has_no_equal_is_said(service: str, said: str) -> None:
     ("text", "said"),
     [
         ("kind: Pod", "services: has to name services"),
-        ("services: {web: {image: a, ports: [x]}}", "services.web.ports: 'x' is no port"),
-        ("services: {web: {image: a, healthcheck: [1]}}", "services.web.healthcheck: has a form"),
-        ("services: {a: {image: a}, web: {image: a, network_mode: 'service:a'}}", "web would get a way out of its own"),
-        ("services: {web: {image: a, network_mode: 'container:vpn'}}", "services.web.network_mode: web would get a way out"),
+        ("services: {web: {image: a, ports: [x]}}", "services.web.ports: 'x' is not a port"),
+        ("services: {web: {image: a, healthcheck: [1]}}", "services.web.healthcheck: is not valid in a compose file"),
+        ("services: {a: {image: a}, web: {image: a, network_mode: 'service:a'}}", "web would get its own outside access"),
+        (
+            "services: {web: {image: a, network_mode: 'container:vpn'}}",
+            "services.web.network_mode: web would get its own outside access",
+        ),
         ("services: {web: {image: a, network_mode: closed}}", "the network closed is not in this file"),
         ("services: {web: {image: a, networks: [closed]}}", "networks: the network closed is not among"),
         ("services: {web: {image: a, volumes: ['/srv/films:/films:ro']}}", "services.web.volumes[0]: /srv/films has no files"),
@@ -369,6 +372,6 @@ def test_small_notations() -> None:
 
 
 def test_who_applies_a_compose_file_hears_of_the_way() -> None:
-    with pytest.raises(ManifestInvalid, match="`veil convert -f` makes manifests of it") as caught:
+    with pytest.raises(ManifestInvalid, match="`veil convert -f` converts it to manifests") as caught:
         read("services: {web: {image: a}}", "compose.yaml")
     assert len(caught.value.errors) == 1

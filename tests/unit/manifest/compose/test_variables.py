@@ -59,7 +59,9 @@ def test_what_is_not_set_is_named() -> None:
     assert unset == {"ecret"}
 
 
-@pytest.mark.parametrize(("text", "said"), [("A=1\nB='x", "line 2: the value of B has no end"), ("A=1\n\n=b", "line 3 sets no")])
+@pytest.mark.parametrize(
+    ("text", "said"), [("A=1\nB='x", "line 2: the value of B has no closing quote"), ("A=1\n\n=b", "line 3 sets no")]
+)
 def test_what_is_wrong_has_its_line(text: str, said: str) -> None:
     with pytest.raises(ValueError, match=said):
         variables_of(text, {}, set())

@@ -60,7 +60,7 @@ def test_a_workload_says_it_by_itself() -> None:
     workload = {"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "metadata": {"name": "w"}, "spec": spec}
     assert stored(default(workload))["spec"]["placement"]["antiAffinity"] is False
     spec["placement"] = {"antiAffinity": True}
-    with pytest.raises(ManifestInvalid, match="everyNode says so already"):
+    with pytest.raises(ManifestInvalid, match="everyNode already implies it"):
         validate_object(workload)
 
 

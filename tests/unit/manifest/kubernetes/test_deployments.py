@@ -224,9 +224,9 @@ def test_any_other_form_is_refused_and_breaks_nothing(part: str, value: object) 
 @pytest.mark.parametrize(
     ("at", "written", "said"),
     [
-        ((), {"shareProcessNamespace": True}, "shareProcessNamespace: is not taken: containers of a pod share"),
-        ((), {"nodeName": "node-1"}, "nodeName: is not taken: select the node by its label"),
-        ((), {"volumes": [{"name": "a", "iscsi": {"lun": 0}}]}, "iscsi: is not taken: the operator"),
+        ((), {"shareProcessNamespace": True}, "shareProcessNamespace: is not supported: containers of a pod share"),
+        ((), {"nodeName": "node-1"}, "nodeName: is not supported: select the node by its label"),
+        ((), {"volumes": [{"name": "a", "iscsi": {"lun": 0}}]}, "iscsi: is not supported: ask the node's operator"),
         ((), {"hostNetwork": True, "dnsConfig": {"searches": ["a"]}}, "dnsConfig: hostNetwork is set"),
         (("containers", 0), {"lifecycle": {"postStart": {}}}, "postStart: needs exactly one of exec, httpGet, sleep"),
         (
@@ -332,7 +332,7 @@ def test_an_init_container_that_asks_for_more_than_it_gets_is_remarked_on() -> N
         return {message for path, message in ignored(workload) if path[-1] == "resources"}
 
     assert remarks("64Mi") == set()
-    assert remarks("65Mi") == {"is ignored: it has what all containers ask for together, which is less memory"}
+    assert remarks("65Mi") == {"is ignored: it gets what all containers request together, which is less memory"}
     assert remarks("65Mi", restartPolicy="Always") == set(), "a sidecar has what it asks for"
 
 

@@ -101,8 +101,8 @@ def test_who_opens_ports_of_machines_is_told_of_which(type: str) -> None:
     ("change", "message"),
     [
         ("clusterIP: None", "needs the type NodePort or LoadBalancer"),
-        ("type: NodePort\n  clusterIP: None", "None is for names alone"),
-        ("type: NodePort\n  ports: [{port: 1, nodePort: 30001}, {port: 2, nodePort: 30001}]", "30001 is there twice"),
+        ("type: NodePort\n  clusterIP: None", "None makes a headless Service"),
+        ("type: NodePort\n  ports: [{port: 1, nodePort: 30001}, {port: 2, nodePort: 30001}]", "30001 appears twice"),
         ("type: NodePort\n  ports: [{port: 1, nodePort: 80}]", "at least 30000"),
     ],
 )
@@ -127,7 +127,7 @@ def test_only_a_headless_service_has_no_ports() -> None:
     ("before", "after", "message"),
     [
         ("YWRtaW4=", "admin!", "web.yaml:14: data.user: is not base64"),
-        ("nginx.conf:", "conf/nginx.conf:", "is no name of a file or variable"),
+        ("nginx.conf:", "conf/nginx.conf:", "is not a valid file or variable name"),
         ("binaryData", "binarydata", "web.yaml:8: binarydata: unknown field, did you mean binaryData?"),
         ('"pässword"', "1234", "stringData"),
     ],

@@ -69,11 +69,11 @@ def _shown_and_read(obj: Obj) -> Obj:
         ("proxy-body-size: 64m", "rewrite-target: /$2", r"rewrite-target.*is not supported"),
         ("proxy-body-size: 64m", "whitelist-source-range: 10.0.0.0/8", r"whitelist-source-range.*is not supported"),
         ("proxy-body-size: 64m", "backend-protocol: HTTPS", r"backend-protocol.*is not supported"),
-        ("path: /api/,", "path: '/api(/|$)(.*)',", r"is no regular expression"),
+        ("path: /api/,", "path: '/api(/|$)(.*)',", r"cannot be a regular expression"),
         ("{number: 80}", "{number: 80, name: http}", r"port: needs exactly one of number, name"),
         ("{number: 80}", "80", r"port: must be"),
         ("host: shop.example.org", "host: https://shop.example.org", r"must be a name such as shop\.example\.org"),
-        ("[shop.example.org]", '["*.example.org"]', r"tls\[0\]: an issuer proves single names alone"),
+        ("[shop.example.org]", '["*.example.org"]', r"tls\[0\]: an issuer certifies only single names"),
     ],
 )
 def test_what_would_make_another_site_is_refused(before: str, after: str, message: str) -> None:
@@ -83,8 +83,8 @@ def test_what_would_make_another_site_is_refused(before: str, after: str, messag
 
 def test_it_has_to_lead_somewhere() -> None:
     head = WRITTEN.partition("spec:")[0]
-    with pytest.raises(ManifestInvalid, match="leads nowhere"):
+    with pytest.raises(ManifestInvalid, match="has no backend"):
         read(f"{head}spec: {{ingressClassName: nginx}}")
-    with pytest.raises(ManifestInvalid, match=r"rules\[0\]: leads nowhere"):
+    with pytest.raises(ManifestInvalid, match=r"rules\[0\]: has no backend"):
         read(f"{head}spec: {{rules: [{{host: a.example}}]}}")
     read(f"{head}spec: {{defaultBackend: {{service: {{name: web, port: {{number: 80}}}}}}}}")

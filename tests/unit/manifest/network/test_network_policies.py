@@ -233,9 +233,9 @@ def test_it_is_read_shown_and_sealed_as_a_whole() -> None:
     [
         ("{namespaceSelector: {matchLabels: {project: x}}}", "{port: 80}", "LoadBalancer, and are allowed by ipBlock"),
         ("{namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: other}}}", "{port: 53}", "other namespaces"),
-        ("{ipBlock: {cidr: 10.0.0.0/33}}", "{port: 80}", "no network"),
+        ("{ipBlock: {cidr: 10.0.0.0/33}}", "{port: 80}", "not a network"),
         ("{ipBlock: {cidr: 10.0.0.0/8, except: [11.0.0.0/16]}}", "{port: 80}", "not inside 10.0.0.0/8"),
-        ("{ipBlock: {cidr: 10.0.0.0/8}, podSelector: {}}", "{port: 80}", "stands alone"),
+        ("{ipBlock: {cidr: 10.0.0.0/8}, podSelector: {}}", "{port: 80}", "cannot be combined with a selector"),
         ("{podSelector: {matchLabels: {veil.dev/replica: '0'}}}", "{port: 80}", "whole workloads"),
         ("{podSelector: {matchExpressions: [{key: a, operator: In}]}}", "{port: 80}", "In and NotIn"),
         ("{podSelector: {}}", "{port: sql, endPort: 90}", "as a number"),

@@ -151,13 +151,13 @@ def test_what_is_no_object_of_ours(text: str, expected: str) -> None:
             "spec.template.containers[0].resources.requests.cpu: must be a quantity, not true",
         ),
         (workload(placement={"policy": "Best"}), 'spec.placement.policy: unsupported value "Best": supported are BinPack'),
-        (workload(placement={"policy": "LowestLatency"}), "spec.placement.policy: LowestLatency needs to know towards where"),
-        (workload(placement={"region": "north"}), "spec.placement.region: only the policy LowestLatency looks at it"),
+        (workload(placement={"policy": "LowestLatency"}), "spec.placement.policy: LowestLatency needs a region"),
+        (workload(placement={"region": "north"}), "spec.placement.region: only the policy LowestLatency uses it"),
         (workload(strategy={"maxSurge": 0}), "spec.strategy.maxSurge: maxSurge and maxUnavailable are both 0"),
-        (container(env=[{"name": "A"}, {"name": "A"}]), 'spec.template.containers[0].env[1].name: "A" is there twice'),
+        (container(env=[{"name": "A"}, {"name": "A"}]), 'spec.template.containers[0].env[1].name: "A" appears twice'),
         (
             workload(template={"containers": [{"name": "a", "image": "x"}] * 2}),
-            'spec.template.containers[1].name: "a" is there twice',
+            'spec.template.containers[1].name: "a" appears twice',
         ),
         (
             container(resources={"requests": {"cpu": 2}, "limits": {"cpu": "1999m"}}),
@@ -217,7 +217,7 @@ def test_lists_that_do_not_fit_on_the_chain() -> None:
     obj["metadata"]["labels"] = {f"k{n}": "v" for n in range(16)}
     assert problems(obj) == []
     obj["metadata"]["labels"]["k16"] = "v"
-    assert problems(obj) == ["metadata.labels: has 17 entries, at most 16 are taken"]
+    assert problems(obj) == ["metadata.labels: has 17 entries, at most 16 are allowed"]
     obj["metadata"]["labels"] = {f"example.org/{n}{'x' * 40}": "y" * 60 for n in range(6)}
     assert problems(obj) == [], "they go into the annex"
     obj["spec"]["placement"] = {"nodeSelector": obj["metadata"]["labels"]}
@@ -255,7 +255,7 @@ def test_all_documents_are_checked_and_none_repeats() -> None:
     lines = str(error.value).splitlines()
     assert len(lines) == 4
     assert 'spec.replicas: must be an integer, not "x"' in lines[0]
-    assert "metadata.name: Workload hello is there already, in line 5" in lines[1]
+    assert "metadata.name: Workload hello is already defined, in line 5" in lines[1]
     assert "unknown kind" in lines[2]
 
 
@@ -424,7 +424,7 @@ def test_names_are_unique_among_containers_and_init_containers() -> None:
     template = {"containers": [main], "initContainers": [main, {**main, "name": "first"}, {**main, "name": "first"}]}
     found = "\n".join(problems(workload(template=template)))
     assert 'initContainers[0].name: "main" is the name of a container, too' in found
-    assert 'initContainers[2].name: "first" is there twice' in found
+    assert 'initContainers[2].name: "first" appears twice' in found
     many = [{**main, "name": f"i{number}"} for number in range(31)]
     template = {"containers": [main, {**main, "name": "other"}], "initContainers": many}
     assert problems(workload(template=template)) == [
@@ -482,9 +482,9 @@ def test_ports_are_taken() -> None:
     ("ports", "template", "said"),
     [
         ([{"containerPort": 0}], {}, "ports[0].containerPort"),
-        ([{"containerPort": 1, "hostPort": 9}, {"containerPort": 2, "hostPort": 9}], {}, "9/TCP is there twice"),
+        ([{"containerPort": 1, "hostPort": 9}, {"containerPort": 2, "hostPort": 9}], {}, "9/TCP appears twice"),
         ([{"containerPort": 80, "hostPort": 81}], {"hostNetwork": True}, "must be the containerPort"),
-        ([{"containerPort": 80}], {"network": "none"}, "nobody could reach the containers' ports"),
+        ([{"containerPort": 80}], {"network": "none"}, "the containers' ports would be unreachable"),
         ([], {"network": "bridge", "hostNetwork": True}, "hostNetwork is set: remove one of them"),
         ([], {"network": "host"}, "network"),
     ],
@@ -526,7 +526,7 @@ def test_kinds_of_kubernetes_that_nobody_writes_here() -> None:
     (error,) = raised.value.errors
     assert (error.path, error.message) == (
         "kind",
-        "StorageClass is not taken: leave it out: data that stays is in directories of nodes",
+        "StorageClass is not supported: leave it out: persistent data is in directories of nodes",
     )
 
 
@@ -546,8 +546,8 @@ def test_a_secret_needs_a_sealed_template() -> None:
         ),
         ({"name": "a", "emptyDir": {}, "config": FILES}, None, "needs exactly one of"),
         ({"name": "a", "persistentVolumeClaim": {"claimName": "b"}}, None, "PersistentVolumeClaim b would be published"),
-        ({"name": "a", "config": {"files": {"../x": ""}}}, None, "is no file name"),
-        ({"name": "a", "config": {"files": {".hidden": ""}}}, None, "is no file name"),
+        ({"name": "a", "config": {"files": {"../x": ""}}}, None, "is not a valid file name"),
+        ({"name": "a", "config": {"files": {".hidden": ""}}}, None, "is not a valid file name"),
         ({"name": "a", "config": {"files": {"x": 1}}}, None, "must be a string"),
         ({"name": "a", "hostPath": {"path": "/srv/../etc"}}, None, 'must not have ".." in it'),
         ({"name": "a", "emptyDir": {}}, {"name": "b", "mountPath": "/x"}, 'there is no volume "b"'),
@@ -563,7 +563,7 @@ def test_volumes_that_mean_nothing(volume: dict[str, Any], mount: dict[str, Any]
 
 def test_two_volumes_in_one_place() -> None:
     mounts = [{"name": "a", "mountPath": "/x"}, {"name": "a", "mountPath": "/x/"}]
-    assert "volumeMounts[1].mountPath: is the place of another volume" in with_volumes(
+    assert "volumeMounts[1].mountPath: is the mount path of another volume" in with_volumes(
         {"name": "a", "emptyDir": {}}, mounts=mounts
     )
 

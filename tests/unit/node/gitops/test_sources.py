@@ -31,7 +31,7 @@ def event(name: str, kind: str = "GitSource", namespace: str = "default") -> Any
         "involvedObject": {"apiVersion": "veil.dev/v1alpha1", "kind": kind, "namespace": namespace, "name": "shop", "uid": "u"},
         "type": "Normal",
         "reason": "Removed",
-        "message": "not in commit 4f4f4f4f4f4f any more: Workload default/web",
+        "message": "removed by commit 4f4f4f4f4f4f: Workload default/web",
         "count": 1,
         "firstTimestamp": "2026-12-20T09:00:00Z",
         "lastTimestamp": "2026-12-20T09:00:00Z",
