@@ -19,14 +19,14 @@ _LIMIT = re.compile(r"    uint\d+ public constant (\w+) = ([\w ]+);")
 
 INTRODUCTION = """# The registry's contract
 
-One proxy (ERC-1967, UUPS) with two contracts' code behind it, VeilRegistry and VeilRegistryExtension, because one contract's code
-is limited to 24,576 bytes. Callers see one address with all functions. Everything here is made from the sources by `make contracts`.
+The registry is one proxy (ERC-1967, UUPS) in front of two contracts, VeilRegistry and VeilRegistryExtension, because a contract's
+code is limited to 24,576 bytes. Callers see one address with all functions. `make contracts` writes this page from the sources.
 
 - Every event of the registry has four topics: its signature, `rv`, and two more. `head()` is a hash chain over all of them
-  (`contracts/src/HeadChain.sol` has the formula). OpenZeppelin's own events (roles, pause, upgrades) stand outside; what they say
-  is said again in the chain, by `RoleChanged`, `RoleAdminSet`, `PauseChanged` and `CodeChanged`.
-- While the registry is paused every function that changes something reverts with `EnforcedPause`, but those for roles, pause and
-  upgrades. Everything can be read.
+  (`contracts/src/HeadChain.sol` has the formula). OpenZeppelin's own events (roles, pause, upgrades) are outside that chain, so the
+  registry repeats them as `RoleChanged`, `RoleAdminSet`, `PauseChanged` and `CodeChanged`.
+- While the registry is paused, every function that changes something reverts with `EnforcedPause`, except those for roles, pause
+  and upgrades. Reading still works.
 - Amounts are in wei, periods and dates in seconds. A `peerID` is a raw Ed25519 public key, a `namespace` the upper 16 bytes of its
   objects' ids.
 - What each operation costs: [gas.md](gas.md).
@@ -54,8 +54,8 @@ def _roles(source: str) -> str:
     known = {row[0].strip("`") for row in rows}
     if known != set(reverts.ROLES):
         raise SystemExit(f"roles of the sources and of veil.chain.reverts differ: {known ^ set(reverts.ROLES)}")
-    text = "A role's id is keccak256 of its name. `initialize` gives its argument all of them but `REQUESTER`; a cluster that strangers\n"
-    text += "share gives them to a Timelock, but for `GUARDIAN`. Any other role can be made to own namespaces (`setRoleAdmin`).\n"
+    text = "A role's id is keccak256 of its name. `initialize` gives its argument all roles except `REQUESTER`. In a cluster of several\n"
+    text += "organisations, give all except `GUARDIAN` to a timelock. You can create further roles to own namespaces (`setRoleAdmin`).\n"
     return "## Roles\n\n" + text + "\n" + _table(("role", "holders"), rows)
 
 
@@ -75,9 +75,9 @@ def _functions(artifact: dict[str, Any], source: str, level: str = "##") -> str:
             writes.append((name, caller, text or "OpenZeppelin"))
     return (
         f"{level} Functions that change something\n\n"
-        + _table(("function", "who", "what"), writes)
+        + _table(("function", "required caller", "what"), writes)
         + f"\n{level} Functions that read\n\n"
-        + _table(("function", "gives", "what"), views)
+        + _table(("function", "returns", "what"), views)
     )
 
 
@@ -103,9 +103,9 @@ def _errors(abi: list[dict[str, Any]]) -> str:
     for item in sorted((item for item in abi if item["type"] == "error"), key=lambda item: str(item["name"])):
         meaning = reverts.meaning_of(item["name"])
         names = [f"<{part['name'] or part['type']}>" for part in item["inputs"]]
-        text, kind = (meaning.message.format(*names), meaning.kind.__name__) if meaning else ("of a broken deployment or upgrade", "Refused")
+        text, kind = (meaning.message.format(*names), meaning.kind.__name__) if meaning else ("a deployment or upgrade is broken", "Refused")
         rows.append((f"`{_call(item)}`", text.replace("<", "*").replace(">", "*"), f"`{kind}`"))
-    text = "The client turns each into an error of `veil.errors` and names the argument that was wrong, where it is about one.\n\n"
+    text = "The client turns each into an error of `veil.errors` and names the wrong argument, if there is one.\n\n"
     return "## Errors\n\n" + text + _table(("error", "means", "in Python"), rows)
 
 
@@ -121,7 +121,7 @@ def _channel(artifact: dict[str, Any], source: str) -> str:
 
 def _governor() -> str:
     """What the two contracts say of themselves."""
-    text = "`veil cluster deploy --governor` also deploys two contracts that are OpenZeppelin's but for what is said here.\n\n"
+    text = "`veil registry deploy --governor` also deploys two contracts. They are OpenZeppelin's, with these settings.\n\n"
     rows = [(f"`{name}`", _said_of(name)) for name in ("VeilGovernor", "VeilVotes")]
     return "## Votes\n\n" + text + _table(("contract", "what"), rows)
 

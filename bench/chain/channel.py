@@ -11,8 +11,8 @@ from veil.wire.channel import Update
 from veil.wire.codec import digest
 
 MEANINGS = {
-    "channel_anchor": "`VeilChannel.anchor`: one root over everything since the last one",
-    "channel_fork": "`VeilChannel.fork`: two receipts that exclude each other take a stake",
+    "channel_anchor": "`VeilChannel.anchor`: one root over all updates since the last anchor",
+    "channel_fork": "`VeilChannel.fork`: two receipts that contradict each other slash a stake",
 }
 
 DAY = {

@@ -30,23 +30,25 @@ def steps(tag: str, *, peer: bytes, note: bytes, space: bytes, account: str) -> 
     parts = (*(_hash(name) for name in ("key", "evaluation", "circuits", "committee")), 3, 2)
     dispute = keccak(abi_encode(["bytes32", "bytes32"], [note, peer]))
     return [
-        Step("stake", (peer,), "stake", "`stake`: the first of a node", ETHER),
+        Step("stake", (peer,), "stake", "`stake`: a node's first stake", ETHER),
         Step("slash", (peer, 10**16, _hash("reason"))),
         Step("slash", (peer, 10**16, _hash("reason")), "slash", "`slash`: a part of a stake"),
         Step("disputeDeployment", (note, peer, _hash("evidence")), "dispute", "`disputeDeployment`, with a bond", BOND_WEI),
-        Step("resolveDispute", (dispute, True, 10**16, _hash("why")), "resolve_dispute", "`resolveDispute`: upheld, a slash"),
-        Step("withdraw", (account,), "withdraw", "`withdraw`: a bond that came back"),
+        Step(
+            "resolveDispute", (dispute, True, 10**16, _hash("why")), "resolve_dispute", "`resolveDispute`: upheld, with a slash"
+        ),
+        Step("withdraw", (account,), "withdraw", "`withdraw`: a returned bond"),
         Step("publishEpoch", (first, _hash("epoch"), parts)),
         Step("publishEpoch", (first + 1, _hash("epoch"), parts), "publish_epoch", "`publishEpoch` while another is active"),
         Step("activateEpoch", (first + 1,), "activate_epoch", "`activateEpoch`: retires all before it"),
         Step("retireEpoch", (first + 1,), "retire_epoch", "`retireEpoch`"),
-        Step("takeTurn", (first % 16,), "take_turn", "`takeTurn`: a shard's first"),
+        Step("takeTurn", (first % 16,), "take_turn", "`takeTurn`: a shard's first turn"),
         Step("setImageRoot", (_hash("root"), _hash("list"))),
-        Step("setImageRoot", (_hash(f"root {tag}"), _hash("list")), "set_image_root", "`setImageRoot`: another list"),
+        Step("setImageRoot", (_hash(f"root {tag}"), _hash("list")), "set_image_root", "`setImageRoot`: replaces a list"),
         Step("commitImage", (_hash(f"name {tag}"), _hash("manifest")), "commit_image", "`commitImage`: a name's first manifest"),
         Step("setHomePeers", (space, [peer])),
-        Step("setHomePeers", (space, [peer, peer, peer]), "set_home_peers", "`setHomePeers`: three others"),
-        Step("setDecisionLimit", (_hash(tag)[:16], 1000), "set_decision_limit", "`setDecisionLimit`: a namespace's first"),
+        Step("setHomePeers", (space, [peer, peer, peer]), "set_home_peers", "`setHomePeers`: replaces three home nodes"),
+        Step("setDecisionLimit", (_hash(tag)[:16], 1000), "set_decision_limit", "`setDecisionLimit`: a namespace's first limit"),
         Step("setClusterPolicy", (bytes(range(1, 97)),)),
         Step("setClusterPolicy", (bytes(range(2, 98)),), "set_policy", "`setClusterPolicy`, 96 bytes"),
         Step("grantRole", (_hash("TEAM"), "0x" + _hash(tag).hex()[:40]), "grant_role", "`grantRole`"),

@@ -16,8 +16,8 @@ abstract contract Access is Namespaces {
 
     error UnknownRights(uint8 rights);
 
-    /// @notice Give `account` these rights in `namespace`, a sum of RIGHT_EDIT, RIGHT_VIEW and RIGHT_REQUEST, in place of
-    /// those it had; by the owner. A new owner begins with none given.
+    /// @notice The owner sets the rights of `account` in `namespace`: a sum of RIGHT_EDIT, RIGHT_VIEW and RIGHT_REQUEST.
+    /// They replace the account's previous rights. A change of owner clears all rights.
     function setAccess(bytes16 namespace, address account, uint8 rights) external whenNotPaused {
         if (rights > RIGHT_EDIT | RIGHT_VIEW | RIGHT_REQUEST) revert UnknownRights(rights);
         Record storage ns = _requireOwner(namespace);
@@ -25,14 +25,14 @@ abstract contract Access is Namespaces {
         _record(AccessChanged.selector, bytes32(namespace), _topic(account), abi.encode(rights));
     }
 
-    /// @notice Give a namespace to another account; by its owner. An administrator can too: a namespace whose owner is nobody, by a wrong
-    /// address or a lost key, is not lost.
+    /// @notice The owner gives a namespace to another account. An administrator can too, to recover a namespace after a
+    /// wrong address or a lost key.
     function setNamespaceOwner(bytes16 namespace, address owner) external whenNotPaused {
         if (owner == address(0)) revert ZeroValue("owner");
         _hand(namespace, owner, 0);
     }
 
-    /// @notice Give a namespace to everybody who holds `role`; by its owner. Its owner's address is then roleAddress(role).
+    /// @notice The owner gives a namespace to all holders of `role`. The owner's address is then roleAddress(role).
     function setNamespaceOwnerRole(bytes16 namespace, bytes32 role) external whenNotPaused {
         if (role == 0) revert ZeroValue("role");
         address owner = roleAddress(role);
@@ -40,8 +40,8 @@ abstract contract Access is Namespaces {
         _hand(namespace, owner, role);
     }
 
-    /// @notice The nodes that receive a namespace's status and sealed parts; by its owner. Storage holds the list's digest,
-    /// keccak256(abi.encode(peerIDs)); it goes with the namespace.
+    /// @notice The owner sets the nodes that receive a namespace's status and sealed parts. The contract stores the list's
+    /// digest, keccak256(abi.encode(peerIDs)), until the namespace is deleted.
     function setHomePeers(bytes16 namespace, bytes32[] calldata peerIDs) external whenNotPaused {
         if (peerIDs.length > HOME_PEERS_MAX) revert TooMuch("peerIDs", peerIDs.length, HOME_PEERS_MAX);
         _requireOwner(namespace);
@@ -51,20 +51,21 @@ abstract contract Access is Namespaces {
         _record(HomePeersChanged.selector, bytes32(namespace), _topic(msg.sender), data);
     }
 
-    /// @notice How many decisions of one key epoch a namespace may use, 0 for no limit but the epoch's own; for namespace 0:
-    /// every namespace without a limit of its own. Members of the committee count in their journals, the EVM sees no decision.
+    /// @notice Set how many decisions of one key epoch a namespace may use; 0 leaves only the epoch's own limit. Namespace 0
+    /// sets the default. Committee members count decisions in their journals; the contract sees none.
     function setDecisionLimit(bytes16 namespace, uint32 perEpoch) external whenNotPaused onlyRole(POLICY_ADMIN) {
         objectsStorage().decisionLimits[namespace] = perEpoch;
         _record(DecisionLimitChanged.selector, bytes32(namespace), _topic(msg.sender), abi.encode(perEpoch));
     }
 
-    /// @notice Whether only holders of REQUESTER create namespaces, and so decide who may request placements at all.
+    /// @notice Set whether only holders of REQUESTER may create namespaces. They then decide which accounts can request
+    /// placements.
     function setRestricted(bool restricted) external whenNotPaused onlyRole(POLICY_ADMIN) {
         objectsStorage().restricted = restricted;
         _record(NamespacesRestricted.selector, bytes32(uint256(restricted ? 1 : 0)), _topic(msg.sender), "");
     }
 
-    /// @notice What `account` may do in `namespace`: all of it for an owner, nothing where there is no namespace.
+    /// @notice The rights of `account` in `namespace`: all for an owner, none if the namespace does not exist.
     function rightsOf(bytes16 namespace, address account) external view returns (uint8) {
         ObjectsStorage storage s = objectsStorage();
         address owner = s.records[KIND_NAMESPACE][bytes32(namespace)].owner;
@@ -73,7 +74,7 @@ abstract contract Access is Namespaces {
         return _given(namespace, owner)[account];
     }
 
-    /// @notice Who owns `namespace`: an account, or a role (0 then for none) and the address that stands for it.
+    /// @notice The owner of `namespace`: an account (`role` is 0), or a role and the address that stands for it.
     function ownerOf(bytes16 namespace) external view returns (address owner, bytes32 role) {
         owner = objectsStorage().records[KIND_NAMESPACE][bytes32(namespace)].owner;
         role = objectsStorage().ownerRoles[owner];
@@ -84,7 +85,7 @@ abstract contract Access is Namespaces {
         return objectsStorage().homePeers[namespace];
     }
 
-    /// @notice The limit that counts for `namespace`: its own, else everybody's, else 0.
+    /// @notice The limit that applies to `namespace`: its own, else the default, else 0.
     function decisionLimit(bytes16 namespace) external view returns (uint32) {
         uint32 own = objectsStorage().decisionLimits[namespace];
         return own != 0 ? own : objectsStorage().decisionLimits[0];

@@ -13,12 +13,13 @@ abstract contract Admission is Membership {
     error NotProven(bytes32 peerID);
     error AnotherOperator(bytes32 peerID, address operator);
 
-    /// @notice Pending to Active, with at least the minimum stake. Whoever approves has verified the proof.
+    /// @notice Make a Pending node Active. It needs at least the minimum stake. The caller must have verified its proof.
     function approveNode(bytes32 peerID) external whenNotPaused onlyRole(NODE_ADMIN) {
         _approve(peerID, _known(peerID));
     }
 
-    /// @notice approveNode, if the node is still `operator`'s: whose proof was verified before others had signed.
+    /// @notice Like approveNode, but only if `operator` still operates the node. Use it when time passes between verifying
+    /// the proof and the call, as with a multisig.
     function approveNodeOf(bytes32 peerID, address operator) external whenNotPaused onlyRole(NODE_ADMIN) {
         Node storage n = _known(peerID);
         if (n.operator != operator) revert AnotherOperator(peerID, n.operator);
@@ -32,16 +33,16 @@ abstract contract Admission is Membership {
         _setStatus(peerID, n, NodeStatus.Active);
     }
 
-    /// @notice Take a node out at once: a squatter, or one whose operator is gone. A member with a stake, or with an open
-    /// dispute, is Leaving from now on: its stake stays its operator's, and liable.
+    /// @notice Remove a node at once, such as a squatter or a node whose operator is gone. A member with a stake or an open
+    /// dispute becomes Leaving: the stake still belongs to its operator and can still be slashed.
     function removeNode(bytes32 peerID) external whenNotPaused onlyRole(NODE_ADMIN) {
         Node storage n = _known(peerID);
         bool liable = stakesStorage().bonds[peerID].amount != 0 || stakesStorage().bonds[peerID].disputes != 0;
         _setStatus(peerID, n, liable && _isMember(n.status) ? NodeStatus.Leaving : NodeStatus.Gone);
     }
 
-    /// @notice The digest of labels that somebody vouches for: an administrator, or the operator for its own node. Readers
-    /// see in the event who did, and let no operator's word take the place of an administrator's.
+    /// @notice Vouch for a node's labels by their digest. An administrator or the node's operator may call this. The event
+    /// names the caller, and readers never let an operator's digest replace an administrator's.
     function setNodeLabels(bytes32 peerID, bytes32 digest) external whenNotPaused {
         _requireOperatorOrAdmin(peerID, _known(peerID));
         _label(peerID, digest);
@@ -52,8 +53,8 @@ abstract contract Admission is Membership {
         return nodesStorage().labels[peerID];
     }
 
-    /// @notice Who gets a node's stake back, in place of its operator, whose key lies on the node. By the operator; once there is a
-    /// payee, by it alone. Name it before anybody stakes.
+    /// @notice Set the account that gets a node's stake back instead of the operator, whose key is stored on the node. The
+    /// operator sets the first payee; after that only the payee can change it. Set it before you stake.
     function setPayee(bytes32 peerID, address payee) external whenNotPaused {
         _requireKeeper(peerID, _known(peerID));
         if (payee == address(0)) revert ZeroValue("payee");
@@ -61,13 +62,14 @@ abstract contract Admission is Membership {
         _record(PayeeChanged.selector, peerID, _topic(payee), abi.encode(msg.sender));
     }
 
-    /// @notice Who gets a node's stake back, 0 for its operator.
+    /// @notice The account that gets a node's stake back, 0 for its operator.
     function payeeOf(bytes32 peerID) external view returns (address) {
         return stakesStorage().payees[peerID];
     }
 
-    /// @notice Another operator for a node, which stays what it is: for a new key, or one that somebody else has. By the payee if one
-    /// is named, else by the operator. The node publishes its info anew, and labels are vouched for anew.
+    /// @notice Change a node's operator, for example after a key was replaced or stolen. The node keeps its status. The
+    /// payee calls this if there is one, otherwise the operator. The node's info must then be published again, and its
+    /// labels vouched for again.
     /// @param proof the peer key's Ed25519 signature (64 bytes) that this operator may speak for it
     function setOperator(bytes32 peerID, address operator, bytes calldata proof) external whenNotPaused {
         Node storage n = _known(peerID);
@@ -91,8 +93,8 @@ abstract contract Admission is Membership {
         if (nodesStorage().labels[peerID] != 0) _label(peerID, 0);
     }
 
-    /// @notice Until when a node's stake answers for what `operator` signed, in seconds: without an end for its present operator, an
-    /// unbonding period from when it had another one, 0 for everybody else.
+    /// @notice Until when a node's stake is liable for what `operator` signed, in seconds: without end for its current
+    /// operator, one unbonding period after the change for a former operator, 0 for all other accounts.
     function answersUntil(bytes32 peerID, address operator) external view returns (uint64) {
         if (_known(peerID).operator == operator) return type(uint64).max;
         return nodesStorage().answers[peerID][operator];

@@ -38,7 +38,7 @@ abstract contract Disputes is Stakes {
     error WrongDisputeStatus(bytes32 id, DisputeStatus status);
     error NotLapsed(bytes32 id, uint64 deadline);
 
-    /// @notice Dispute one leaf of the placement log, against the node that is to blame for it.
+    /// @notice Dispute one leaf of the placement log. `accused` is the responsible node.
     /// @return id of the dispute
     function disputePlacement(
         uint8 shard,
@@ -54,8 +54,8 @@ abstract contract Disputes is Stakes {
         return _open(keccak256(abi.encode(shard, seq, leaf)), accused, evidence);
     }
 
-    /// @notice Dispute an append as a whole, whatever is under its root: that its sender was not among the first ranks of
-    /// the shard then, or that nobody can have its leaves. Against the node that is to blame for it.
+    /// @notice Dispute a whole append: its sender was not among the shard's first ranks at the time, or its leaves are
+    /// unavailable. `accused` is the responsible node.
     /// @return id of the dispute
     function disputeAppend(uint8 shard, uint64 seq, bytes32 accused, bytes32 evidence)
         external
@@ -68,7 +68,7 @@ abstract contract Disputes is Stakes {
         return _open(keccak256(abi.encode(shard, seq)), accused, evidence);
     }
 
-    /// @notice Dispute a note of anchorDeployment, against the node that is to blame for it.
+    /// @notice Dispute a record of anchorDeployment. `accused` is the responsible node.
     /// @return id of the dispute
     function disputeDeployment(bytes32 assignmentHash, bytes32 accused, bytes32 evidence)
         external
@@ -80,7 +80,7 @@ abstract contract Disputes is Stakes {
         return _open(assignmentHash, accused, evidence);
     }
 
-    /// @notice Decide. The bond goes back if the dispute is upheld, else into the pool.
+    /// @notice Decide a dispute. The bond is returned if the dispute is upheld, and goes into the pool otherwise.
     /// @param slashAmount of the accused's stake, in wei, at most all of it; only where upheld
     /// @param reason the digest of the reasons
     function resolveDispute(bytes32 id, bool upheld, uint128 slashAmount, bytes32 reason)
@@ -96,7 +96,8 @@ abstract contract Disputes is Stakes {
         if (slashed != 0) _slash(d.accused, slashed, id);
     }
 
-    /// @notice Close what the arbiter did not decide in time. The bond goes back; the same may be disputed again.
+    /// @notice Close a dispute that the arbiter did not decide in time. The bond is returned, and the dispute can be opened
+    /// again.
     function lapseDispute(bytes32 id) external whenNotPaused {
         Dispute storage d = _close(id, DisputeStatus.Lapsed);
         uint64 held = pauseStorage().heldUntil;

@@ -22,8 +22,8 @@ abstract contract Epochs is Membership {
     error WrongEpochStatus(uint64 epoch, EpochStatus status);
     error WrongThreshold(uint16 threshold, uint16 size);
 
-    /// @notice A new key epoch: the digest of everything public about it, and those of its parts. It is active at once if
-    /// there is no other.
+    /// @notice Publish a key epoch: the digest of all its public data, and the digests of its parts. It becomes active at
+    /// once if there is no other epoch.
     function publishEpoch(uint64 epoch, bytes32 digest, EpochParts calldata parts)
         external
         whenNotPaused
@@ -45,7 +45,7 @@ abstract contract Epochs is Membership {
         _record(EpochPublished.selector, bytes32(uint256(epoch)), digest, abi.encode(parts));
     }
 
-    /// @notice Let a prepared epoch take over: every one before it is retired.
+    /// @notice Activate a prepared epoch, and retire all epochs before it.
     function activateEpoch(uint64 epoch) external whenNotPaused onlyRole(KEY_ADMIN) {
         EpochsStorage storage s = epochsStorage();
         Epoch storage e = _with(s, epoch, EpochStatus.Prepared);
@@ -55,7 +55,7 @@ abstract contract Epochs is Membership {
         _record(EpochActivated.selector, bytes32(uint256(epoch)), e.digest, "");
     }
 
-    /// @notice No new round uses this epoch. If it was active, the next one is.
+    /// @notice Stop using this epoch for new rounds. If it was active, the next epoch becomes active.
     function retireEpoch(uint64 epoch) external whenNotPaused onlyRole(KEY_ADMIN) {
         EpochsStorage storage s = epochsStorage();
         EpochStatus status = _status(s, epoch);

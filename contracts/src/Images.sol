@@ -17,7 +17,7 @@ abstract contract Images is Membership {
         _record(ImageRootChanged.selector, root, _topic(msg.sender), abi.encode(listDigest));
     }
 
-    /// @notice Commit to the manifest that an image's name stands for; 0 takes it back.
+    /// @notice Bind an image's name to a manifest; 0 removes the binding.
     /// @param name keccak256 of the reference without a digest, for example "registry.example/app:1.2"
     /// @param manifest the 32 bytes of the manifest's SHA-256 digest
     function commitImage(bytes32 name, bytes32 manifest) external whenNotPaused onlyRole(POLICY_ADMIN) {

@@ -29,12 +29,12 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
     error TooFewSigners(uint256 given, uint256 needed);
     error SignersNotAscending(address signer);
 
-    /// @notice A Pending node without a proof. By the operator itself, or by an administrator for it.
+    /// @notice Register a Pending node without a proof. The operator or an administrator may call this.
     function registerNode(bytes32 peerID, address operator) external whenNotPaused {
         _register(peerID, operator, "");
     }
 
-    /// @notice A Pending node with its proof in one step.
+    /// @notice Register a Pending node and give its proof in one step.
     /// @param proof the peer key's Ed25519 signature (64 bytes) that this operator may speak for it
     function registerNodeWithProof(bytes32 peerID, address operator, bytes calldata proof) external whenNotPaused {
         if (proof.length != PROOF_BYTES) revert WrongProofLength(proof.length);
@@ -53,7 +53,7 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
         _record(NodeRegistered.selector, peerID, _topic(operator), abi.encode(proof));
     }
 
-    /// @notice The proof of a node that was registered without; may be given again while it is Pending.
+    /// @notice Give the proof for a node that was registered without one. It can be replaced while the node is Pending.
     function proveNode(bytes32 peerID, bytes calldata proof) external whenNotPaused {
         if (proof.length != PROOF_BYTES) revert WrongProofLength(proof.length);
         Node storage n = _own(peerID);
@@ -62,15 +62,15 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
         _record(NodeRegistered.selector, peerID, _topic(msg.sender), abi.encode(proof));
     }
 
-    /// @notice What the node says of itself: addresses, labels, name. Only in the event.
+    /// @notice Publish the node's addresses, labels and name. They are stored only in the event.
     function publishNodeInfo(bytes32 peerID, bytes calldata info) external whenNotPaused {
         if (info.length > INFO_MAX_BYTES) revert TooMuch("info", info.length, INFO_MAX_BYTES);
         _own(peerID);
         _record(NodeInfoPublished.selector, peerID, _topic(msg.sender), abi.encode(info));
     }
 
-    /// @notice Cordon, uncordon, leave, withdraw: by the operator or an administrator. Pending becomes Active by approval
-    /// only. Leaving starts the unbonding of a stake, Gone waits until it is over and no dispute is open.
+    /// @notice Cordon, uncordon, leave or withdraw. The operator or an administrator may call this. Only approval makes a
+    /// Pending node Active. Leaving starts the unbonding period; Gone requires that it is over and no dispute is open.
     function setNodeStatus(bytes32 peerID, NodeStatus status) external whenNotPaused {
         Node storage n = _known(peerID);
         _requireOperatorOrAdmin(peerID, n);
@@ -85,8 +85,8 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
     }
 
     /// @notice Declare a node dead, with the EIP-712 signatures of k distinct operators of members.
-    /// @param signatures ordered by their signer's address, ascending (so that none counts twice): 65 bytes of an account, or the 20 of
-    /// a contract's address and after them what its isValidSignature takes (ERC-1271)
+    /// @param signatures ordered by signer address, ascending, so that none counts twice. Each is an account's 65 bytes, or
+    /// a contract's 20-byte address followed by the input of its isValidSignature (ERC-1271)
     function markDown(bytes32 peerID, uint64 incarnation, bytes[] calldata signatures) external whenNotPaused {
         NodesStorage storage s = nodesStorage();
         Node storage n = _known(peerID);
@@ -106,8 +106,8 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
         _record(NodeMarkedDown.selector, peerID, _topic(msg.sender), abi.encode(incarnation));
     }
 
-    /// @notice The way back, by the node's operator. Signatures for any lower incarnation are worth nothing afterwards,
-    /// while `incarnation` itself can be marked down again.
+    /// @notice The operator declares its node alive again. Signatures for lower incarnations become invalid; `incarnation`
+    /// itself can be marked down again.
     function markUp(bytes32 peerID, uint64 incarnation) external whenNotPaused {
         Node storage n = _own(peerID);
         if (!n.down) revert StaleIncarnation(peerID, incarnation, n.floor);
@@ -117,7 +117,7 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
         _record(NodeMarkedUp.selector, peerID, _topic(msg.sender), abi.encode(incarnation));
     }
 
-    /// @notice k of markDown; 0 for min(3, floor(operators of members / 2) + 1).
+    /// @notice Set how many operators must sign for markDown; 0 for min(3, floor(operators of members / 2) + 1).
     function setDownSigners(uint8 count) external whenNotPaused onlyRole(POLICY_ADMIN) {
         if (count > DOWN_SIGNERS_MAX) revert TooMuch("count", count, DOWN_SIGNERS_MAX);
         nodesStorage().downSigners = count;
@@ -142,8 +142,8 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
         return (nodesStorage().members, nodesStorage().membersOf[operator]);
     }
 
-    /// @notice When `operator`, which was no member, took a node over from another one last, in seconds; 0 for never. Administrators
-    /// approve whoever comes otherwise.
+    /// @notice When `operator` last took over a node without being a member, in seconds; 0 for never. In all other cases an
+    /// administrator approves a new operator.
     function tookOverAt(address operator) external view returns (uint64) {
         return nodesStorage().tookOver[operator];
     }

@@ -52,7 +52,7 @@ abstract contract Objects is Namespaces {
     /// @dev Of a transaction with many objects: none of them is applied.
     error GasTooLow(uint256 index);
 
-    /// @notice Create (expectedGeneration 0) or update.
+    /// @notice Create an object (expectedGeneration 0) or update it.
     /// @param finalizers bits that hold a later delete back until each is removed
     /// @return generation the new one
     function applyObject(uint8 kind, bytes32 id, uint48 expectedGeneration, bytes calldata envelope, uint16 finalizers)
@@ -85,7 +85,8 @@ abstract contract Objects is Namespaces {
         _record(ObjectApplied.selector, id, bytes32(uint256(kind)), abi.encode(generation, owner, envelope));
     }
 
-    /// @notice applyObject for each of `objects`, in their order, with the same events. One that is refused takes no other with it.
+    /// @notice Call applyObject for each of `objects`, in order, with the same events. A refused object does not affect the
+    /// others.
     /// @param objects what applyObject takes: kind, id, expectedGeneration, envelope, finalizers
     /// @return refusals for each object the error that applyObject gives, empty for one that was applied
     function applyObjects(Application[] calldata objects) external whenNotPaused returns (bytes[] memory refusals) {
@@ -137,8 +138,8 @@ abstract contract Objects is Namespaces {
         _record(ObjectDeleting.selector, id, bytes32(uint256(kind)), data);
     }
 
-    /// @notice Remove the finalizers of `mask`; the last one of an object being deleted deletes it. By the namespace's
-    /// writers, and while it is being deleted by the operators of members, whose nodes do the cleaning up.
+    /// @notice Remove the finalizers of `mask`. Removing the last one completes a deletion. The namespace's writers may call
+    /// this. During a deletion, members' operators may too, because their nodes clean up.
     function removeFinalizer(uint8 kind, bytes32 id, uint16 mask) external whenNotPaused {
         Record storage r = _existing(kind, id);
         if (!r.deleting || !_isOperator(msg.sender)) _requireWriter(kind, id);

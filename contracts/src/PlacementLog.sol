@@ -69,8 +69,8 @@ abstract contract PlacementLog is Membership {
         return placementsStorage().roots[shard][seq];
     }
 
-    /// @notice Whether `leaf` (keccak256 twice over its bytes) is under the root of that append; pairs are sorted. A hash inside the tree
-    /// passes too: isPlaced takes leaves alone.
+    /// @notice Whether `leaf` (keccak256 twice over its bytes) is under the root of that append; pairs are sorted. An inner
+    /// hash of the tree passes too; isPlaced accepts only leaves.
     function verifyPlacement(uint8 shard, uint64 seq, bytes32 leaf, bytes32[] calldata proof)
         external
         view
@@ -81,13 +81,13 @@ abstract contract PlacementLog is Membership {
     }
 
     /// @notice Whether a leaf is under the root of that append; pairs are sorted.
-    /// @param digest keccak256 of the leaf's bytes, which no hash inside the tree can pass for
+    /// @param digest keccak256 of the leaf's bytes; an inner hash of the tree cannot pass for it
     function isPlaced(uint8 shard, uint64 seq, bytes32 digest, bytes32[] calldata proof) external view returns (bool) {
         bytes32 root = placementsStorage().roots[shard][seq];
         return root != 0 && MerkleProof.verifyCalldata(proof, root, keccak256(abi.encode(digest)));
     }
 
-    /// @notice A note for audits. It fences nothing: the log does.
+    /// @notice Record an assignment for audits. Only the placement log fences replicas, not this record.
     function anchorDeployment(bytes32 assignmentHash) external whenNotPaused onlyMember returns (bool) {
         if (assignmentHash == 0) revert ZeroValue("assignmentHash");
         PlacementsStorage storage s = placementsStorage();
@@ -97,7 +97,7 @@ abstract contract PlacementLog is Membership {
         return true;
     }
 
-    /// @notice Who anchored a note, 0 for nobody.
+    /// @notice The account that anchored an assignment, 0 for none.
     function anchoredBy(bytes32 assignmentHash) external view returns (address) {
         return placementsStorage().anchors[assignmentHash];
     }

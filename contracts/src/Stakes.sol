@@ -9,7 +9,8 @@ import {Bond, Node, NodeStatus, StakeTerms, StakesStorage, pauseStorage, stakesS
 /// @notice A node's stake is liable while it is a member and for a period after it left. Nothing is ever paid to anybody in
 /// passing: amounts are credited, and each account withdraws its own.
 abstract contract Stakes is Membership {
-    /// @notice May slash, and decides disputes. Trusted: no EVM can judge an evaluation on ciphertexts.
+    /// @notice May slash stakes and decide disputes. It is trusted, because the EVM cannot check an evaluation on
+    /// ciphertexts.
     bytes32 public constant ARBITER = keccak256("ARBITER");
     uint32 public constant PERIOD_MAX_S = 365 days;
 
@@ -25,8 +26,9 @@ abstract contract Stakes is Membership {
     error NothingToWithdraw(address account);
     error BondTooLow(uint256 given, uint128 needed);
 
-    /// @notice Add to a node's stake. Anybody may, strangers with at least the bond of a dispute, because a stake holds its node back; it
-    /// becomes the operator's, or the payee's if one is named, when the node has left.
+    /// @notice Add to a node's stake. Any account may. Third parties must add at least the bond of a dispute, because a
+    /// stake delays the node's exit. After the node has left, the stake goes to the payee if there is one, otherwise to the
+    /// operator.
     function stake(bytes32 peerID) external payable whenNotPaused {
         Node storage n = _known(peerID);
         if (n.status == NodeStatus.Leaving) revert WrongNodeStatus(peerID, n.status);
@@ -41,15 +43,15 @@ abstract contract Stakes is Membership {
         _record(NodeStaked.selector, peerID, _topic(msg.sender), abi.encode(msg.value, total));
     }
 
-    /// @notice Take from a node's stake, at most all of it, for the pool. Below the minimum stake it is cordoned; with nothing left of
-    /// one that it needs it is Leaving.
+    /// @notice Move part or all of a node's stake to the pool. A node that falls below the minimum stake is cordoned. If it
+    /// needs a stake and has none left, it becomes Leaving.
     /// @param reason the digest of the evidence, which the mesh keeps
     function slash(bytes32 peerID, uint128 amount, bytes32 reason) external whenNotPaused onlyRole(ARBITER) {
         if (amount == 0) revert ZeroValue("amount");
         _slash(peerID, amount, reason);
     }
 
-    /// @notice Credit `to` with a part of what was forfeited.
+    /// @notice Credit `to` with a part of the forfeited stakes and bonds.
     function payPool(address to, uint256 amount) external whenNotPaused onlyRole(DEFAULT_ADMIN_ROLE) {
         if (to == address(0)) revert ZeroValue("to");
         StakesStorage storage s = stakesStorage();
@@ -59,7 +61,7 @@ abstract contract Stakes is Membership {
         _record(PoolPaid.selector, _topic(to), _topic(msg.sender), abi.encode(amount));
     }
 
-    /// @notice Everything that the caller is credited with, to `to`.
+    /// @notice Send the caller's whole credit to `to`.
     function withdraw(address payable to) external whenNotPaused {
         if (to == address(0)) revert ZeroValue("to");
         StakesStorage storage s = stakesStorage();
@@ -70,9 +72,8 @@ abstract contract Stakes is Membership {
         Address.sendValue(to, amount);
     }
 
-    /// @notice New terms, for stakes and disputes from now on. Where there are any, the periods count only once the present unbonding
-    /// period is over: nobody's stake is held for longer, or freed earlier, before it can leave. A node that is leaving keeps the date
-    /// it has.
+    /// @notice Set the terms for stakes and disputes. If terms already exist, the new periods apply only after the current
+    /// unbonding period, so every operator can leave under the old ones. A node that is leaving keeps its date.
     function setStakeTerms(StakeTerms calldata terms) external whenNotPaused onlyRole(POLICY_ADMIN) {
         if (terms.unbondPeriod > PERIOD_MAX_S) revert TooMuch("unbondPeriod", terms.unbondPeriod, PERIOD_MAX_S);
         if (terms.resolvePeriod > PERIOD_MAX_S) revert TooMuch("resolvePeriod", terms.resolvePeriod, PERIOD_MAX_S);
@@ -83,7 +84,8 @@ abstract contract Stakes is Membership {
         _record(StakeTermsChanged.selector, _topic(msg.sender), bytes32(uint256(terms.minStake)), abi.encode(terms));
     }
 
-    /// @notice A node's stake in wei, from when it may go (counts while it is Leaving), and the open disputes against it.
+    /// @notice A node's stake in wei, when it is released (valid while the node is Leaving), and the number of open disputes
+    /// against it.
     function stakeOf(bytes32 peerID) external view returns (Bond memory) {
         return stakesStorage().bonds[peerID];
     }
@@ -103,15 +105,15 @@ abstract contract Stakes is Membership {
         return stakesStorage().terms;
     }
 
-    /// @notice The periods that count now, in seconds, and when those of stakeTerms() do (0: they do).
+    /// @notice The periods that apply now, in seconds, and when those of stakeTerms() take effect (0: they already have).
     function stakePeriods() external view returns (uint32 unbondPeriod, uint32 resolvePeriod, uint64 termsFrom) {
         (unbondPeriod, resolvePeriod) = _periods();
         termsFrom = stakesStorage().termsFrom;
         if (block.timestamp >= termsFrom) termsFrom = 0;
     }
 
-    /// @notice When a guardian's pause ends by itself, 0 for one without an end, and until when no stake is free and no dispute lapses
-    /// after it.
+    /// @notice When a guardian's pause ends (0 for a pause without an end), and until when stakes stay bonded and disputes
+    /// do not lapse after it.
     function pauseEnd() external view returns (uint64 end, uint64 heldUntil) {
         return (pauseStorage().end, pauseStorage().heldUntil);
     }

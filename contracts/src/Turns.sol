@@ -17,7 +17,8 @@ abstract contract Turns is Membership {
 
     error HasTurn(uint8 shard, uint64 from);
 
-    /// @notice The next free turn in a shard, for whoever lost the next sequence to others again and again.
+    /// @notice Reserve the next free turn in a shard. This is for an operator that keeps losing the next sequence number to
+    /// others.
     /// @return from when it begins, in seconds; it lasts TURN_S
     function takeTurn(uint8 shard) external whenNotPaused onlyMember returns (uint64 from) {
         if (shard >= SHARD_COUNT) revert PlacementLog.UnknownShard(shard);

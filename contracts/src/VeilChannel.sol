@@ -16,9 +16,9 @@ struct Receipt {
     bytes32 update;
 }
 
-/// @notice What a channel of signed updates needs of its chain, for clusters on which a transaction for each update costs too much. It
-/// stands beside the registry and holds its role ARBITER: without the role it takes no stake, and nobody can give its code another
-/// use. It slashes for one thing, which the EVM judges by itself: two receipts that exclude each other.
+/// @notice The on-chain part of the state channel, for clusters on which a transaction for each update is too expensive. It
+/// is deployed beside the registry and needs the role ARBITER to slash. Its code cannot be upgraded. It slashes for only one
+/// offence, which the EVM can check by itself: two receipts that contradict each other.
 contract VeilChannel is EIP712("Veil channel", "1") {
     VeilRegistry public immutable REGISTRY;
     /// @notice In seconds. After an anchor its sender waits so long, times all members, divided by its own. All members together that
@@ -52,8 +52,9 @@ contract VeilChannel is EIP712("Veil channel", "1") {
         registry.tookOverAt(address(this));
     }
 
-    /// @notice One root over all updates and placements that were certified since the last one that readers took; by members' operators.
-    /// Readers pass an anchor over whose data is not to be had or does not fit, and the next one covers what it should have.
+    /// @notice Record one root over all updates and placements that were certified since the last anchor that readers
+    /// accepted. Members' operators may call this. Readers skip an anchor whose data is unavailable or does not match, and
+    /// the next anchor covers its contents.
     /// @param number the last + 1
     /// @param count how many leaves the root is over
     /// @param data the digest of the leaves' data, kept by the mesh
@@ -74,11 +75,11 @@ contract VeilChannel is EIP712("Veil channel", "1") {
         emit Anchored(number, msg.sender, root, count, data);
     }
 
-    /// @notice All of a node's stake, for two receipts of its operator that cannot both be true; by anybody. It goes into the registry's
-    /// pool: a share for the accuser would be one for a liar that accuses itself. Who lost its key is robbed by this too, and
-    /// administrators can pay it back from there.
-    /// An operator that gave its node away answers for an unbonding period. An operator with several nodes answers with each of them.
-    /// A contract (ERC-1271) can take its signature back: its receipts are as good as its code.
+    /// @notice Slash a node's whole stake for two contradicting receipts of its operator. Any account may call this. The
+    /// stake goes into the registry's pool, because a reward would also pay a cheater that accuses itself. A stolen key can
+    /// cause this too; administrators can then repay the stake from the pool. A former operator stays liable for one
+    /// unbonding period. An operator with several nodes is liable with each of them. A contract (ERC-1271) can revoke its
+    /// signature, so its receipts are only as reliable as its code.
     /// @param signatureA an account's 65 bytes, or a contract's address and what its isValidSignature takes
     function fork(
         bytes32 peerID,

@@ -11,8 +11,9 @@ import {GovernorVotes} from "@openzeppelin/contracts-5.3/governance/extensions/G
 import {GovernorVotesQuorumFraction} from "@openzeppelin/contracts-5.3/governance/extensions/GovernorVotesQuorumFraction.sol";
 import {VeilVotes} from "./VeilVotes.sol";
 
-/// @notice Schedules in the registry's timelock what the organisations of VeilVotes decide: who has a vote proposes, all vote
-/// for seven days, and more have to be for it than against it. More than half of them have to be for it or abstain.
+/// @notice Schedules in the registry's timelock what the organisations of VeilVotes decide. Any organisation with a vote can
+/// propose, and voting lasts seven days. A proposal passes if it has more votes for than against, and more than half of the
+/// organisations voted for it or abstained.
 contract VeilGovernor is
     GovernorSettings,
     GovernorCountingSimple,

@@ -45,7 +45,8 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
         revert PlainEther();
     }
 
-    /// @notice Once, through the proxy. `admin` gets every role and hands them on. No stake is needed until setStakeTerms.
+    /// @notice Call this once, through the proxy. `admin` gets the roles and grants them to others. No stake is needed until
+    /// setStakeTerms.
     function initialize(address admin) external initializer {
         if (admin == address(0)) revert ZeroValue("admin");
         __AccessControl_init();
@@ -61,8 +62,8 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
         stakesStorage().terms = StakeTerms(0, DISPUTE_BOND, UNBOND_PERIOD_S, RESOLVE_PERIOD_S);
     }
 
-    /// @notice Stop all writes. A guardian can do no more than this, and once: its pause ends by itself after PAUSE_MAX_S, and the
-    /// role is gone until it is granted anew. Who holds DEFAULT_ADMIN_ROLE too pauses until unpause().
+    /// @notice Stop all writes. A guardian can pause once: the pause ends after PAUSE_MAX_S, and the guardian loses the role
+    /// until it is granted again. If the caller also holds DEFAULT_ADMIN_ROLE, the pause lasts until unpause().
     function pause() external onlyRole(GUARDIAN) {
         _pause();
         PauseStorage storage p = pauseStorage();
@@ -89,12 +90,13 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
         pauseStorage().heldUntil = end + resolve;
     }
 
-    /// @notice Let the holders of `adminRole` grant and revoke `role`: a team that owns namespaces looks after itself.
+    /// @notice Let the holders of `adminRole` grant and revoke `role`, so that a team that owns namespaces can manage its
+    /// own members.
     function setRoleAdmin(bytes32 role, bytes32 adminRole) external onlyRole(DEFAULT_ADMIN_ROLE) {
         _setRoleAdmin(role, adminRole);
     }
 
-    /// @notice Where the functions are that this contract's own code does not have.
+    /// @notice The address of the contract that holds the remaining functions.
     function extension() external view returns (address) {
         return EXTENSION;
     }

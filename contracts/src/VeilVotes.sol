@@ -5,7 +5,8 @@ import {Votes} from "@openzeppelin/contracts-5.3/governance/utils/Votes.sol";
 import {EIP712} from "@openzeppelin/contracts-5.3/utils/cryptography/EIP712.sol";
 import {Time} from "@openzeppelin/contracts-5.3/utils/types/Time.sol";
 
-/// @notice One vote for each organisation. It is neither transferred nor delegated: the timelock alone gives and takes it.
+/// @notice One vote for each organisation. A vote cannot be transferred or delegated: only the timelock grants and revokes
+/// it.
 contract VeilVotes is Votes {
     address public immutable TIMELOCK;
 

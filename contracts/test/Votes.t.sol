@@ -196,7 +196,7 @@ contract VotesTest is Fixture {
         governor.setVotingPeriod(1);
     }
 
-    /// @dev As many as `veil cluster deploy` takes, in a block that has room for the registry's code.
+    /// @dev As many as `veil registry deploy` takes, in a block that has room for the registry's code.
     function test_fifty_organisations_fit_into_one_transaction() public {
         uint256 before = gasleft();
         new VeilVotes(address(timelock), _organisations(50));

@@ -16,7 +16,7 @@ A Workload runs containers in a number of replicas. Veil chooses a node for each
 {example}
 
 - `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete workload/NAME` deletes it.
-- [template.md](template.md) lists the fields of `spec.template`.
+- [template.md](template.md) lists the fields of `spec.template`, and the status of each replica.
 - [conditions.md](conditions.md) lists the conditions and reasons of its status. `veil why workload/NAME` explains them.
 - A change of `replicas` does not restart running replicas. A change of the template replaces them, as `strategy` says.
 - Every reader of the chain can read the fields marked "Public". The resources are always sealed.
@@ -30,7 +30,7 @@ A Namespace is a group of objects with an owner. Other accounts can write in it 
 
 - The first account that applies a Namespace owns it. `veil namespace rights transfer` gives it to another account.
 - Its **home nodes** receive the status, logs and sealed parts of all its objects. `veil get` and `veil logs` ask one of them.
-  Name up to three, so that one can be down. Without `homePeers`, the node that you apply it to is the only home node.
+  Name up to three, so that the namespace works while one is down. By default, the node that you apply it to is the only one.
 - [Share a namespace](../how-to/share-a-namespace.md) shows how other organisations read and write in it.
 """
 
@@ -70,9 +70,9 @@ shows Kubernetes' own form.
 {example}
 
 - `veil apply -f FILE` and `kubectl apply -f FILE` create or change it. `veil delete ingress/NAME` deletes it.
-- [Publish a web site](../how-to/publish-a-web-site.md) says which nodes listen, at which ports, and where certificates come from.
+- [Publish a web site](../how-to/publish-a-web-site.md) says which nodes listen at which ports, and where certificates come from.
 - The whole object is sealed to the namespace's home nodes.
-- Its condition `Ready` says whether everything that it describes works ([reasons](conditions.md)).
+- Its condition `Ready` says whether everything that it describes works ([reasons](conditions.md#ingress)).
 """
 
 

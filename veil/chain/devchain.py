@@ -144,11 +144,15 @@ class DevChain:
         self.port = self.port or _free_port()
         command = [find_anvil(), "--host", "127.0.0.1", "--port", str(self.port), "--accounts", "0", "--silent"]
         command += ["--slots-in-an-epoch", "1"]
+        # A timed block during an `anvil_reorg` leaves heights without a block: reorg only chains without a block time.
+        # With --mixed-mining, `evm_setAutomine` has no effect.
         if self._block_time_s:
             command += [*(["--mixed-mining"] if self._at_once else []), "--block-time", str(self._block_time_s)]
         if self._persist:
             command += ["--state", str(self._state), "--state-interval", "1"]
             command = ["/bin/sh", "-c", _WITH_COPIES, str(self._state), str(COPY_PERIOD_S), *command]
+        # Without --prune-history anvil keeps 0.2 MB and a file for every block. With it and no number, `anvil_reorg` fails.
+        # Without it anvil also moves old states to disk, and after a reorg onto one of those no contract has code.
         command += ["--prune-history", str(self._keep_states)] if self._keep_states else ["--prune-history"]
         with (self._directory / "anvil.log").open("ab") as log:
             self._child = subprocess.Popen(

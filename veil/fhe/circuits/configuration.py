@@ -58,7 +58,7 @@ def configuration(parameters: Parameters = "plain") -> Any:
         dataflow_parallelize=False,
         parameter_selection_strategy="multi",
         keyset_restriction=fhe.compilation.configuration.KeysetRestriction.from_json(json.dumps({"info": KEYS[parameters]})),
-        enable_tlu_fusing=parameters == "plain",
+        enable_tlu_fusing=parameters == "plain",  # fusing would join the last look-up of `flooded` with the one before
         single_precision=False,
         compress_evaluation_keys=True,
         show_progress=False,

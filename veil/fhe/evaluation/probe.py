@@ -6,6 +6,8 @@ small circuit is compiled with the epochs' own settings (hence the same polynomi
 and ciphertexts that are the output of a hash function: nobody has a secret for them, they are the same everywhere, and to the
 arithmetic they look like real ones. The digest of the result is the class. Equal digests predict equal results of a real epoch;
 the ceremony's known answer is still what is checked when an evaluator starts.
+
+Real keys from fixed seeds would not do: Concrete's key generation gives different keys each time.
 """
 
 import asyncio

@@ -635,3 +635,18 @@ def test_capabilities_that_databases_ask_for_and_do_without() -> None:
     container = {**workload()["spec"]["template"]["containers"][0], "securityContext": context}
     (remark,) = remarks(validate_object(workload(template={"network": "none", "containers": [container]})))
     assert (remark[0][-1], remark[1][:21]) == (1, "(IPC_LOCK) is ignored")
+
+
+@pytest.mark.parametrize(
+    ("text", "commands"),
+    [
+        (f"{GOOD}---\napiVersion: v1\nkind: Service\n", "`veil explain service`"),
+        ("apiVersion: apps/v1\nkind: Deployment\n", "`veil explain deployment`"),
+        ("kind: Secret\n---\nkind: Workload\n---\nkind: Secret\n", "`veil explain secret` or `veil explain workload`"),
+        ("kind: [Nothing]\n", "`veil explain KIND`"),
+    ],
+)
+def test_the_hint_names_the_kinds_that_have_errors(text: str, commands: str) -> None:
+    with pytest.raises(ManifestInvalid) as caught:
+        read(text, "m.yaml")
+    assert caught.value.hint == f"{commands} shows every field"
