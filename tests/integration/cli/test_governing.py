@@ -61,7 +61,7 @@ async def test_what_is_scheduled_is_seen_done_and_cancelled(place: Place) -> Non
     await place.refused(1, "no scheduled change has", "cluster", "cancel", given["operation"], "--keystore", str(place.admin))
     assert await place.node("cluster", "scheduled") == [second]
     await place.wait(DELAY_S + 1)
-    assert "now: `veil cluster execute" in (await place.veil("cluster", "scheduled", "--dir", str(place.home))).out
+    assert "now: `veil registry execute" in (await place.veil("cluster", "scheduled", "--dir", str(place.home))).out
     await place.refused(1, "no upgrade", "cluster", "upgrade", "--execute", code, "--keystore", str(place.admin))
     assert (await place.as_admin("cluster", "execute", second["operation"]))["state"] == "Done"
     assert (await place.node("cluster", "status"))["implementation"] == code

@@ -155,7 +155,7 @@ async def test_a_registry_without_votes_says_so(place: Place) -> None:
     await place.refused(1, "has no Governor", "cluster", "proposals")
     one = LocalSigner.generate().address
     deploy = ("cluster", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin))
-    for more, said in (((f"{one},{one}",), "named twice"), ((one, "--proposer", one), "either of them")):
+    for more, said in (((f"{one},{one}",), "named twice"), ((one, "--proposer", one), "exclude each other")):
         code, _, err = await place.veil(*deploy, "--governor", *more)
         assert code != 0
         assert said in err
