@@ -36,7 +36,7 @@ def test_a_mistyped_setting_is_named_wherever_it_is(tmp_path: Path) -> None:
     said = "VEIL_LIBP2P_LISTN: no such setting; did you mean VEIL_LIBP2P_LISTEN?"
     assert unknown_variables(environment) == [said]
     (tmp_path / "node.env").write_text("VEIL_LIBP2P_LISTN=x\n")
-    with pytest.raises(ConfigInvalid, match="is VEIL_LIBP2P_LISTEN meant"):
+    with pytest.raises(ConfigInvalid, match="did you mean VEIL_LIBP2P_LISTEN"):
         load_settings(tmp_path, {})
 
 

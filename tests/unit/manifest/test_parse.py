@@ -98,7 +98,7 @@ def test_an_empty_file(text: str | bytes) -> None:
         ("a: 1\n b: 2\n", "not YAML", 2),
         ("a: @x\n", "put it in quotes", 1),
         ("a: 1\nb:\n  c: 1\n  c: 2\n", "b.c appears twice, first in line 3", 4),
-        ("a: *nothing\n", "nothing", 1),
+        ("a: *nothing\n", "has no anchor", 1),
         ("a: &x [*x]\n", "", 1),
         ("a: 1\n<<: [1]\n", "<< merges mappings", 2),
         ("1: a\n", "put it in quotes", 1),

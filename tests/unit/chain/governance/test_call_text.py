@@ -25,9 +25,9 @@ def test_a_call_is_written_as_it_is_described() -> None:
         ("0x0", "write a call as"),
         ("unpause(1)", "no function unpause of 1 values"),
         ("fly()", "no function fly"),
-        ("setRestricted(yes)", "'yes' is no bool"),
-        ("setDownSigners(-1)", "'-1' is no uint8"),
-        (f"grantRole({WHO}, {WHO})", "is no bytes32"),
+        ("setRestricted(yes)", "'yes' is not a valid bool"),
+        ("setDownSigners(-1)", "'-1' is not a valid uint8"),
+        (f"grantRole({WHO}, {WHO})", "is not a valid bytes32"),
     ],
 )
 def test_what_is_no_call_is_refused(text: str, said: str) -> None:
