@@ -31,7 +31,7 @@ def config(variable: str = SOCKET_VARIABLE) -> KubeConfig:
     """Returns the configuration of a client that the handlers use. Raises ConfigInvalid without a socket."""
     path = os.environ.get(variable) or os.environ.get(SOCKET_VARIABLE, "")
     if not path:
-        raise ConfigInvalid(f"{SOCKET_VARIABLE} is not set", hint="give it the node's controllers.sock")
+        raise ConfigInvalid(f"{SOCKET_VARIABLE} is not set", hint="set it to the path of the node's controllers.sock")
     return KubeConfig(server=f"unix://{Path(path).absolute()}")
 
 

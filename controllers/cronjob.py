@@ -100,7 +100,7 @@ class CronJobController:
         name = run_name(key.name, found.begin_s)
         with contextlib.suppress(AlreadyExists):
             await self._everybody.create(WORKLOADS, workload_for(cronjob, name), key.namespace)
-        log.info("CronJob %s: %s has begun", key, name)
+        log.info("CronJob %s: started %s", key, name)
         change = {"status": {"lastScheduleTime": rfc3339(found.begin_s)}}
         await self._mine.patch(CRONJOBS, key.name, change, key.namespace, subresource="status")
 

@@ -130,7 +130,7 @@ class WorkloadController:
             with contextlib.suppress(AlreadyExists):
                 await self._api.create(INSTANCES, new_instance(workload, generation, replica), key.namespace)
         if step:
-            log.info("workload %s: %d made, %d removed", key, len(step.create), len(step.remove))
+            log.info("workload %s: %d created, %d removed", key, len(step.create), len(step.remove))
         coming = [at_s for obj in instances if (at_s := settles_s(workload, obj)) > planned_s]
         return min(coming) - self._wall_s() if coming else None
 

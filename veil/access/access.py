@@ -9,7 +9,7 @@ from veil.store.projection import Projection
 from veil.types import Address, Obj, ObjectId, PeerId
 from veil.wire.objects import KINDS, object_id
 
-_HINT = "ask a node that homePeers of the namespace name, or the namespace's owner for the right to view it"
+_HINT = "ask one of the namespace's home nodes (homePeers), or ask its owner for the right to view it"
 
 
 class Access:

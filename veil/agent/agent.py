@@ -281,7 +281,7 @@ class Agent:
                     elif event.kind is not EventKind.STARTED and (key := self._containers.happened(event.id)) is not None:
                         self._queue.add(key)
             except VeilError as error:
-                log.warning("events of the runtime: %s: %s", error.reason, error.message)
+                log.warning("the runtime's events cannot be read: %s: %s", error.reason, error.message)
             await asyncio.sleep(EVENTS_RETRY_S)
 
     async def _tend_logs(self) -> None:
@@ -289,5 +289,5 @@ class Agent:
             try:
                 await asyncio.to_thread(self._logs.tend, self._clock.now_s())
             except OSError as error:
-                log.warning("log files cannot be tended: %s", error.strerror)
+                log.warning("log files cannot be maintained: %s", error.strerror)
             await asyncio.sleep(TEND_S)

@@ -43,7 +43,7 @@ class Assignments:
     def find(self, key: ReplicaKey) -> DesiredInstance:
         """Returns a desired Instance. Raises NotFound."""
         if (found := self._desired.get(key)) is None:
-            raise NotFound("this node does not run the Instance", hint="it has moved: look again with `veil get instances`")
+            raise NotFound("this node does not run the Instance", hint="it has moved: `veil get instances` shows its node")
         return found
 
     def all(self) -> Mapping[ReplicaKey, DesiredInstance]:

@@ -52,7 +52,9 @@ class InstanceSessions:
         desired = self._assignments.find(key)
         names, chosen = _names(desired), container or _only_container(desired)
         if chosen not in names:
-            raise InvalidInput(f"which container? There are {', '.join(sorted(names))}", hint="name one with --container")
+            raise InvalidInput(
+                f"the Instance has several containers: {', '.join(sorted(names))}", hint="name one with --container"
+            )
         return await self._runtime.open_exec(container_id(key, chosen), command, tty=tty)
 
     def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
@@ -69,7 +71,8 @@ class InstanceSessions:
         desired = self._assignments.find(key)
         if desired.spec.get("hostNetwork"):
             raise Forbidden(
-                "the Instance has the machine's own network, with all that listens there", hint="connect to the machine"
+                "the Instance uses hostNetwork, so its ports are those of the whole machine",
+                hint="connect to the machine directly",
             )
         return await connect(self._runtime, container_id(key, next(iter(_names(desired)), "")), port)
 

@@ -52,36 +52,36 @@ ERROR = "Error"
 LOST = "ContainerLost"
 
 PLAIN_WORDS = {
-    BACKOFF_LIMIT_EXCEEDED: "a container has failed as often as it may",
+    BACKOFF_LIMIT_EXCEEDED: "a container has reached its limit of failures",
     CONTAINER_CREATING: "a container is being created",
-    CONTAINER_ERROR: "a container cannot be created or started; its home nodes are told why",
-    CRASH_LOOP: "a container keeps ending; the next try waits longer each time",
-    ERROR: "a container has failed and is not to be restarted",
+    CONTAINER_ERROR: "a container cannot be created or started; its home nodes show why",
+    CRASH_LOOP: "a container keeps exiting; each restart waits longer",
+    ERROR: "a container has failed and will not be restarted",
     IMAGE_LIST_MISSING: "the node does not have the cluster's list of allowed images yet",
     IMAGE_NOT_ALLOWED: "the cluster does not allow an image",
-    IMAGE_PULL: "an image cannot be fetched; its home nodes are told why",
-    GPU_UNAVAILABLE: "a GPU cannot be had on this node",
-    EVICTED: "it was ended because it held too much of its node's disk",
-    DEADLINE_EXCEEDED: "it took longer than it may, and was ended",
+    IMAGE_PULL: "an image cannot be fetched; its home nodes show why",
+    GPU_UNAVAILABLE: "no GPU is available on this node",
+    EVICTED: "it was stopped because it used too much of its node's disk",
+    DEADLINE_EXCEEDED: "it ran past its deadline and was stopped",
     DISK_PRESSURE: "a container waits: the node's disk is full",
     INITIALIZING: "an init container runs; the others wait for it",
-    LOST: "a container is gone and is not to be restarted",
+    LOST: "a container is gone and will not be restarted",
     NOT_READY: "a container runs; its readiness probe does not succeed",
     NOT_STARTED: "a container runs; its startup probe or its postStart has not succeeded yet",
-    OBJECT_MISSING: "something that it names is not in its namespace",
+    OBJECT_MISSING: "an object that it refers to is missing in its namespace",
     PULLING: "an image is being fetched",
-    RESTARTING: "a container has ended and is started again",
+    RESTARTING: "a container has exited and is being restarted",
     RUNTIME_CLASS_UNAVAILABLE: "its node does not offer the runtime class that it asks for",
-    RUNTIME_UNAVAILABLE: "the node's container runtime does not answer; running containers go on",
+    RUNTIME_UNAVAILABLE: "the node's container runtime does not answer; running containers keep running",
     UNHEALTHY: "a container is being stopped: a probe or its postStart failed",
-    VOLUME_UNAVAILABLE: "a volume cannot be had on this node",
+    VOLUME_UNAVAILABLE: "a volume is not available on this node",
     WAITING_FOR_CLAIM: "a PersistentVolumeClaim that it names is not bound to its node yet",
-    WAITING_FOR_COORDINATOR: "its node was away: a coordinator has to say that no other node runs it",
-    HOST_FORBIDDEN: "it wants to see what else runs on its node, which the operator does not give it",
-    NETWORK_FORBIDDEN: "it wants of its node's own network what the operator does not give it",
-    NETWORK_UNAVAILABLE: "a network cannot be had on this node",
-    POD_FAILURE_POLICY: "a container has failed in a way that is final",
-    PORT_TAKEN: "another instance on its node has a port that it publishes",
+    WAITING_FOR_COORDINATOR: "its node was unreachable: a coordinator has to confirm that no other node runs it",
+    HOST_FORBIDDEN: "it asks to see what else runs on its node, which the operator does not allow",
+    NETWORK_FORBIDDEN: "it asks for host ports or the host network, which the operator does not allow",
+    NETWORK_UNAVAILABLE: "a network is not available on this node",
+    POD_FAILURE_POLICY: "a container has failed permanently",
+    PORT_TAKEN: "another instance on its node uses a port that it publishes",
     INVALID_TEMPLATE: "the template cannot be run; apply the manifest again",
 }
 """These messages stand for the full ones where a template is not public."""
@@ -248,7 +248,7 @@ class _Sight:
 
 def _late(sights: list[_Sight]) -> tuple[Phase, str, str]:
     """Its time is over: it has failed once nothing of it runs."""
-    allowed = f"it may take {sights[0].plan.deadline_s} s (activeDeadlineSeconds)"
+    allowed = f"its deadline is {sights[0].plan.deadline_s} s (activeDeadlineSeconds)"
     if any(sight.running for sight in sights):
         return "Running", DEADLINE_EXCEEDED, f"{allowed}, and is being stopped"
     return "Failed", DEADLINE_EXCEEDED, f"{allowed}, and had not ended by then"
@@ -268,9 +268,9 @@ def _summary(sights: list[_Sight], ever_started: bool, pulling: Collection[str],
         if sight.health.failed is None and sight.container.exit_code == 0:
             continue
         if verdict_on(sight.plan, sight.planned, sight.container) is Says.FAIL:
-            return "Failed", POD_FAILURE_POLICY, f"{sight.end}, which its podFailurePolicy calls final"
+            return "Failed", POD_FAILURE_POLICY, f"{sight.end}, which its podFailurePolicy treats as final"
         if sight.plan.restarts_max is not None:
-            return "Failed", BACKOFF_LIMIT_EXCEEDED, f"{sight.end}, and was started again as often as it may (backoffLimit)"
+            return "Failed", BACKOFF_LIMIT_EXCEEDED, f"{sight.end}, and has reached its limit of restarts (backoffLimit)"
         return "Failed", ERROR, f"{sight.end} and restartPolicy is {policy_of(sight.plan, sight.planned)}"
     return "Succeeded", COMPLETED, ""
 
@@ -302,6 +302,6 @@ def _waiting(sight: _Sight, pulling: Collection[str], now_s: float) -> tuple[str
     if history.started and (container is None or container.state is not ContainerState.CREATED):
         ended_s = container.finished_s if container is not None else 0.0
         if due_s(history, ended_s=ended_s, now_s=now_s) > now_s:
-            return CRASH_LOOP, f"{sight.end}; the next try waits longer each time"
-        return RESTARTING, f"{sight.end} and is started again"
+            return CRASH_LOOP, f"{sight.end}; each restart waits longer"
+        return RESTARTING, f"{sight.end} and is being restarted"
     return CONTAINER_CREATING, f"{sight.name} is being created"

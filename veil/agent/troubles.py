@@ -43,9 +43,7 @@ class Troubles:
             reason, words = type(error).__name__, error.strerror or ""
         log.warning("%s: container %s: %s: %s", key.text, container, reason, words)
         image = isinstance(error, ImageUnavailable)
-        message = (
-            f"the image of container {container} is not there" if image else f"container {container} cannot be run: {reason}"
-        )
+        message = f"the image of container {container} is missing" if image else f"container {container} cannot be run: {reason}"
         before = self._by_key.get(key, {}).get(container)
         shown = IMAGE_PULL if image else CONTAINER_ERROR
         if disk_full or _disk_is_full(error):

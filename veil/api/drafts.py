@@ -61,8 +61,8 @@ async def respond(source: DraftSource, body: Any) -> Obj:
     try:
         wanted = msgspec.convert(body, _Wanted)
     except msgspec.ValidationError as error:
-        raise InvalidInput(f"no draft of a policy: {error}", hint=FORM) from error
+        raise InvalidInput(f"invalid policy draft: {error}", hint=FORM) from error
     changes = [change for change in (wanted.images, wanted.settings) if change is not None]
     if len(changes) != 1:
-        raise InvalidInput("no draft of a policy: one transaction changes either images or settings", hint=FORM)
+        raise InvalidInput("invalid policy draft: one transaction changes either images or settings", hint=FORM)
     return await source.draft(changes[0], Address(wanted.account) if wanted.account else None)

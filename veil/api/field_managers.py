@@ -59,7 +59,9 @@ def apply(live: Obj | None, applied: Obj, *, manager: str, force: bool, now: str
     left = {_owner(entry): {**entry, "fieldsV1": _tree(paths)} for entry, paths in theirs if paths}
     left[own] = _entry(entries, manager, applied, mine, now)
     if len(left) > MANAGERS_MAX:
-        raise Rejected(422, "Invalid", f"over MANAGERS_MAX={MANAGERS_MAX} field managers", hint="apply under one name")
+        raise Rejected(
+            422, "Invalid", f"over MANAGERS_MAX={MANAGERS_MAX} field managers", hint="use the same field manager for each apply"
+        )
     new["metadata"]["managedFields"] = [left[name] for name in sorted(left)]
     return new
 

@@ -77,7 +77,9 @@ WORKLOAD = Kind(
     scales=True,
     categories=("veil", "all"),
     columns=(
-        Column("Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas of the wanted"),
+        Column(
+            "Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas, out of those wanted"
+        ),
         Column("Placed", "condition:Placed", description="whether every replica has a node"),
         Column("Reason", "reason:Placed", description="why, in one word"),
         Column("Updated", "status.updatedReplicas", "integer", 1, "replicas of the newest template"),
@@ -91,7 +93,9 @@ DEPLOYMENT = Kind(
     anchored=True,
     scales=True,
     columns=(
-        Column("Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas of the wanted"),
+        Column(
+            "Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas, out of those wanted"
+        ),
         Column("Up-to-date", "status.updatedReplicas", "integer", description="replicas of the newest template"),
         Column("Available", "status.availableReplicas", "integer", description="replicas that serve"),
         _AGE,
@@ -104,8 +108,12 @@ JOB = Kind(
     anchored=True,
     columns=(
         Column("Status", "status.veilStatus", description="Running, Suspended, Complete or Failed"),
-        Column("Completions", "ratio:status.succeeded,spec.completions", description="those that ended well of the wanted"),
-        Column("Duration", "took:status.startTime,status.completionTime", description="from its beginning to its end, or to now"),
+        Column(
+            "Completions", "ratio:status.succeeded,spec.completions", description="replicas that succeeded, out of those wanted"
+        ),
+        Column(
+            "Duration", "took:status.startTime,status.completionTime", description="time from its start to its end, or until now"
+        ),
         _AGE,
     ),
     categories=(),
@@ -116,7 +124,9 @@ STATEFULSET = Kind(
     anchored=True,
     scales=True,
     columns=(
-        Column("Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas of the wanted"),
+        Column(
+            "Ready", "ratio:status.readyReplicas,spec.replicas", description="running and ready replicas, out of those wanted"
+        ),
         _AGE,
     ),
     categories=(),
@@ -137,10 +147,10 @@ DAEMONSET = Kind(
 )
 _OF_CRONJOBS = (
     Column("Schedule", "spec.schedule", description="when a run is due"),
-    Column("TimeZone", "spec.timeZone", description="by whose clock; UTC where there is none"),
-    Column("Suspend", "spec.suspend", "boolean", description="whether no run begins for now"),
+    Column("TimeZone", "spec.timeZone", description="the schedule's time zone; UTC if none is set"),
+    Column("Suspend", "spec.suspend", "boolean", description="whether new runs are suspended"),
     Column("Active", "count:status.active", "integer", description="runs that have not ended"),
-    Column("Last Schedule", "status.lastScheduleTime", "date", description="since when the last run was due"),
+    Column("Last Schedule", "status.lastScheduleTime", "date", description="time since the last run was due"),
     _AGE,
 )
 CRONJOB = Kind(resource=names.CRONJOBS, stored="CronJob", anchored=True, columns=_OF_CRONJOBS)
@@ -150,10 +160,10 @@ REPLICASET = Kind(
     stored="Revision",
     view=True,
     columns=(
-        Column("Desired", "spec.replicas", "integer", description="pods that are to have this template"),
+        Column("Desired", "spec.replicas", "integer", description="pods that should have this template"),
         Column("Current", "status.replicas", "integer", description="pods that have it"),
         Column("Ready", "status.readyReplicas", "integer"),
-        Column("Revision", "status.veilRevision", "integer", description="the generation in which it was new"),
+        Column("Revision", "status.veilRevision", "integer", description="the generation that introduced it"),
         _AGE,
     ),
     categories=(),
@@ -162,13 +172,13 @@ CONTROLLERREVISION = Kind(
     resource=names.CONTROLLERREVISIONS,
     stored="Revision",
     view=True,
-    columns=(Column("Revision", "revision", "integer", description="the generation in which it was new"), _AGE),
+    columns=(Column("Revision", "revision", "integer", description="the generation that introduced it"), _AGE),
     categories=(),
 )
 _OF_CLAIMS = (
     Column("Status", "status.phase", description="whether it is on a node yet"),
-    Column("Node", "status.veilNode", description="where it is; empty for a node that has left"),
-    Column("Capacity", "spec.resources.requests.storage", description="how much may be in it"),
+    Column("Node", "status.veilNode", description="the node that has it; empty if that node has left"),
+    Column("Capacity", "spec.resources.requests.storage", description="its capacity"),
     Column("StorageClass", "spec.storageClassName"),
     _AGE,
 )
@@ -182,11 +192,11 @@ GITSOURCE = Kind(
     columns=(
         Column("URL", "spec.url", description="the repository"),
         Column("Ref", "values:spec.ref", description="the branch, tag, range or commit that is followed"),
-        Column("Ready", "condition:Ready", description="whether what is in Git is what runs"),
+        Column("Ready", "condition:Ready", description="whether the cluster matches what is in Git"),
         Column("Reason", "reason:Ready", description="why, in one word"),
         Column("Applied", "commit:status.lastAppliedCommit", description="the commit that was last applied as a whole"),
         Column("Path", "spec.path", priority=1, description="the folder that is followed"),
-        Column("Suspended", "spec.suspend", "boolean", 1, "whether nothing is done for now"),
+        Column("Suspended", "spec.suspend", "boolean", 1, "whether syncing is suspended"),
         _AGE,
     ),
 )
@@ -194,7 +204,7 @@ CONFIGMAP = Kind(
     resource=names.CONFIGMAPS,
     stored="ConfigMap",
     anchored=True,
-    columns=(Column("Data", "count:spec.data", "integer", description="how many texts are in it"), _AGE),
+    columns=(Column("Data", "count:spec.data", "integer", description="how many entries it has"), _AGE),
 )
 CORE_CONFIGMAP = Kind(
     resource=names.CORE_CONFIGMAPS,
@@ -208,8 +218,8 @@ SECRET = Kind(
     stored="Secret",
     anchored=True,
     columns=(
-        Column("Type", "spec.type", description="what tools take it for"),
-        Column("Data", "count:spec.data", "integer", description="how many contents are in it"),
+        Column("Type", "spec.type", description="the type that tools see"),
+        Column("Data", "count:spec.data", "integer", description="how many entries it has"),
         _AGE,
     ),
 )
@@ -232,9 +242,9 @@ CORE_SERVICE = Kind(
     anchored=True,
     columns=(
         Column("Type", "spec.type"),
-        Column("Cluster-IP", "spec.clusterIP", description="where instances reach it, each on its own node"),
+        Column("Cluster-IP", "spec.clusterIP", description="the address at which instances reach it, each on its own node"),
         Column("External-IP", "addresses:status.loadBalancer.ingress", description="where clients from outside reach it"),
-        Column("Port(s)", "ports:spec.ports", description="its own, and behind a colon that of home nodes"),
+        Column("Port(s)", "ports:spec.ports", description="its ports; after a colon, the port on home nodes"),
         _AGE,
     ),
     categories=(),
@@ -266,8 +276,8 @@ INGRESS = Kind(
     stored="Ingress",
     anchored=True,
     columns=(
-        Column("Hosts", "hosts:spec.rules", description="under which clients reach it"),
-        Column("Ready", "condition:Ready", description="whether all that it says is so"),
+        Column("Hosts", "hosts:spec.rules", description="the host names under which clients reach it"),
+        Column("Ready", "condition:Ready", description="whether all of its rules are in effect"),
         Column("Reason", "reason:Ready", description="why, in one word"),
         _AGE,
     ),
@@ -284,8 +294,8 @@ NETWORKING_INGRESS = Kind(
     categories=(),
 )
 _OF_POLICIES = (
-    Column("Ingress", "count:spec.ingress", "integer", description="rules that say who may connect"),
-    Column("Egress", "count:spec.egress", "integer", description="rules that say to whom"),
+    Column("Ingress", "count:spec.ingress", "integer", description="rules for incoming connections"),
+    Column("Egress", "count:spec.egress", "integer", description="rules for outgoing connections"),
     _AGE,
 )
 NETWORKPOLICY = Kind(resource=names.NETWORKPOLICIES, stored="NetworkPolicy", anchored=True, columns=_OF_POLICIES)
@@ -320,8 +330,8 @@ NODE = Kind(
         Column("Reachable", "condition:Reachable", description="what SWIM says, seen from this node"),
         Column("Eligible", "condition:Eligible", description="whether rounds may choose it, by the registry"),
         Column("Peer", "short:status.peerID", description="the libp2p peer ID"),
-        Column("Version", "status.version", description="of Veil, as the node says"),
-        Column("Dialled", "condition:Dialled", priority=1, description="whether other members reach it where it says"),
+        Column("Version", "status.version", description="the version of Veil that the node reports"),
+        Column("Dialled", "condition:Dialled", priority=1, description="whether other members reach it at its published address"),
         Column("Operator", "status.operator", priority=1),
         _AGE,
     ),
@@ -332,7 +342,7 @@ CORE_NODE = Kind(
     view=True,
     cordons=True,
     columns=(
-        Column("Status", "status.veilStatus", description="whether it answers, and takes new replicas"),
+        Column("Status", "status.veilStatus", description="whether it answers and accepts new replicas"),
         _AGE,
         Column("Version", "status.nodeInfo.kubeletVersion"),
     ),
@@ -370,7 +380,7 @@ KEYEPOCH = Kind(
     columns=(
         Column("Phase", "status.phase", description="whether rounds use it"),
         Column("Mode", "spec.mode"),
-        Column("Threshold", "spec.threshold", "integer", description="members that it takes to open a decision"),
+        Column("Threshold", "spec.threshold", "integer", description="members needed to decrypt a decision"),
         Column("Committee", "count:spec.committee", "integer", description="members that hold a share"),
         _AGE,
     ),
@@ -380,7 +390,7 @@ CLUSTERPOLICY = Kind(
     stored="ClusterPolicy",
     columns=(
         Column("Profile", "spec.profile", description="how finely rounds compare"),
-        Column("Images", "spec.images.allowed", description="every one, or those that are listed"),
+        Column("Images", "spec.images.allowed", description="whether all images are allowed, or only those listed"),
         _AGE,
     ),
 )

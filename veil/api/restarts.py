@@ -36,7 +36,7 @@ class PodRestarts:
         """
         node = (instance.get("status") or {}).get("node", "")
         if (self._store.find("Node", "", node) or {"spec": {}})["spec"].get("unschedulable"):
-            raise Conflict(f"{node} is cordoned: a pod would begin anew there", hint="`veil node drain` moves what it runs")
+            raise Conflict(f"{node} is cordoned: the pod would restart on that node", hint="`veil node drain` moves what it runs")
         await self.begin(instance, grace_s=grace_s)
 
     async def begin(self, instance: Obj, *, grace_s: int | None = None) -> None:
@@ -46,7 +46,7 @@ class PodRestarts:
         """
         name, phase = instance["metadata"]["name"], (instance.get("status") or {}).get("phase")
         if phase in ("Succeeded", "Failed"):
-            raise Conflict(f"{name} has ended for good", hint="`veil rollout restart` runs its whole workload again")
+            raise Conflict(f"{name} has finished permanently", hint="`veil rollout restart` runs its whole workload again")
         session = await self._execs.restart(instance, grace_s=grace_s)
         now = rfc3339(self._clock.now_s())
         self._annotate(instance, lambda known: {ENDING_SINCE: now})
@@ -65,7 +65,7 @@ class PodRestarts:
             while await session.read() is not None:
                 pass
         except VeilError as error:
-            log.warning("whether %s has ended is not known: %s", instance["metadata"]["name"], error.message)
+            log.warning("cannot find out whether %s has ended: %s", instance["metadata"]["name"], error.message)
             self._annotate(instance, lambda known: {ENDING_SINCE: None})
             return
         now = datetime.fromtimestamp(self._clock.now_s(), UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")

@@ -127,7 +127,9 @@ class ApiServer:
     async def _listen(self, path: Path, backend: Backend, *middlewares: Middleware) -> None:
         """Raises ConfigInvalid for the socket of another listener: each shows what its own callers may see."""
         if path in self._sockets:
-            raise ConfigInvalid(f"{path}: another listener of this node is there", hint="give each listener a socket of its own")
+            raise ConfigInvalid(
+                f"{path}: another listener of this node uses this socket", hint="give each listener a socket of its own"
+            )
         self._sockets[path] = None
         try:
             runner = self._sockets[path] = await self._run(application(backend, *middlewares))
@@ -160,5 +162,7 @@ def bind_private(path: Path) -> socket.socket:
         path.chmod(0o600)
     except OSError as error:
         bound.close()
-        raise ConfigInvalid(f"{path}: cannot be listened on: {error}", hint="is another node using this directory?") from error
+        raise ConfigInvalid(
+            f"{path}: cannot listen on this socket: {error}", hint="is another node using this directory?"
+        ) from error
     return bound

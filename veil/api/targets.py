@@ -26,7 +26,7 @@ EVICTION = "eviction"
 _VALIDATIONS: dict[str, Validation] = {"Strict": "Strict", "Warn": "Warn", "Ignore": "Ignore"}
 _ELSEWHERE = {
     ("autoscaling", "horizontalpodautoscalers"): (
-        "Veil does not count replicas by their load",
+        "Veil does not scale replicas by their load",
         "set their number: `kubectl scale`",
     ),
 }

@@ -85,7 +85,7 @@ def _require_mutable(new: Obj, live: Obj | None) -> None:
     if new["kind"] in ("ConfigMap", "Secret") and before.get("immutable") and after != before:
         raise Forbidden(
             f"{new['kind']} {new['metadata'].get('name')} is immutable",
-            hint="delete it, or write another one and name that in the workloads",
+            hint="delete it, or create one under another name and use that name in the workloads",
         )
 
 

@@ -191,7 +191,7 @@ class Verbs:
         if not options.manager:
             raise InvalidInput("fieldManager: Required value: is required for apply patch")
         if not isinstance(change, dict):
-            raise InvalidInput("an apply patch is an object")
+            raise InvalidInput("an apply patch must be an object")
         applied = _object(kind, stored(kind, change))
         if applied["metadata"].get("managedFields"):
             raise InvalidInput("metadata.managedFields must be nil")
@@ -302,7 +302,7 @@ class Verbs:
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
         admitted: Admitted | None = None
-        warnings: tuple[str, ...] = (f"{kind.resource.plural} change nothing here: {kind.needless}",) if kind.needless else ()
+        warnings: tuple[str, ...] = (f"{kind.resource.plural} have no effect here: {kind.needless}",) if kind.needless else ()
         if kind.anchored and (live is None or _anchored(new) != _anchored(live)):
             admitted, warnings = admissible(new, live, options.validation, form=written_as(kind))
             if kind.stored == "Workload" and (text := earlier_releases.warning(admitted.spec, self._store.list("Node"))):
@@ -310,7 +310,7 @@ class Verbs:
             new = {**new, "metadata": {**new["metadata"], "labels": admitted.parts.labels}, "spec": admitted.spec}
             if not is_shown(kind, new):
                 raise InvalidInput(
-                    f"spec.template.spec.restartPolicy: not of a {kind.resource.kind}",
+                    f"spec.template.spec.restartPolicy: not allowed for a {kind.resource.kind}",
                     hint="pods of a Job have OnFailure or Never, all others Always",
                 )
         if by_hand and live is not None:
@@ -383,7 +383,9 @@ class Verbs:
         if kind == BARE_POD and live is None:
             live = self._store.find("Instance", namespace, name)
         if live is not None:
-            hint = "" if is_shown(kind, live) else f"as another kind: all kinds that are {kind.stored}s share their names"
+            hint = (
+                "" if is_shown(kind, live) else f"it exists as another kind: all kinds that are {kind.stored}s share their names"
+            )
             raise AlreadyExists(f'{kind.resource.qualified} "{name}" already exists', hint=hint)
 
     def _require_namespace(self, kind: Kind, obj: Obj) -> None:

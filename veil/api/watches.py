@@ -169,7 +169,7 @@ class Watch:
 
     def _farewell(self) -> bytes:
         lost = [obj for obj in self._seen.values() if obj is not None and not self._match(obj)]
-        gone = Gone("this node is in charge of other objects now", hint="list again, then watch from there")
+        gone = Gone("the set of objects that this node coordinates has changed", hint="list again, then watch from there")
         return b"".join([*(_line("DELETED", self._show(obj)) for obj in lost), _line("ERROR", status_of(gone))])
 
     def _bookmark(self, rv: int, extra: Obj) -> bytes:

@@ -117,7 +117,7 @@ class WebPort:
             try:
                 connection, address = await loop.sock_accept(listener)
             except OSError as error:
-                log.warning("no connection is taken: %s", error)
+                log.warning("a connection cannot be accepted: %s", error)
                 await asyncio.sleep(RETRY_S)
                 continue
             if self._admission.admit(address[0]):

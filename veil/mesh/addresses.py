@@ -113,7 +113,8 @@ def parse_announce(texts: Iterable[str], me: PeerId) -> tuple[str, ...]:
     for place in places:
         if place.port == 0 or (place.ip and place.ip.is_unspecified):
             raise ConfigInvalid(
-                f"VEIL_LIBP2P_ANNOUNCE: nobody can dial {place}", hint=f"say where others reach this node, for example {FORM}"
+                f"VEIL_LIBP2P_ANNOUNCE: other nodes cannot dial {place}",
+                hint=f"give the address at which other nodes reach this node, for example {FORM}",
             )
     if len(places) > ADDRESSES_MAX:
         raise ConfigInvalid(f"VEIL_LIBP2P_ANNOUNCE: {len(places)} addresses", hint=f"at most {ADDRESSES_MAX} are published")
@@ -140,9 +141,7 @@ def parse_bootstrap(texts: Iterable[str]) -> dict[PeerId, tuple[str, ...]]:
         try:
             address, peer = split_peer(text)
             if peer is None:
-                raise ConfigInvalid(
-                    f"{text!r} does not say whose address it is", hint="add the peer ID: /ip4/…/tcp/…/p2p/12D3KooW…"
-                )
+                raise ConfigInvalid(f"{text!r} has no peer ID", hint="add the peer ID: /ip4/…/tcp/…/p2p/12D3KooW…")
             found[peer] = (*found.get(peer, ()), str(parse_place(address)))
         except ConfigInvalid as error:
             raise ConfigInvalid(f"VEIL_LIBP2P_BOOTSTRAP: {error.message}", hint=error.hint) from error

@@ -82,7 +82,9 @@ class Child:
                 await self._ready
         except TimeoutError as error:
             await self.stop()
-            raise MeshUnavailable(f"meshd is not ready after {READY_TIMEOUT_S} s", hint="its log lines say more") from error
+            raise MeshUnavailable(
+                f"meshd is not ready after {READY_TIMEOUT_S} s", hint="see meshd's lines in the node's log"
+            ) from error
         except VeilError:
             await self.stop()
             raise
@@ -128,7 +130,7 @@ class Child:
             return True
         if not isinstance(error, Exception) or self._ready is None or not self._ready.done():
             return False
-        logger.error("meshd was not kept running, and is started again", exc_info=error)
+        logger.error("meshd stopped running and is being restarted", exc_info=error)
         return True
 
     async def _live_once(self) -> None:
@@ -162,7 +164,7 @@ class Child:
             if not self._stopping:
                 logger.warning("meshd (pid %d) ended and will be started again", self._process.pid)
         except WireInvalid as error:
-            logger.error("meshd (pid %d) sent what is no message: %s", self._process.pid, error.message)
+            logger.error("meshd (pid %d) sent an invalid message: %s", self._process.pid, error.message)
         finally:
             await self._end_process(logs)
         if loop.time() - began_s < SETTLED_S:

@@ -233,7 +233,7 @@ class LibP2PMesh:
         try:
             async with asyncio.timeout(deadline_s + GRACE_S):
                 if not self._child.send(head, payload):
-                    raise MeshUnavailable("meshd is not running", hint="it is being started again; try later")
+                    raise MeshUnavailable("meshd is not running", hint="it is restarting; try again later")
                 await self._child.drain()
                 done, reply = await future
         except TimeoutError as error:
@@ -281,7 +281,7 @@ class LibP2PMesh:
                 trials = tuple(Trial(PeerId(one.peer), one.tried, one.reached) for one in head.trials)
                 self._reach = Reach(told=head.addresses, trials=trials)
             case _:
-                logger.error("meshd does not say %s", type(head).__name__)
+                logger.error("meshd sent an unexpected %s", type(head).__name__)
 
     async def _serve(self, head: Serve, sealed: bytes) -> None:
         status, reply = "failed", b""
@@ -289,7 +289,7 @@ class LibP2PMesh:
             async with asyncio.timeout(head.deadline_ms / 1000):
                 status, reply = await self._answer(PeerId(head.peer), head.protocol, sealed)
         except TimeoutError:
-            logger.info("%s was not answered to a peer within %.0f s", head.protocol, head.deadline_ms / 1000)
+            logger.info("a peer's request for %s was not answered within %.0f s", head.protocol, head.deadline_ms / 1000)
         except Exception as error:
             logger.warning("serving %s to a peer failed: %s", head.protocol, type(error).__name__, exc_info=error)
         self._child.send(Served(call=head.call, status=status), reply)  # type: ignore[arg-type]
@@ -351,7 +351,7 @@ class LibP2PMesh:
         metrics.CONNECTIONS.set(0)
         for future in self._calls.values():
             if not future.done():
-                future.set_exception(MeshUnavailable("meshd ended", hint="it is being started again; try later"))
+                future.set_exception(MeshUnavailable("meshd ended", hint="it is restarting; try again later"))
         for peer, member in self._members.items():
             if member.state is not PeerState.SUSPECT:
                 self._members[peer] = Member(peer=peer, state=PeerState.SUSPECT, incarnation=0, metadata=member.metadata)
@@ -364,7 +364,7 @@ class LibP2PMesh:
 
 def _check_size(what: str, content: bytes, limit_bytes: int) -> None:
     if len(content) > limit_bytes:
-        raise LimitExceeded(f"a {what} of {len(content)} bytes; at most {limit_bytes} are taken")
+        raise LimitExceeded(f"a {what} of {len(content)} bytes; at most {limit_bytes} are accepted")
 
 
 def _milliseconds(duration_s: float) -> int:

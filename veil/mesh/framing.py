@@ -29,5 +29,5 @@ def unpack_length(data: bytes, max_bytes: int) -> int:
     """The length in 4 bytes. Raises WireInvalid past ``max_bytes``."""
     (length,) = _LENGTH.unpack(data)
     if length > max_bytes:
-        raise WireInvalid(f"a frame of {length} bytes; at most {max_bytes} are taken")
+        raise WireInvalid(f"a frame of {length} bytes; at most {max_bytes} are accepted")
     return int(length)

@@ -59,7 +59,7 @@ class AllowedImages:
             log.warning("the list of allowed images %s cannot be read: %s", wanted.images.hex()[:16], error)
             return
         if found.root != wanted.root:
-            log.warning("the list of allowed images %s is not what the registry's root is over", wanted.images.hex()[:16])
+            log.warning("the list of allowed images %s does not match the root in the registry", wanted.images.hex()[:16])
             return
         await self._mesh.put(content)
         self._root, self._manifests = wanted.root, frozenset(found.manifests)
@@ -90,5 +90,5 @@ class AllowedImages:
         if wanted is None or (wanted.root == self._root and here in self._manifests):
             return None
         if wanted.root != self._root:
-            return Refusal(IMAGE_LIST_MISSING, "the list of the images that the registry allows is not here yet")
+            return Refusal(IMAGE_LIST_MISSING, "this node has not received the registry's list of allowed images yet")
         return Refusal(IMAGE_NOT_ALLOWED, f"the registry does not allow {image} ({manifest or 'no image at all'})")

@@ -62,7 +62,11 @@ class ChainFollower:
         if not self.caught_up:
             return "reading the chain"
         silent_s = self._clock.monotonic_s() - max(self._heard_s, self._chain.looked_s)
-        return f"the chain was not read for {SILENCE_MAX_S:.0f} s: is the RPC endpoint away?" if silent_s > SILENCE_MAX_S else ""
+        return (
+            f"the chain was not read for {SILENCE_MAX_S:.0f} s: check that the RPC endpoint answers"
+            if silent_s > SILENCE_MAX_S
+            else ""
+        )
 
     @property
     def clock_problem(self) -> str:
@@ -72,7 +76,7 @@ class ChainFollower:
         if self.problem or abs(self._ahead_s) <= CLOCK_OFF_MAX_S:
             return ""
         if self._ahead_s > 0:
-            return f"blocks come from over {CLOCK_OFF_MAX_S} s in this node's future: its clock is behind"
+            return f"blocks are dated over {CLOCK_OFF_MAX_S} s in the future: this node's clock is behind"
         return f"the newest block is over {CLOCK_OFF_MAX_S} s old: this node's clock is ahead, or the RPC endpoint lags"
 
     async def run(self) -> None:
@@ -101,7 +105,7 @@ class ChainFollower:
             self.caught_up = self._projection.head()[0] >= head.rv
             if not self.caught_up:
                 await asyncio.sleep(CATCH_UP_POLL_S)
-        log.info("the projection has caught up with the chain")
+        log.info("this node has caught up with the chain")
 
     def _heard(self) -> None:
         """Not everything that changes the projection is a block."""

@@ -103,14 +103,14 @@ class ChannelSwitch:
         loops = (
             LevelLoop("ledgers of the channel", lambda: self._sync(channel), period_s=SYNC_S),
             LevelLoop("anchors of the channel", lambda: self._anchor(channel), period_s=ANCHOR_S),
-            LevelLoop("what a channel leaves", lambda: self._settle(channel), period_s=SETTLE_S),
+            LevelLoop("settling the channel", lambda: self._settle(channel), period_s=SETTLE_S),
         )
         self._tasks = [asyncio.create_task(loop.run(), name=loop.name) for loop in loops]
         log.info("the cluster has the state channel %s", address)
         return channel
 
     def _end(self, channel: Channel) -> None:
-        log.info("nothing of the state channel %s is left", channel.address)
+        log.info("the state channel %s is fully settled", channel.address)
         channel.ledgers.withdraw()
         task = asyncio.create_task(self._close(channel, self._tasks))
         self._ending.add(task)

@@ -29,7 +29,7 @@ class PolicyDrafts:
 
     async def draft(self, change: ImageChange | SettingsChange, account: Address | None) -> Obj:
         if account is not None and not is_address(account):
-            raise InvalidInput(f"{account!r} is no account", hint="0x and 40 hexadecimal digits")
+            raise InvalidInput(f"{account!r} is not an account", hint="an account is 0x and 40 hexadecimal digits")
         signer = Address(to_checksum_address(account)) if account is not None else None
         spec, call, listed = await self._images(change) if isinstance(change, ImageChange) else self._settings(change)
         if signer is not None:
@@ -72,5 +72,5 @@ class PolicyDrafts:
             return decode(await self._mesh.get(there.images, deadline_s=FETCH_TIMEOUT_S), ImageList)
         except NotFound as error:
             raise Unavailable(
-                "no member that answers has the list of allowed images", hint="begin anew: allow every image first"
+                "no reachable member has the list of allowed images", hint="start a new list: allow every image first"
             ) from error

@@ -93,7 +93,7 @@ class Draining:
             raise Forbidden(f"this is {self._name()}, not {name}", hint=f"ask {name} itself: its kubeconfig, or --dir")
         if self._status() not in ("Cordoned", *LEFT_STATUSES):
             raise Conflict(
-                f"the node is {self._status() or 'not registered'}, so what leaves it could come back",
+                f"the node is {self._status() or 'not registered'}, so evicted replicas could be placed on it again",
                 hint="cordon it first: `veil node cordon`",
             )
         self._asked_s = self._clock.monotonic_s()
@@ -110,10 +110,10 @@ class Draining:
             named = ", ".join(sorted(here)[:NAMED_MAX]) + (", …" if len(here) > NAMED_MAX else "")
             raise NotFound(
                 f"{namespace}/{name} is not on {self._name()}",
-                hint=f"here are {named}" if here else "nothing is here: ask the node that runs it",
+                hint=f"here are {named}" if here else "ask the node that runs it",
             )
         if self._has_ended(binding):
-            raise Conflict(f"{namespace}/{name} has ended for good, and would run again elsewhere", hint="delete its Workload")
+            raise Conflict(f"{namespace}/{name} has finished, and would run again on another node", hint="delete its Workload")
         self._placed.evict(binding.key, at_once=at_once)
         return {"kind": "Eviction", "apiVersion": "veil.dev/v1alpha1", "namespace": namespace, "name": name}
 

@@ -73,14 +73,14 @@ class Duties:
             ("health", self._sync_health, HEALTH_S),
             ("operator's ether", parts.health.funds.sync, FUNDS_S),
             ("old transcripts", self._prune_transcripts, PRUNE_S),
-            ("data of workloads that are gone", caught_up(self._prune_claims), PRUNE_S),
+            ("data of deleted workloads", caught_up(self._prune_claims), PRUNE_S),
             ("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
             ("journal's disk", parts.health.disk.sync, CHECK_S),
             (Duty.IMAGES, self._sync_images, RESYNC_S),
             ("draining", self.sync_draining, DRAIN_S),
             ("down marks", caught_up(protocols.down_marks.sync), MARKS_S),
-            ("what is viewed", caught_up(protocols.viewing.sync), VIEW_S),
-            ("words of what does not run", caught_up(protocols.words.sync), WORDS_S),
+            ("viewed namespaces", caught_up(protocols.viewing.sync), VIEW_S),
+            ("reasons why instances do not run", caught_up(protocols.words.sync), WORDS_S),
             (Duty.SOURCES, caught_up(protocols.sources.sync), SOURCES_S),
             (Duty.ENDINGS, caught_up(upkeep.endings.sync), RESYNC_S),
             (Duty.EVERYWHERE, caught_up(upkeep.replica_counts.sync), RESYNC_S),
@@ -109,7 +109,12 @@ class Duties:
         base, capacity = self._parts.base, self._parts.supply.capacity
         off_duty = not is_within(base.settings.hours, base.clock.now_s())
         if off_duty != capacity.off_duty:
-            log.info("VEIL_HOURS: %s", "nothing new comes, and what runs is handed over" if off_duty else "the node works again")
+            log.info(
+                "VEIL_HOURS: %s",
+                "this node accepts no new replicas and hands over running ones"
+                if off_duty
+                else "this node accepts replicas again",
+            )
         capacity.off_duty = off_duty
         self._parts.work.draining.sync(off_duty=off_duty)
 

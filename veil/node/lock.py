@@ -18,7 +18,9 @@ def only_node(directory: Path) -> Iterator[None]:
     try:
         lock = os.open(path, os.O_RDWR | os.O_CREAT, 0o600)
     except OSError as error:
-        raise StorageUnavailable(f"{path}: {error.strerror}", hint="the node has to be able to write in its directory") from error
+        raise StorageUnavailable(
+            f"{path}: {error.strerror}", hint="give the node's user permission to write in its directory"
+        ) from error
     try:
         try:
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
@@ -26,7 +28,7 @@ def only_node(directory: Path) -> Iterator[None]:
             pid = os.pread(lock, 20, 0).decode(errors="replace").strip()
             raise Conflict(
                 f"a node runs on {directory} already" + (f" (process {pid})" if pid else ""),
-                hint="one directory is one node: stop that one first, or give this one a directory of its own",
+                hint="one directory is one node: stop the running node first, or give this node its own directory",
             ) from error
         os.truncate(lock, 0)
         os.pwrite(lock, f"{os.getpid()}\n".encode(), 0)

@@ -87,7 +87,7 @@ class Membership:
         if len(labels := introduction.labels) > LABELS_MAX:
             raise ConfigInvalid(
                 f"this node has {len(labels)} labels, LABELS_MAX is {LABELS_MAX}: {', '.join(labels)}",
-                hint="take some out of VEIL_NODE_LABELS",
+                hint="remove some from VEIL_NODE_LABELS",
             )
         self._identity = identity
         self._name = introduction.name
@@ -155,7 +155,7 @@ class Membership:
         try:
             return node_info_form(info, extensible=extensible)
         except LimitExceeded as error:
-            less = "take some out of VEIL_NODE_LABELS, VEIL_HOST_PORTS or VEIL_RUNTIMES"
+            less = "remove some from VEIL_NODE_LABELS, VEIL_HOST_PORTS or VEIL_RUNTIMES"
             remedy = less if extensible else f"{less}, or {RAISE_LEAST_VERSION}"
             raise ConfigInvalid(f"this node cannot publish its addresses: {error.message}: {remedy}") from error
 

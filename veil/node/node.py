@@ -116,7 +116,7 @@ async def _listen_tls(parts: NodeParts, context: ssl.SSLContext) -> int:
     except ConfigInvalid as error:
         if wanted == endpoint.port:
             raise
-        log.warning("%s; taking another port, kubeconfigs have to be written anew", error.message)
+        log.warning("%s; using another port, so write your kubeconfigs again", error.message)
         return await api.listen_tls(endpoint.host, 0, context, endpoint.token())
 
 

@@ -45,7 +45,7 @@ class _Waiting:
         now_s = asyncio.get_running_loop().time()
         if error.message != said or now_s - said_s >= SAY_AGAIN_S:
             self._said = (error.message, now_s)
-            log.warning("waiting: %s; %s", error.message, error.hint or "it is tried again")
+            log.warning("waiting: %s; %s", error.message, error.hint or "the node keeps trying")
 
 
 async def _start_again(start: Callable[[], Coroutine[Any, Any, None]]) -> None:

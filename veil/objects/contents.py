@@ -110,7 +110,7 @@ async def fetch_annex(mesh: Mesh, envelope: Envelope) -> Annex | None:
         return None
     annex = decode(await _fetch(mesh, Digest(envelope.annex)), Annex, max_bytes=BODY_MAX_BYTES)
     if annex.object_id != envelope.object_id:
-        raise Untrusted(f"the annex that {envelope.kind} {envelope.name} names is that of another object")
+        raise Untrusted(f"the annex that {envelope.kind} {envelope.name} names belongs to another object")
     return annex
 
 

@@ -57,7 +57,7 @@ class Copies:
         alive = alive or [peer for peer, state in states.items() if state is PeerState.SUSPECT]
         if states and not alive:
             raise MeshUnavailable(
-                f"none of the {len(states)} other members is alive: nobody else could keep a copy, so nothing was sent",
+                f"none of the {len(states)} other members is alive to keep a copy, so nothing was sent",
                 hint="check this node's network, then apply again",
             )
         return self._in_order(alive, homes)
@@ -87,7 +87,7 @@ class Copies:
         wanted = max(min(COPIES, len(others)), sum(peer in homes for peer in others))
         taken, failures = await self._spread(digests, others, wanted)
         if others and not taken:
-            said = f"no other member took a copy: {failures[0].message}"
+            said = f"no other member accepted a copy: {failures[0].message}"
             if all(isinstance(failure, CopyRefused) for failure in failures):
                 raise CopyRefused(said, hint="free disk on the other members, or raise VEIL_MESH_PEER_DISK_MIB there")
             raise MeshUnavailable(said, hint="check this node's network, then apply again") from failures[0]

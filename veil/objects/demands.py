@@ -100,7 +100,7 @@ class Demands:
         try:
             await self._objects.delete_object(DEMAND, where, generation)
         except (Refused, Unavailable) as error:
-            log.info("the demand of %s, which was refused, is left: %s", envelope.object_id.hex(), error.message)
+            log.info("the demand of the refused object %s stays on the chain: %s", envelope.object_id.hex(), error.message)
 
     async def remove(self, of: ObjectId) -> None:
         """Removes the demands of a deleted workload. One that cannot be removed stays, is of no use and is logged."""
@@ -131,7 +131,9 @@ class Demands:
                     await self._objects.delete_object(DEMAND, row.object_id, row.generation)
                     swept += 1
                 except (Refused, Unavailable) as error:
-                    log.warning("the demand %s of no workload stays on the chain: %s", row.object_id.hex(), error.message)
+                    log.warning(
+                        "the demand %s belongs to no workload, but stays on the chain: %s", row.object_id.hex(), error.message
+                    )
         return swept
 
     def _is_left_over(self, row: ObjectRow) -> bool:

@@ -35,8 +35,8 @@ class Namespaces:
         known = {row.peer for row in self._projection.nodes() if row.status != "Gone"}
         if unknown := [peer for peer in _homes(spec) if peer not in known]:
             raise ConfigInvalid(
-                f"spec.homePeers: {peer_id_text(unknown[0])} is no registered node",
-                hint="`veil get nodes -o json` has the peer IDs of those that are",
+                f"spec.homePeers: {peer_id_text(unknown[0])} is not a registered node",
+                hint="`veil get nodes -o json` shows the peer IDs of registered nodes",
             )
 
     async def anchor(self, name: str, spec: Obj, before: Obj) -> None:

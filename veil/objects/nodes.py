@@ -33,7 +33,7 @@ def node_object(row: NodeRow, member: Member | None, live: Obj | None, *, own: b
         status["version"] = presence.release
         status["policy"] = presence.agreed.hex() if isinstance(presence, PresenceOfOneWhoAgrees) else ""
         if not own:
-            seen["Dialled"] = (_DIALLED.get(presence.dialled, "False"), presence.dialled, "as it says")
+            seen["Dialled"] = (_DIALLED.get(presence.dialled, "False"), presence.dialled, "as the node reports")
     others = [entry for entry in status.get("conditions", []) if entry["type"] not in seen]
     status |= {
         "peerID": peer_id_text(row.peer),
@@ -68,4 +68,4 @@ def _eligible(row: NodeRow) -> tuple[str, str, str]:
         return "False", "NotActive", f"the registry says {row.status}"
     if row.down_incarnation is not None:
         return "False", "MarkedDown", f"members marked it down at incarnation {row.down_incarnation}"
-    return ("True", "Active", "") if row.status == "Active" else ("False", "Cordoned", "it takes nothing new")
+    return ("True", "Active", "") if row.status == "Active" else ("False", "Cordoned", "it accepts no new replicas")

@@ -57,7 +57,7 @@ class Sight:
         except DeadlineExceeded as error:
             raise NotSeenYet(
                 f"{what}, and this node has not read it there yet",
-                hint="nothing has to be repeated; `veil doctor` says whether the RPC endpoint answers",
+                hint="you do not have to repeat it; `veil doctor` shows whether the RPC endpoint answers",
             ) from error
 
 

@@ -58,7 +58,7 @@ class LatePads:
 
     def _there(self) -> DemandPads:
         if self._source is None:
-            raise FheUnavailable("this node has no pads in this key epoch yet", hint="it makes some by itself: try again shortly")
+            raise FheUnavailable("this node has no pads in this key epoch yet", hint="the node is making them: try again shortly")
         return self._source
 
 
@@ -88,7 +88,7 @@ def open_padded(demand: Demand, cluster: ClusterId, committee: Sequence[PeerId],
     signed = decode(demand.vector, Signed)
     asked = open_signed(signed, cluster, PaddedDemand)
     if (asked.object_id, asked.resources) != (demand.object_id, demand.resources):
-        raise SignatureInvalid("a demand that was made for another workload, or for other figures")
+        raise SignatureInvalid("the demand was made for another workload, or for other resources")
     voucher = PadsVoucher(maker=signed.signer, root=led_to(sha256(asked.pad), asked.path))
     members = [member for member, _ in asked.vouchers]
     if len(members) < threshold or members != sorted(set(members)) or not 1 <= members[0] <= members[-1] <= len(committee):

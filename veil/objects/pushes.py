@@ -63,4 +63,4 @@ class Pushes:
 
 
 def _silent(peer: PeerId) -> DeadlineExceeded:
-    return DeadlineExceeded(f"{peer_id_text(peer)} has taken nothing for {SILENCE_MAX_S:g} s")
+    return DeadlineExceeded(f"{peer_id_text(peer)} has accepted no data for {SILENCE_MAX_S:g} s")

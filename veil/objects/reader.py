@@ -194,7 +194,7 @@ class ChainReader:
         try:
             obj = assemble(row, envelope, parts.body, parts.resources, live, parts.template, parts.record)
         except (KeyError, TypeError, ValueError, AttributeError) as error:
-            log.warning("%s %s is shown in part: its body is no spec: %r", envelope.kind, envelope.name, error)
+            log.warning("%s %s is shown in part: its body is not a spec: %r", envelope.kind, envelope.name, error)
             obj = assemble(row, envelope, None, None, live, None)
         self._date(obj, live, row.kind, row.object_id)
         if envelope.kind == "Namespace" and (homes := self._homes(row)):

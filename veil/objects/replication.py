@@ -89,7 +89,7 @@ class Replication:
             "type": CONDITION,
             "status": "False" if complete else "True",
             "reason": KEPT if complete else MISSING,
-            "message": "" if complete else "fewer members than there should be keep its parts: copies are made when they return",
+            "message": "" if complete else "too few members keep copies of its parts: more copies are made when members return",
             "lastTransitionTime": rfc3339(self._clock.now_s()),
         }
         others = [one for one in conditions if one["type"] != CONDITION]

@@ -59,7 +59,7 @@ class Resealing:
                 try:
                     await self._supply(row)
                 except VeilError as error:
-                    log.info("workload %s lacks what it names: %s", row.object_id.hex()[:16], error.message)
+                    log.info("workload %s cannot get the objects that it refers to: %s", row.object_id.hex()[:16], error.message)
 
     async def _supply(self, row: ObjectRow) -> None:
         """What a workload names and was not there when its template was sealed comes with another template."""

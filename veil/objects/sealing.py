@@ -94,7 +94,7 @@ async def seal_parts(
     except FheUnavailable as error:
         if not keys.encryptor.pads_demands:
             raise
-        log.info("the demand of %s follows: %s", parts.object_id.hex()[:16], error.message)
+        log.info("the demand of %s will be written later: %s", parts.object_id.hex()[:16], error.message)
     return Sealed(epoch=keys.epoch, resources=resources, demand=demand, template=template)
 
 
@@ -153,8 +153,8 @@ def _to_homes(body: Body, piece: Literal["resources", "template"], of: ObjectId,
     plaintext = encode(body)
     if len(plaintext) > SEALED_BODY_MAX_BYTES:
         raise LimitExceeded(
-            f"{len(plaintext)} bytes are to be sealed, SEALED_BODY_MAX_BYTES is {SEALED_BODY_MAX_BYTES}",
-            hint="divide it: several GitSources, each with a path of its own, or several ConfigMaps or Secrets",
+            f"{len(plaintext)} bytes have to be sealed, SEALED_BODY_MAX_BYTES is {SEALED_BODY_MAX_BYTES}",
+            hint="split it: several GitSources, each with a path of its own, or several ConfigMaps or Secrets",
         )
     return encode(
         make_part(plaintext, new_content_key(), piece=piece, object_id=of, epoch=0, threshold=1, shares=(), homes=homes)
@@ -169,7 +169,9 @@ async def encrypt_demand(resources: Resources, of: ObjectId, keys: EpochKeys, pa
     """
     if keys.encryptor.pads_demands:
         if keys.pads is None:
-            raise FheUnavailable("this node has no pads, which a demand in this key epoch is made with", hint="wait until it has")
+            raise FheUnavailable(
+                "this node has no pads yet, and needs one to encrypt a demand in this key epoch", hint="try again shortly"
+            )
         vector = await make_padded(resources, of, part, key, keys.encryptor, keys.pads)
         return encode(Demand(object_id=of, epoch=keys.epoch, resources=part, vector=vector))
     return await asyncio.to_thread(demand_of, resources, of, keys.encryptor, part, key)

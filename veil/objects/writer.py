@@ -142,7 +142,7 @@ class ChainWriter:
             with sent(what):
                 generation, demanded = await self._anchor(kind, parts.object_id, expected, data, sealed, finalizers)
             if parts.kind == "Namespace":
-                with sent(f"what {what} says of home nodes and rights"):
+                with sent(f"the list of home nodes and rights of {what}"):
                     await self._namespaces.anchor(parts.name, spec, (live or {}).get("spec") or {})
         seen = await self._await_generation(what, wanted, generation, sealed if demanded else None)
         log.info("anchored %s, generation %d", what, generation)
@@ -174,8 +174,8 @@ class ChainWriter:
         try:
             await self.demands.anchor(demand)
         except Unavailable as error:
-            log.warning("the demand of %s follows: %s", demand.object_id.hex()[:16], error.message)
-            remark("its encrypted figures are not on the chain yet: a home node writes them soon, and replicas are placed then")
+            log.warning("the demand of %s will be written later: %s", demand.object_id.hex()[:16], error.message)
+            remark("its encrypted resources are not on the chain yet: a home node writes them soon, and replicas are placed then")
             return False
         return True
 
@@ -248,7 +248,7 @@ class ChainWriter:
         if (row.generation if row else 0) != seen:
             raise Conflict(
                 f"{what} is at generation {row.generation if row else 0} on the chain, this node shows {seen}",
-                hint="somebody else changed it: try again in a moment",
+                hint="another client changed it: try again in a moment",
             )
         return row, envelope
 

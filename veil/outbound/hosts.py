@@ -54,8 +54,8 @@ class Hosts(msgspec.Struct, frozen=True):
         admitted = [answer for address, answer in found if self.admits(name, address)]
         if found and not admitted:
             raise Forbidden(
-                f"{name} is no public server, and the operator of the node that asks it has not allowed it",
-                hint=f"set {self.setting}={name}, beside what is there, on {self.on}, and start it again",
+                f"{name} is not a public server, and the operator of the requesting node has not allowed it",
+                hint=f"set {self.setting}={name} on {self.on}, keeping the hosts already listed there, and restart the node",
             )
         return admitted
 
@@ -64,7 +64,7 @@ class Hosts(msgspec.Struct, frozen=True):
         try:
             answers: list[Any] = socket.getaddrinfo(name, port, type=socket.SOCK_STREAM)
         except UnicodeError as error:
-            raise OSError(f"{name!r} is no host's name") from error
+            raise OSError(f"{name!r} is not a host name") from error
         return self.allowed(name, ((answer[4][0], answer[4][0]) for answer in answers))
 
     def check_address(self, name: str) -> None:

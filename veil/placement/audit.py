@@ -154,18 +154,18 @@ def _log(case: _Case) -> Result:
         return Result(
             "log", CheckState.OK, f"append {row.sequence} of shard {row.shard} is on chain, by a coordinator of its term"
         )
-    message = f"{row.sender}, who appended it, is not among the first ranks of the shard then"
+    message = f"{row.sender} appended it, but was not among the shard's first ranks at that time"
     return Result("log", CheckState.LIE, message, case.appended_by)
 
 
 def _batch(case: _Case) -> Result | None:
     row, batch = case.evidence.row, case.evidence.batch
     if batch is None:
-        return _missing(case, "leaves", "batch", "nobody reachable has the leaves of the append")
+        return _missing(case, "leaves", "batch", "no reachable node has the leaves of the append")
     sound = (batch.shard, batch.sequence, len(batch.leaves)) == (row.shard, row.sequence, row.count)
     if sound and root_of([Digest(leaf) for leaf in batch.leaves]) == row.root and case.evidence.index < len(batch.leaves):
         return Result("leaves", CheckState.OK, "the leaves have the digest and the root that the chain has")
-    message = "what the chain names as the append's leaves does not have the append's root"
+    message = "the leaves that the chain names for the append do not match its root"
     return Result("leaves", CheckState.LIE, message, case.appended_by)
 
 
@@ -183,14 +183,17 @@ def _leaf(case: _Case) -> Result | None:
     if batch is None or case.evidence.index >= len(batch.leaves):
         return None
     if bound is None:
-        return _missing(case, "leaf", "bound", "nobody reachable knows what the leaf stands for")
+        return _missing(case, "leaf", "bound", "no reachable node knows what the leaf stands for")
     place = (bound.shard, bound.sequence, bound.root) == (row.shard, row.sequence, row.root)
     if place and leaf_hash(bound.leaf) == batch.leaves[case.evidence.index] and proves(bound):
         case.leaf = bound.leaf
         return Result("leaf", CheckState.OK, "its Merkle proof leads to the root on chain")
     giver = (case.evidence.bound_from,) if case.evidence.bound_from else ()
     return Result(
-        "leaf", CheckState.LIE, "what was given as the leaf is not the one on chain, or its proof does not lead there", giver
+        "leaf",
+        CheckState.LIE,
+        "the leaf that was returned is not the one on chain, or its proof does not lead to the root",
+        giver,
     )
 
 
@@ -202,18 +205,20 @@ def _opening(case: _Case) -> Result | None:
     if case.leaf is None:
         return None
     if transcript is None:
-        return _missing(case, "transcript", "coordinator", "nobody reachable has kept the round's transcript")
+        return _missing(case, "transcript", "coordinator", "no reachable node has kept the round's transcript")
     try:
         opened, inputs = read_round(local, transcript.open, transcript.inputs)
     except (SignatureInvalid, WireInvalid) as error:
         return Result("opening", CheckState.LIE, f"opening or inputs are forged: {error.message}", case.kept_by)
     if case.evidence.coordinator is not None and case.evidence.coordinator_from != transcript.open.signer:
-        return Result("opening", CheckState.MISSING, "the transcript was given by another node than the round's coordinator")
+        return Result("opening", CheckState.MISSING, "the transcript came from a node other than the round's coordinator")
     coordinator, shard, term = PeerId(transcript.open.signer), Shard(opened.shard), Term(opened.term)
     known = local.view.term_members(term)
     ranked = coordinator in local.ranking.coordinators(shard, term) if known else _is_proven(local, coordinator)
     if shard != shard_of(ObjectId(opened.object_id)) or shard != case.evidence.row.shard or not ranked:
-        return Result("opening", CheckState.LIE, "who opened the round is not among the first ranks of its shard", (coordinator,))
+        return Result(
+            "opening", CheckState.LIE, "the node that opened the round is not among the first ranks of its shard", (coordinator,)
+        )
     case.opened, case.inputs, case.coordinator = opened, inputs, coordinator
     return Result("opening", CheckState.OK, "opening and inputs are signed by a coordinator of the shard")
 
@@ -229,13 +234,11 @@ def _inputs(case: _Case) -> Result | None:
     try:
         case.commits = read_commits(case.local, case.opened, case.inputs)
     except (SignatureInvalid, WireInvalid) as error:
-        return Result(
-            "inputs", CheckState.LIE, f"the inputs hold a commitment that is none: {error.message}", (case.coordinator,)
-        )
+        return Result("inputs", CheckState.LIE, f"the inputs hold an invalid commitment: {error.message}", (case.coordinator,))
     digests = list(case.commits.values())
     copied = tuple(peer for index, (peer, digest) in enumerate(case.commits.items()) if digest in digests[:index])
     if copied:
-        return Result("inputs", CheckState.LIE, "a candidate committed to the ciphertext of another one", copied)
+        return Result("inputs", CheckState.LIE, "a candidate committed to another candidate's ciphertext", copied)
     return Result("inputs", CheckState.OK, f"{len(digests)} candidates signed the commitments")
 
 
@@ -247,9 +250,11 @@ def _left_out(case: _Case) -> Result | None:
     try:
         exclusions = read_exclusions(case.local, opened, transcript.exclusions, coordinator)
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("left out", CheckState.LIE, f"who was left out, and why, is forged: {error.message}", case.kept_by)
+        return Result(
+            "left out", CheckState.LIE, f"the list of excluded nodes and reasons is forged: {error.message}", case.kept_by
+        )
     named = ", ".join(f"{exclusion.peer.hex()[:16]} ({exclusion.reason})" for exclusion in exclusions)
-    return Result("left out", CheckState.OK, f"left out, as members were told: {named}" if named else "nobody was left out")
+    return Result("left out", CheckState.OK, f"left out, as reported to members: {named}" if named else "no node was left out")
 
 
 def _one_story(case: _Case) -> Result | None:
@@ -263,8 +268,8 @@ def _one_story(case: _Case) -> Result | None:
         opened, _ = read_round(case.local, own.open, own.inputs)
         read_exclusions(case.local, opened, own.exclusions, PeerId(own.open.signer))
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("one story", CheckState.MISSING, f"this node's own transcript does not hold together: {error.message}")
-    message = "the coordinator signed another opening, other inputs or reasons for this member than it shows now"
+        return Result("one story", CheckState.MISSING, f"this node's own transcript is inconsistent: {error.message}")
+    message = "the coordinator now shows a different opening, inputs or reasons than it signed for this member"
     return Result("one story", CheckState.LIE, message, (PeerId(own.open.signer),))
 
 
@@ -297,12 +302,12 @@ def _demand(case: _Case) -> Result | None:
     object_id = ObjectId(opened.object_id)
     found, demand = anchored(case.local.view, object_id), anchored_demand(case.local.view, object_id, opened.epoch)
     if found is None or demand is None or found.generation != opened.generation:
-        return Result("demand", CheckState.SKIPPED, "the chain has that generation, or its demand, no more")
+        return Result("demand", CheckState.SKIPPED, "the chain no longer has that generation or its demand")
     if demand.resources != found.envelope.resources:
         return Result("demand", CheckState.SKIPPED, "the workload's demand is being replaced")
     if demand.demand != opened.demand:
         return Result("demand", CheckState.LIE, "the round decided about another demand than the workload's", (case.coordinator,))
-    return Result("demand", CheckState.OK, "the round decided about the demand that the chain has of the workload")
+    return Result("demand", CheckState.OK, "the round decided about the workload's demand on the chain")
 
 
 # the decision
@@ -313,9 +318,9 @@ def _partials(case: _Case) -> Result | None:
     if opened is None or case.coordinator is None:
         return None
     if transcript is None:
-        return _missing(case, "partials", "coordinator", "the coordinator's transcript, which has all partials, is not at hand")
+        return _missing(case, "partials", "coordinator", "the coordinator's transcript, which has all partials, is not available")
     if parts is None or parts.key_epoch.epoch != opened.epoch:
-        return Result("partials", CheckState.MISSING, f"the keys of epoch {opened.epoch} are not those that this node works with")
+        return Result("partials", CheckState.MISSING, f"this node does not use the keys of epoch {opened.epoch}")
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
     root = transcript_root(transcript.open, transcript.inputs, Digest(transcript.evaluation))
     quorums: set[tuple[int, ...]] = set()
@@ -330,7 +335,9 @@ def _partials(case: _Case) -> Result | None:
     quorum = next(iter(quorums))
     if len(quorums) > 1 or not set(case.partials) <= set(quorum) or len(case.partials) < parts.key_epoch.threshold:
         case.partials.clear()
-        return Result("partials", CheckState.LIE, "they are not those of enough members of one quorum", (case.coordinator,))
+        return Result(
+            "partials", CheckState.LIE, "the partials do not come from enough members of one quorum", (case.coordinator,)
+        )
     silent = sorted(set(quorum) - set(case.partials))
     note = f"; member {', '.join(map(str, silent))} of the quorum is not among them" if silent else ""
     return Result("partials", CheckState.OK, f"{len(case.partials)} members of the committee signed theirs{note}")
@@ -360,11 +367,13 @@ def _decision(case: _Case) -> Result | None:
         message = "the decision does not name the winner at a place that is offered"
         return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
     if leaf.checked and not found.checked:
-        return Result("decision", CheckState.LIE, "the leaf says that it was checked, and it was not", case.answers_for_leaf)
+        return Result(
+            "decision", CheckState.LIE, "the leaf claims that the decision was checked, but it was not", case.answers_for_leaf
+        )
     if found.liars:
         liars = tuple(PeerId(parts.key_epoch.committee[member - 1]) for member in found.liars)
         return Result("decision", CheckState.LIE, "it names the winner in spite of a wrong partial", liars)
-    note = "" if found.checked else "; no member more than needed took part, so a wrong partial would not show"
+    note = "" if found.checked else "; only the minimum number of members took part, so a wrong partial would not show"
     return Result("decision", CheckState.OK, f"the partials open to a decision that names the winner{note}")
 
 
@@ -380,11 +389,11 @@ def _opened(case: _Case, opened: Open, result: bytes) -> Opened | Result:
         return Result("decision", CheckState.LIE, f"a partial is malformed: {error.message}", (committee[error.member - 1],))
     except DecryptionDisputed:
         return Result(
-            "decision", CheckState.LIE, "the partials contradict each other; who gave a wrong one cannot be told from them"
+            "decision", CheckState.LIE, "the partials contradict each other, and do not show which member gave a wrong one"
         )
     except CiphertextInvalid as error:
         signers = tuple(committee[member - 1] for member in case.partials)
-        return Result("decision", CheckState.LIE, f"what the members signed as the result is none: {error.message}", signers)
+        return Result("decision", CheckState.LIE, f"the result that the members signed is invalid: {error.message}", signers)
     except FheUnavailable as error:
         return Result("decision", CheckState.MISSING, error.message)
 
@@ -397,11 +406,11 @@ def _telemetry(case: _Case) -> Result | None:
     if not case.evidence.in_committee:
         return Result("telemetry", CheckState.SKIPPED, "only members of the committee hold it")
     if own is None:
-        return _missing(case, "telemetry", "member", "this member did not evaluate that round, or keeps its telemetry no more")
+        return _missing(case, "telemetry", "member", "this member did not evaluate that round, or no longer keeps its telemetry")
     try:
         commits = read_commits(case.local, *read_round(case.local, own.open, own.inputs))
     except (SignatureInvalid, WireInvalid) as error:
-        return Result("telemetry", CheckState.MISSING, f"this node's own transcript does not hold together: {error.message}")
+        return Result("telemetry", CheckState.MISSING, f"this node's own transcript is inconsistent: {error.message}")
     if len(own.telemetry) != len(commits):
         return Result(
             "telemetry", CheckState.MISSING, "this member's own transcript does not have one vector for each commitment"
@@ -420,14 +429,14 @@ def _evaluation(case: _Case) -> Result | None:
     if own is None or case.coordinator is None or transcript is None or not case.telemetry_sound:
         return None
     if fresh is None:
-        return _missing(case, "evaluation", "evaluation", "this member's evaluator is not at hand")
+        return _missing(case, "evaluation", "evaluation", "this member's evaluator is not available")
     parts = case.local.epoch
     signed_by = {PeerId(signed.signer): _evaluation_in(case, own, signed) for signed in (*transcript.partials, *own.partials)}
     said = {peer: evaluation for peer, evaluation in signed_by.items() if evaluation is not None}
     liars = tuple(peer for peer, evaluation in said.items() if evaluation != fresh)
     if liars:
         message = "evaluated again here, the inputs give another result than these members signed"
-        own_too = " (this one among them: its evaluator gives other bits than it did then)" if case.local.peer in liars else ""
+        own_too = " (including this member: its evaluator now gives a different result)" if case.local.peer in liars else ""
         return Result("evaluation", CheckState.LIE, message + own_too, liars)
     same = (transcript.open, transcript.inputs) == (own.open, own.inputs)
     if same and transcript.evaluation != fresh:

@@ -194,7 +194,7 @@ class Core:
         except StorageUnavailable as error:
             effects, full = [], error.message
         if full and full != self._disk_full:
-            log.error("what this node holds waits: %s", full)
+            log.error("this node's replicas have to wait: %s", full)
         self._disk_full = full
         return effects
 

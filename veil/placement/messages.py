@@ -68,7 +68,7 @@ def open_any(sender: PeerId, payload: bytes, cluster: ClusterId) -> tuple[Messag
     """Returns the message of a round that ``sender`` itself signed. Raises SignatureInvalid, WireInvalid."""
     signed = decode(payload, Signed)
     if signed.signer != sender:
-        raise SignatureInvalid("a round message that its sender did not sign")
+        raise SignatureInvalid("a round message is not signed by its sender")
     return _read(signed, cluster), signed
 
 
@@ -76,7 +76,7 @@ def open_passed(passed: Passed, cluster: ClusterId) -> Open | Commit | Inputs | 
     """Returns a message that one node signed and another passed on. Raises SignatureInvalid, WireInvalid."""
     message = _read(passed.message, cluster)
     if not isinstance(message, Open | Commit | Inputs | Telemetry):
-        raise WireInvalid(f"a {type(message).__name__} is not passed on")
+        raise WireInvalid(f"a {type(message).__name__} cannot be forwarded")
     return message
 
 
@@ -84,14 +84,14 @@ def read_opening(signed: Signed, cluster: ClusterId, *, by: PeerId | None = None
     """Returns an opening of either form, under the name that its contents give it. Raises SignatureInvalid, WireInvalid."""
     message = _read(signed, cluster)
     if not isinstance(message, Open) or by not in (None, signed.signer):
-        raise WireInvalid("no opening, or another node's")
+        raise WireInvalid("the opening is missing, or comes from another node")
     return message
 
 
 def _read(signed: Signed, cluster: ClusterId) -> Message:
     message = open_signed(signed, cluster, _kind_of(signed.body))
     if isinstance(message, DrawnOpen) and message.round != round_name(message, PeerId(signed.signer)):
-        raise WireInvalid("an opening under another name than its own")
+        raise WireInvalid("the opening does not match its round's ID")
     return message
 
 
@@ -107,7 +107,7 @@ def read_commits(local: Local, opened: Open, inputs: Inputs) -> dict[PeerId, Dig
         signer = PeerId(signed.signer)
         commit = open_signed(signed, local.cluster, Commit)
         if commit.round != opened.round or position.get(signer, -1) <= last:
-            raise WireInvalid("a commit of another round, by a stranger, repeated or out of order")
+            raise WireInvalid("a commit belongs to another round, comes from an unknown node, is repeated or is out of order")
         last = position[signer]
         commits[signer] = Digest(commit.telemetry)
     return commits
@@ -118,7 +118,7 @@ def read_round(local: Local, signed_open: Signed, signed_inputs: Signed) -> tupl
     opened = read_opening(signed_open, local.cluster)
     inputs = open_signed(signed_inputs, local.cluster, Inputs)
     if signed_open.signer != signed_inputs.signer or opened.round != inputs.round:
-        raise SignatureInvalid("an opening and inputs of different rounds or coordinators")
+        raise SignatureInvalid("the opening and the inputs belong to different rounds or coordinators")
     return opened, inputs
 
 
@@ -127,9 +127,9 @@ def _kind_of(body: bytes) -> type[Message]:
     try:
         array = cbor2.CBORDecoder(io.BytesIO(body)).decode()
     except (cbor2.CBORError, ValueError, TypeError, OverflowError, RecursionError) as error:
-        raise WireInvalid(f"a round message that is no CBOR: {error}") from error
+        raise WireInvalid(f"a round message is not valid CBOR: {error}") from error
     tag = array[0] if isinstance(array, list) and array else None
     kind = ROUND_MESSAGES.get(tag) if isinstance(tag, str) else None
     if kind is None:
-        raise WireInvalid("a message that does not belong to a round")
+        raise WireInvalid("the message does not belong to a round")
     return kind

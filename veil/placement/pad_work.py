@@ -59,7 +59,7 @@ class PadWork:
                 return taken
             if self._local.now() > until_s:
                 problem = self._core.own_pads.problem or "its next pads are being made"
-                raise FheUnavailable(f"what a workload asks for cannot be encrypted yet: {problem}", hint="try again shortly")
+                raise FheUnavailable(f"the workload's resources cannot be encrypted yet: {problem}", hint="try again shortly")
             await asyncio.sleep(LOOK_S)
 
     def sign(self, message: Message) -> Signed:
@@ -101,7 +101,7 @@ class PadWork:
             vouches = parts is not None and parts.encryptor.pads_demands
             vouched = decode(answer, PadsVouched) if vouches else PadsVouched(held=decode(answer, PadsAnswer).held)
         except VeilError as error:
-            log.debug("%s does not say whether it holds pads: %s", asked.peer.hex()[:16], error.message)
+            log.debug("%s does not report whether it holds pads: %s", asked.peer.hex()[:16], error.message)
             return
         if vouched.held:
             self._perform(self._core.on_pads_held(asked.peer, Digest(asked.question.batch), vouched.voucher))

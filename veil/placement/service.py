@@ -430,7 +430,7 @@ class PlacementService:
                 answer = decode(payload, HoldingsAnswer)
             effects = self._core.on_holdings(effect.peer, answer)
         except VeilError as error:
-            log.debug("%s does not say what it holds: %s", effect.peer.hex()[:16], error.message)
+            log.debug("%s does not report its replicas: %s", effect.peer.hex()[:16], error.message)
         else:
             self._perform(effects)
 
@@ -481,7 +481,7 @@ class PlacementService:
         try:
             digest = await self._mesh.put(effect.data)
         except OSError as error:
-            log.warning("append %d of shard %d waits: its data cannot be kept: %s", effect.sequence, effect.shard, error)
+            log.warning("append %d of shard %d waits: its data cannot be stored: %s", effect.sequence, effect.shard, error)
             self._perform(self._core.on_append(effect.shard, effect.sequence, "unwritten"))
             return
         try:
@@ -508,7 +508,7 @@ class PlacementService:
         except NotYet as error:
             at_s = error.at_s
         except VeilError as error:
-            log.warning("no turn in shard %d, where others append each time: %s", shard, error.message)
+            log.warning("no turn in shard %d, where other coordinators keep appending first: %s", shard, error.message)
         self._perform(self._core.on_turn(shard, at_s))
 
     def _keep(self, effect: Keep | KeepLeaf) -> None:
@@ -519,7 +519,7 @@ class PlacementService:
             else:
                 self._transcripts.keep_leaf(hash_of(effect.bound.leaf), effect.bound)
         except VeilError as error:
-            log.warning("a transcript is not kept: %s", error.message)
+            log.warning("a transcript cannot be stored: %s", error.message)
 
     async def _push(self, digest: Digest, holders: Iterable[PeerId]) -> None:
         """Pushes the leaves to the winners first, so that they find theirs even if this node dies after the append."""

@@ -69,7 +69,9 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
         "Progressing": _progressing(workload, current, old, desired.replicas, is_available),
     }
     if desired.paused and verdicts["Progressing"].reason == ROLLING_OUT:
-        meanwhile = "nothing runs meanwhile" if desired.ends else "what runs goes on, and a new template waits"
+        meanwhile = (
+            "no replica runs until it is resumed" if desired.ends else "running replicas keep running, and a new template waits"
+        )
         verdicts["Progressing"] = _Verdict(None, PAUSED, f"it is paused: {meanwhile}")
     before = workload.get("status") or {}
     counts: dict[str, int] = {}
@@ -92,7 +94,9 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
 
 def withheld_status(workload: Obj, now: str) -> dict[str, Any]:
     """Returns the status on a node that is not told how the replicas fare: no counts, and conditions that say so."""
-    verdict = _Verdict(None, WITHHELD, "only home nodes of its namespace know, and nodes whose operator may view it")
+    verdict = _Verdict(
+        None, WITHHELD, "its status is known only to the namespace's home nodes, and to nodes whose operator may view it"
+    )
     before, generation = workload.get("status") or {}, int(workload["metadata"]["generation"])
     verdicts, desired = dict.fromkeys(CONDITIONS, verdict), desired_of(workload)
     if desired.is_over:
@@ -135,7 +139,7 @@ def _available(instances: list[Obj], current: list[Obj], replicas: int, is_avail
     """Available counts whatever serves, old generations included: a rollout that keeps its promise never shows False."""
     serving = sum(map(is_available, instances))
     if replicas and _succeeded(current) >= replicas:
-        return _Verdict(True, ALL_SUCCEEDED, f"{replicas} replicas asked for, all have ended well")
+        return _Verdict(True, ALL_SUCCEEDED, f"{replicas} replicas asked for, all have succeeded")
     if serving >= replicas:
         return _Verdict(True, ALL_AVAILABLE if replicas else SCALED_TO_ZERO, f"{replicas} replicas asked for, all available")
     waiting = [one for one in current if not is_available(one)]
@@ -145,9 +149,9 @@ def _available(instances: list[Obj], current: list[Obj], replicas: int, is_avail
 
 def _of_work(found: WorkTally) -> dict[str, _Verdict]:
     """Returns a Job's conditions for a workload that is to end: whether it is done, and whether it never will be."""
-    said = f"{found.succeeded} of {found.wanted} replicas have ended well"
+    said = f"{found.succeeded} of {found.wanted} replicas have succeeded"
     done = _done(found) if found.is_complete else NOT_ENDED
-    failed = _Verdict(True, found.reason, f"{said}, and {found.failed} failed for good")
+    failed = _Verdict(True, found.reason, f"{said}, and {found.failed} failed permanently")
     return {
         "Complete": _Verdict(found.is_complete, done, said),
         "Failed": failed if found.failed else _Verdict(False, done, said),
@@ -163,9 +167,9 @@ def _done(found: WorkTally) -> str:
 def _over(found: WorkTally) -> dict[str, _Verdict]:
     """Returns the conditions that the chain's record gives, whatever has become of the Instances."""
     if not found.failed:
-        well = "all have ended well" if found.succeeded >= found.wanted else "enough have ended well"
+        well = "all have succeeded" if found.succeeded >= found.wanted else "enough have succeeded"
         return dict.fromkeys(CONDITIONS, _Verdict(True, _done(found), f"{found.wanted} replicas asked for, {well}"))
-    failed = _Verdict(False, REPLICA_FAILED, "a replica has ended for good")
+    failed = _Verdict(False, REPLICA_FAILED, "a replica has failed permanently")
     return {"Placed": _Verdict(True, REPLICA_FAILED, "nothing is left to be placed"), "Available": failed, "Progressing": failed}
 
 
@@ -178,7 +182,7 @@ def _progressing(
 ) -> _Verdict:
     generation = workload["metadata"]["generation"]
     if failed := [one for one in current if observed_of(one).failed]:
-        return _Verdict(False, REPLICA_FAILED, _sentence("a replica has ended for good", _worst(failed, "")[1]))
+        return _Verdict(False, REPLICA_FAILED, _sentence("a replica has failed permanently", _worst(failed, "")[1]))
     done = sum(map(is_available, current))
     if workload["metadata"].get("deletionTimestamp"):
         return _Verdict(True, REMOVING, "the workload is being deleted")

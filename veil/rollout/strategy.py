@@ -27,9 +27,9 @@ class Strategy:
 
     def __post_init__(self) -> None:
         if self.max_surge < 0 or self.max_unavailable < 0:
-            raise ValueError("maxSurge and maxUnavailable are not negative")
+            raise ValueError("maxSurge and maxUnavailable must not be negative")
         if self.type is StrategyType.ROLLING_UPDATE and self.max_surge == self.max_unavailable == 0:
-            raise ValueError("with maxSurge and maxUnavailable both 0 no rollout could move")
+            raise ValueError("maxSurge and maxUnavailable must not both be 0")
 
 
 def strategy_of(spec: dict[str, Any]) -> Strategy:

@@ -59,7 +59,9 @@ def offered_classes(named: Iterable[tuple[str, str]], least: str, launchers: Pat
     classes = tuple(_class_of(name, runs, launchers) for name, runs in named)
     names = [one.name for one in classes]
     if least and least not in names:
-        raise ConfigInvalid(f"VEIL_RUNTIME_LEAST: {least} is not among VEIL_RUNTIMES", hint="name it there, with what runs it")
+        raise ConfigInvalid(
+            f"VEIL_RUNTIME_LEAST: {least} is not among VEIL_RUNTIMES", hint="add it there, with the program that runs it"
+        )
     return classes[names.index(least) if least else 0 :]
 
 
@@ -72,7 +74,9 @@ def _class_of(name: str, runs: str, launchers: Path) -> RuntimeClass:
         return RuntimeClass(name=name, shim=runs, overhead_bytes=overhead, own_kernel=True)
     program = Path(runs)
     if not os.access(program, os.X_OK) or program.is_dir():
-        raise ConfigInvalid(f"VEIL_RUNTIMES: {runs} is no program here", hint="install it, or take it out")
+        raise ConfigInvalid(
+            f"VEIL_RUNTIMES: the program {runs} is not installed", hint="install it, or remove it from VEIL_RUNTIMES"
+        )
     if _RUNSC not in program.name:
         return RuntimeClass(name=name, program=runs)
     launcher = _launcher(program, launchers / name)

@@ -172,7 +172,7 @@ class PrivateContainerd:
                     return
         except TimeoutError:
             pass
-        raise RuntimeUnavailable(f"containerd in {self.directory} did not come up", hint=f"see {self.log_file}")
+        raise RuntimeUnavailable(f"containerd in {self.directory} did not start", hint=f"see {self.log_file}")
 
     def _stop(self, known_sockets: list[Path]) -> None:
         """The daemon first, so that it does not act on the deaths of the rest."""

@@ -119,7 +119,7 @@ class ProcessRuntime:
                 hint="run it with the containerd runtime, or without volumes",
             )
         if spec.user or spec.groups or spec.not_root:
-            raise ContainerFailed(f"container {spec.id}: plain processes run as the node does", hint="run it with containerd")
+            raise ContainerFailed(f"container {spec.id}: plain processes run as the node's user", hint="run it with containerd")
         if spec.devices:
             raise ContainerFailed(f"container {spec.id}: plain processes are given no devices", hint="run it with containerd")
         async with self._locks[spec.id]:
@@ -136,7 +136,7 @@ class ProcessRuntime:
             spec = await asyncio.to_thread(_read_spec, home)
             env = _environment(spec)
             if shutil.which(spec.command[0], path=env["PATH"]) is None:
-                raise ContainerFailed(f"container {id}: {spec.command[0]} is not a program here", hint="check its command")
+                raise ContainerFailed(f"container {id}: the program {spec.command[0]} is not installed", hint="check its command")
             await asyncio.to_thread(_clear_run, home)
             shim = await spawn(
                 ["/bin/sh", "-c", _SHIM, "veil-shim", str(home), *spec.command, *spec.args],
@@ -157,7 +157,7 @@ class ProcessRuntime:
             home, signal.SIGKILL, KILL_DEADLINE_S
         ):
             return _view(home)
-        raise ContainerFailed(f"container {id} does not die", hint="it hangs in the kernel; look at its state with ps")
+        raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its state with ps")
 
     async def delete(self, id: str) -> None:
         async with self._locks[id]:
@@ -165,7 +165,9 @@ class ProcessRuntime:
             if not home.exists():
                 return
             if not await self._signal_until_gone(home, signal.SIGKILL, KILL_DEADLINE_S):
-                raise ContainerFailed(f"container {id} does not die", hint="it hangs in the kernel; look at its state with ps")
+                raise ContainerFailed(
+                    f"container {id} cannot be killed", hint="it hangs in the kernel; look at its state with ps"
+                )
             if (watch := self._watches.get(id)) is not None:
                 await watch
             if (shim := read_record(home / "shim")) is not None:
@@ -206,7 +208,9 @@ class ProcessRuntime:
 
     async def open_exec(self, id: str, command: Sequence[str], *, tty: bool = False) -> ExecSession:
         """Raises ContainerFailed: plain processes have no interactive commands, only :meth:`exec`."""
-        raise ContainerFailed("plain processes have no commands to speak with", hint="run the node with containerd for that")
+        raise ContainerFailed(
+            "the process runtime does not support interactive commands", hint="run the node with containerd for that"
+        )
 
     async def open_socket(self, id: str) -> socket.socket:
         """Returns a socket in the machine's network, which plain processes have."""
@@ -219,7 +223,7 @@ class ProcessRuntime:
         try:
             return _view(home)
         except FileNotFoundError as error:
-            raise NotFound(f"no container {id}", hint="it was deleted in this moment") from error
+            raise NotFound(f"no container {id}", hint="it has just been deleted") from error
 
     async def list(self) -> list[Container]:
         return await asyncio.to_thread(_scan, self._root)

@@ -37,7 +37,7 @@ def away(socket: Path, whose: str, setting: str, why: str = "") -> RuntimeUnavai
         found, why = None, error.strerror or ""
     if found is not None and os.access(socket, os.R_OK | os.W_OK):
         said = f" ({why})" if why else ""
-        return RuntimeUnavailable(f"{name} does not answer{said}", hint="see whether its process runs, and its log")
+        return RuntimeUnavailable(f"{name} does not answer{said}", hint="check that its process runs, and read its log")
     whom = f" to user {found.st_uid} and group {found.st_gid} (mode {found.st_mode & 0o777:o})" if found is not None else ""
     return RuntimeUnavailable(
         f"{name} cannot be opened: permission denied to user {os.geteuid()}" + (f"; it belongs{whom}" if whom else ""),

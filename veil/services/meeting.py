@@ -60,7 +60,7 @@ def read_token(identity: Identity, cluster: ClusterId, token: bytes, now_s: floa
     signed = decode(identity.open(token), Signed, max_bytes=TOKEN_MAX_BYTES)
     meeting = open_signed(signed, cluster, ServiceMeeting, by=identity.peer_id)
     if meeting.until_s < now_s:
-        raise Forbidden("the token for a meeting has run out")
+        raise Forbidden("the token for a relayed connection has expired")
     return PeerId(meeting.seeker), PeerId(meeting.waiter)
 
 
@@ -97,7 +97,7 @@ class Meetings:
             else:
                 await self._bring_together(pair, connection)
         except (*Failed, TimeoutError, VeilError) as error:
-            log.info("a meeting comes to nothing: %s", error)
+            log.info("a relayed connection failed: %s", error)
             connection.close()
 
     async def take(self, waiter: PeerId) -> socket.socket:
@@ -141,7 +141,7 @@ class Meetings:
 
     async def _bring_together(self, pair: Pair, connection: socket.socket) -> None:
         if any(self._open[member] >= RELAYED_MAX for member in pair):
-            raise LimitExceeded(f"RELAYED_MAX={RELAYED_MAX} connections of a member are passed on")
+            raise LimitExceeded(f"this node already relays RELAYED_MAX={RELAYED_MAX} connections for that member")
         self._open.update(pair)
         try:
             other = await self._next(pair)
@@ -166,7 +166,7 @@ def _alive(waiting: deque[socket.socket]) -> deque[socket.socket]:
 async def _read_greeting(connection: socket.socket) -> tuple[bytes, bytes]:
     how, size = await _read(connection, 1), int.from_bytes(await _read(connection, 2))
     if how not in (WAITS, COMES) or size > TOKEN_MAX_BYTES:
-        raise ConnectionError("it speaks another language")
+        raise ConnectionError("it speaks another protocol")
     return how, await _read(connection, size)
 
 
@@ -176,6 +176,6 @@ async def _read(connection: socket.socket, size: int) -> bytes:
     while len(said) < size:
         more = await loop.sock_recv(connection, size - len(said))
         if not more:
-            raise EOFError("it ended within its greeting")
+            raise EOFError("the connection ended during the greeting")
         said += more
     return said

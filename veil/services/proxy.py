@@ -69,7 +69,7 @@ async def renew(process: ProcessId) -> None:
                     if children_of(process) - before:
                         return
                     await asyncio.sleep(LOOK_S)
-    raise ContainerFailed("haproxy does not take new rules", hint="see whether it is overloaded")
+    raise ContainerFailed("haproxy does not accept new rules", hint="check whether it is overloaded")
 
 
 def stop(beside: Path) -> None:

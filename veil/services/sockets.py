@@ -81,7 +81,7 @@ async def first_byte(connection: socket.socket) -> int:
         finally:
             loop.remove_reader(connection)
     if not (said := connection.recv(1, socket.MSG_PEEK)):
-        raise EOFError("it ended before a word")
+        raise EOFError("the connection ended before any data arrived")
     return said[0]
 
 

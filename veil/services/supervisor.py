@@ -193,7 +193,7 @@ class CarrierSupervisor:
         except FileNotFoundError:
             return CarrierState()
         except (OSError, msgspec.DecodeError) as error:
-            log.warning("%s is begun anew: %s", self._directory / STATE, error)
+            log.warning("restarting %s: %s", self._directory / STATE, error)
             return CarrierState()
 
     async def sync(self) -> None:
@@ -261,4 +261,4 @@ def _move(process: ProcessId, cgroup: str) -> None:
                     (place / name).write_text(str(limit))
             (place / "cgroup.procs").write_text(str(process.pid))
         except OSError as error:
-            log.info("%s does not take the process that serves instances: %s", place, error.strerror)
+            log.info("cgroup %s does not accept the process that serves instances: %s", place, error.strerror)

@@ -44,11 +44,11 @@ def check(
     asked = open_signed(signed, cluster, ServiceOpen)
     ticket = open_signed(asked.ticket, cluster, ServiceTicket)
     if PeerId(signed.signer) not in members:
-        raise Forbidden("who asks is no member")
+        raise Forbidden("the requesting node is not a member")
     if asked.to != me or abs(now_s - asked.at_s) > CLOCKS_S:
         raise Forbidden("it was signed for another node, or at another time")
     if PeerId(asked.ticket.signer) not in homes(ticket.namespace):
-        raise Forbidden("the ticket's signer is no home node of its namespace")
+        raise Forbidden("the ticket's signer is not a home node of its namespace")
     if ticket.peer != signed.signer or ticket.namespace != asked.object_id[:16] or ticket.until_s < now_s:
-        raise Forbidden("the ticket is another node's, for another namespace, or has run out")
+        raise Forbidden("the ticket is for another node or namespace, or has expired")
     return PeerId(signed.signer), asked

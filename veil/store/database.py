@@ -17,6 +17,12 @@ from veil.errors import ConfigInvalid, StorageUnavailable
 BUSY_TIMEOUT_S = 5.0
 """How long a writer waits for another connection of this node."""
 
+_DAMAGED_HINT = (
+    "move this file and its -wal and -shm files away, then start the node. Never restore an older copy: the node would forget "
+    "what it has counted, decrypted or signed since, which can leak other nodes' capacity or cost your stake "
+    "(docs/how-to/look-after-a-node.md)"
+)
+
 logger = logging.getLogger(__name__)
 
 
@@ -30,7 +36,7 @@ def open_cache(path: Path | None, schema: str, version: int) -> sqlite3.Connecti
         return _open_cache(path, schema, version)
     except (sqlite3.DatabaseError, _OtherVersion) as error:
         if path is None or (isinstance(error, sqlite3.OperationalError) and not _damaged(error)):
-            raise StorageUnavailable(f"{path}: {error}", hint="free or mount the disk") from error
+            raise StorageUnavailable(f"{path}: {error}", hint="free space on the disk, or mount it") from error
         logger.warning("%s is rebuilt: %s", path, error)
         for file in _files(path):
             file.unlink(missing_ok=True)
@@ -93,13 +99,15 @@ def open_durable(path: Path, migrations: Sequence[str]) -> sqlite3.Connection:
             connection.close()
             raise
     except OSError as error:
-        raise StorageUnavailable(f"{path}: {error}", hint="free or mount the disk, check the owner of the file") from error
-    except sqlite3.OperationalError as error:
-        raise StorageUnavailable(f"{path}: {error}", hint="free or mount the disk, check the owner of the file") from error
-    except sqlite3.DatabaseError as error:
-        raise ConfigInvalid(
-            f"{path}: {error}", hint="this file holds the node's own facts: restore it, or set the node up anew with a new key"
+        raise StorageUnavailable(
+            f"{path}: {error}", hint="free space on the disk or mount it, and check the owner of the file"
         ) from error
+    except sqlite3.OperationalError as error:
+        raise StorageUnavailable(
+            f"{path}: {error}", hint="free space on the disk or mount it, and check the owner of the file"
+        ) from error
+    except sqlite3.DatabaseError as error:
+        raise ConfigInvalid(f"{path}: {error}", hint=_DAMAGED_HINT) from error
     return connection
 
 
@@ -131,7 +139,7 @@ def wipe(connection: sqlite3.Connection) -> None:
     try:
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)").fetchone()
     except sqlite3.OperationalError as error:
-        raise StorageUnavailable(f"the node's database cannot be written: {error}", hint="free the disk") from error
+        raise StorageUnavailable(f"the node's database cannot be written: {error}", hint="free space on the disk") from error
 
 
 @contextmanager
@@ -147,4 +155,4 @@ def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
                 connection.execute("ROLLBACK")
             raise
     except sqlite3.OperationalError as error:
-        raise StorageUnavailable(f"a write to the node's database failed: {error}", hint="free the disk") from error
+        raise StorageUnavailable(f"a write to the node's database failed: {error}", hint="free space on the disk") from error

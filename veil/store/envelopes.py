@@ -32,6 +32,6 @@ def _checked(kind: int, of: ObjectId, data: bytes) -> Envelope | None:
         log.warning("object %s is ignored: its envelope is that of another object", of.hex()[:16])
         return None
     if not is_name_of(envelope.kind, envelope.name) or not (envelope.kind == "Namespace" or is_label(envelope.namespace)):
-        log.warning("object %s is ignored: no object can be called %r", of.hex()[:16], envelope.name)
+        log.warning("object %s is ignored: %r is not a valid name", of.hex()[:16], envelope.name)
         return None
     return envelope

@@ -66,7 +66,7 @@ class _Window:
 
     def after(self, rv: int) -> list[WatchEvent]:
         if rv < self.forgotten_rv:
-            raise Gone(f"events after resourceVersion {rv} are forgotten", hint="list again, then watch from there")
+            raise Gone(f"events after resourceVersion {rv} have expired", hint="list again, then watch from there")
         newer: list[WatchEvent] = []
         for event in reversed(self.events):
             if event.rv <= rv:
@@ -237,7 +237,7 @@ class ObjectStore:
             if database.in_transaction:
                 database.execute("ROLLBACK")
             if not self._behind:
-                logger.warning("store.db takes no writes, memory goes on without it: %s", error)
+                logger.warning("store.db cannot be written, so the node continues from memory: %s", error)
             self._behind = True
             return
         self._dirty.clear()

@@ -114,4 +114,4 @@ class PadFiles:
 
 
 def _unavailable(path: Path, error: OSError) -> StorageUnavailable:
-    return StorageUnavailable(f"{path}: {error.strerror}", hint="free or mount the disk")
+    return StorageUnavailable(f"{path}: {error.strerror}", hint="free space on the disk, or mount it")

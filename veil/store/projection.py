@@ -181,8 +181,8 @@ class Projection:
                 await done.wait()
         except TimeoutError as error:
             raise DeadlineExceeded(
-                f"the chain did not say so within {timeout_s:g} s",
-                hint="see whether the RPC endpoint answers and its blocks advance (`veil doctor`)",
+                f"the chain did not confirm it within {timeout_s:g} s",
+                hint="check that the RPC endpoint answers and its blocks advance (`veil doctor`)",
             ) from error
         finally:
             end()

@@ -147,11 +147,11 @@ class Transcripts:
         data = content[DIGEST_BYTES:]
         try:
             if sha256(data) != content[:DIGEST_BYTES]:
-                raise WireInvalid("its content does not have its digest")
+                raise WireInvalid("its content does not match its digest")
             return decode(data, kind)
         except WireInvalid as error:
             raise DigestMismatch(
-                f"{path} is damaged: {error.message}", hint="remove it; see whether the disk is sound"
+                f"{path} is damaged: {error.message}", hint="remove it, and check the disk for errors"
             ) from error
 
     def _remove(self, name: str) -> None:
@@ -171,4 +171,4 @@ def _name(round: RoundId, role: Role) -> str:
 
 
 def _unavailable(path: Path, error: OSError) -> StorageUnavailable:
-    return StorageUnavailable(f"{path}: {error.strerror}", hint="free or mount the disk")
+    return StorageUnavailable(f"{path}: {error.strerror}", hint="free space on the disk, or mount it")

@@ -68,7 +68,7 @@ class MeasuredCapacity:
         disk_taken: Callable[[], int] = lambda: 0,
     ) -> None:
         if not 0 < limits.share <= 1:
-            raise ValueError("share is over 0 and at most 1")
+            raise ValueError("share must be above 0 and at most 1")
         self._clock = clock
         self._path = path
         self._share = limits.share

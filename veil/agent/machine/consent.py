@@ -28,13 +28,16 @@ class Consent:
             return
         if plan.host_network and not self.network:
             raise Forbidden(
-                "this node gives its own network to its operator's namespaces alone",
-                hint=f"select one that gives it, by the label {NETWORK_LABEL}, or ask its operator for VEIL_HOST_NETWORK",
+                "this node allows hostNetwork only for its operator's namespaces",
+                hint=(
+                    f"select a node that allows it with the label {NETWORK_LABEL}, or ask this node's operator to set "
+                    "VEIL_HOST_NETWORK"
+                ),
             )
         if refused := self._refused(plan.network.ports if plan.network is not None else ()):
             raise Forbidden(
-                f"this node does not give its port {refused} to others' namespaces",
-                hint=f"select one that gives it, by a label {PORTS_LABEL}…, or ask its operator for VEIL_HOST_PORTS",
+                f"this node does not allow port {refused} for other organisations' namespaces",
+                hint=f"select a node that allows it with a label {PORTS_LABEL}…, or ask this node's operator to set VEIL_HOST_PORTS",
             )
 
     def check_processes(self, plan: InstancePlan) -> None:
@@ -45,8 +48,8 @@ class Consent:
         ):
             if wanted and not given and not plan.own:
                 raise Forbidden(
-                    f"this node gives {whose} to its operator's namespaces alone",
-                    hint=f"select one that gives it, by the label {label}, or ask its operator for {setting}",
+                    f"this node shares {whose} only with its operator's namespaces",
+                    hint=f"select a node that allows it with the label {label}, or ask this node's operator to set {setting}",
                 )
 
     def is_given(self, plan: InstancePlan) -> bool:

@@ -55,12 +55,12 @@ def excess(plan: InstancePlan, held: Held) -> str:
     """Returns what holds more than it may, in words; empty when nothing does. Pure."""
     for planned in plan.everything:
         if 0 < planned.disk_bytes < held.containers.get(planned.name, 0):
-            return f"container {planned.name} held more than its ephemeral-storage"
+            return f"container {planned.name} used more than its ephemeral-storage"
     for volume in plan.volumes:
         if 0 < volume.limit_bytes < {**held.volumes, **held.memory, **held.claims}.get(volume.name, 0):
-            return f"volume {volume.name} held more than its {'size' if volume.name in held.claims else 'sizeLimit'}"
+            return f"volume {volume.name} used more than its {'size' if volume.name in held.claims else 'sizeLimit'}"
     if 0 < plan.disk_bytes < held.disk_bytes:
-        return "containers and volumes together held more than the containers' ephemeral-storage"
+        return "containers and volumes together used more than the containers' ephemeral-storage"
     return ""
 
 

@@ -88,7 +88,7 @@ class Evictions:
             try:
                 await self.look()
             except RuntimeUnavailable:
-                log.debug("disk use: the runtime does not answer")
+                log.debug("disk use cannot be measured: the runtime does not answer")
             except (VeilError, OSError) as error:
                 log.warning("disk use cannot be measured: %s", error)
 
@@ -121,7 +121,7 @@ class Evictions:
         if short and not self._pending:
             images = await image_shares(self._runtime, {key: plan for key, plan, _ in seen})
             if (worst := most_over(seen, images)) is not None:
-                why = "the node's disk is nearly full and it held most over its request"
+                why = "the node's disk is nearly full and this instance was furthest above its request"
                 self._evict(worst, Eviction(f"{why}, with its image" if images[worst] else why, for_the_node=True))
 
     async def disk_bytes(self, key: ReplicaKey) -> int:
@@ -205,9 +205,9 @@ async def _heaviest(runtime: Runtime, plans: Mapping[ReplicaKey, InstancePlan], 
     again at once. Raises VeilError.
     """
     if short is Pressure.MEMORY:
-        least, why = EVICTED_MIN_BYTES, "the node's memory is nearly used up and it held most over its request"
+        least, why = EVICTED_MIN_BYTES, "the node's memory is nearly used up and this instance was furthest above its request"
     else:
-        least, why = EVICTED_MIN_PIDS, "the node's process ids are nearly used up and it had most of them"
+        least, why = EVICTED_MIN_PIDS, "the node's process ids are nearly used up and this instance had the most"
     taken = {key: await _taken(runtime, plan, short) for key, plan in plans.items()}
     worst = max(taken, key=lambda key: (taken[key], key), default=None)
     return (worst, why) if worst is not None and taken[worst] >= least else None

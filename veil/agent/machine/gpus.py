@@ -103,12 +103,14 @@ class Gpus:
     def _choose(self, count: int, taken: set[str]) -> tuple[Gpu, ...]:
         if not self._seen:
             raise NotFound(
-                "this node has no GPU that it can see" + (f": {self.problem}" if self.problem else f" ({LIBRARY} is not there)"),
+                "this node finds no GPU" + (f": {self.problem}" if self.problem else f" ({LIBRARY} is not there)"),
                 hint="install NVIDIA's driver with its libraries, or run it elsewhere",
             )
         free = [gpu for gpu in self._seen if gpu.uuid not in taken and not _is_others(gpu)]
         if len(free) < count:
-            raise Conflict("not as many GPUs are free on this node as are asked for", hint="see who uses them with nvidia-smi")
+            raise Conflict(
+                "this node has fewer free GPUs than the instance asks for", hint="nvidia-smi shows which processes use them"
+            )
         return tuple(free[:count])
 
     def _device_nodes(self, gpus: Sequence[Gpu]) -> tuple[Path, ...]:

@@ -41,9 +41,9 @@ class ImageGc:
             try:
                 await self.collect()
             except RuntimeUnavailable:
-                log.debug("images: the runtime does not answer")
+                log.debug("unused images cannot be removed: the runtime does not answer")
             except VeilError as error:
-                log.warning("images cannot be collected: %s", error.reason)
+                log.warning("unused images cannot be removed: %s", error.reason)
             await asyncio.sleep(PERIOD_S)
 
     async def collect(self) -> int:
@@ -64,7 +64,7 @@ class ImageGc:
             count += 1
             if percent(await self._runtime.disk()) <= LOW_PERCENT:
                 return count
-        log.warning("the disk of containers is full, and no image is left that could be removed")
+        log.warning("the disk for containers is full, and no unused image is left to remove")
         return count
 
 

@@ -238,7 +238,7 @@ class ImagePulls:
         except RuntimeUnavailable as error:
             log.warning("image %s: %s", image, error.message)
             if request in self._interrupted:
-                self._failed(request, f"image {image} cannot be fetched: the runtime does not end it")
+                self._failed(request, f"image {image} cannot be fetched: the runtime does not finish the pull")
             else:
                 self._away |= dict.fromkeys(self._waiting.get(request, ()), error)
             self._interrupted.add(request)

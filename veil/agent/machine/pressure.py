@@ -79,7 +79,7 @@ class Pressures:
         try:
             disk = await self._runtime.disk()
         except VeilError as error:
-            log.debug("the runtime's disk cannot be looked at: %s", error.reason)
+            log.debug("the runtime's disk cannot be measured: %s", error.reason)
             return
         for pressure in pressures(self._machine(disk)):
             if pressure not in self.active:

@@ -58,6 +58,6 @@ async def connect(runtime: Runtime, id: str, port: int) -> PortSession:
     except (OSError, TimeoutError) as error:
         made.close()
         raise ContainerFailed(
-            f"nothing answers at port {port} in the container", hint="see `veil logs`, and what it listens on"
+            f"nothing answers at port {port} in the container", hint="check `veil logs`, and which port the program listens on"
         ) from error
     return PortSession(*await asyncio.open_connection(sock=made))

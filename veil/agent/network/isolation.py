@@ -82,7 +82,9 @@ class Isolation:
     def _tell_closed(self, namespaces: tuple[str, ...]) -> None:
         """Logs each namespace that is closed, once and not at each look."""
         for name in sorted({*namespaces} - {*self._closed}):
-            log.warning("instances of %s reach nobody: its NetworkPolicies need more rules than this node has room for", name)
+            log.warning(
+                "instances of %s cannot connect anywhere: its NetworkPolicies need more rules than this node allows", name
+            )
         self._closed = namespaces
 
     async def refused(self) -> list[RefusedConnection]:

@@ -48,7 +48,7 @@ LINKED = "linked"
 
 
 REFUSED_NAMED = 3
-REACHED = "Instances reach the internet, and their namespace by name; its node can open more (VEIL_NETWORK_ALLOW)"
+REACHED = "Instances reach the internet, and their namespace by name; the node's operator can allow more (VEIL_NETWORK_ALLOW)"
 
 
 class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -135,12 +135,12 @@ class RuntimeNetworks:
         """Raises ContainerFailed for what the runtime cannot give: it keeps no container from the machine's own networks."""
         if not network.own:
             raise ContainerFailed(
-                "this node's runtime cannot keep others' instances out of its operator's networks",
+                "this node's runtime cannot keep other organisations' instances out of its operator's networks",
                 hint="run it on a node with containerd",
             )
         if network.shared:
             raise ContainerFailed(
-                "this node's runtime gives each container a network of its own, and several are to share one",
+                "this node's runtime gives each container its own network, but this instance's containers have to share one",
                 hint="run it on a node with containerd, or with one container or hostNetwork",
             )
 
@@ -153,7 +153,10 @@ class RuntimeNetworks:
     def addresses(self, instance: str) -> Addresses:
         """Raises ContainerFailed: a container has addresses only once it is made."""
         raise ContainerFailed(
-            "this node's runtime gives an address to a container that is made, and its programs ask for it before",
+            (
+                "this node's runtime assigns an address only after it creates a container, but the template needs "
+                "the address before"
+            ),
             hint="run it on a node with containerd, or without status.podIP and status.hostIP",
         )
 
@@ -331,7 +334,7 @@ class Networks:
         for port in network.ports:
             if (port.protocol, port.host_port) in taken:
                 raise Conflict(
-                    f"port {port.host_port}/{port.protocol} of this node is another instance's",
+                    f"another instance uses port {port.host_port}/{port.protocol} of this node",
                     hint="use another hostPort, or antiAffinity, so that replicas go to different nodes",
                 )
 
@@ -343,7 +346,7 @@ class Networks:
         except VeilError as error:
             if not network.own:
                 raise
-            log.warning("%s gets a network that others on it reach: %s", network.home.name, error.message)
+            log.warning("%s gets a network that other containers on it can reach: %s", network.home.name, error.message)
             return self._ways.bridge
         return self._ways.links
 

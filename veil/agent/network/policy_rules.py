@@ -95,7 +95,7 @@ def _read(members: Members, policies: Policies, subnet: IPv4Network) -> tuple[li
                     lines[line] = None
                     count += 1 + addresses // ADDRESSES_A_RULE
                 if count > RULES_MAX:
-                    raise LimitExceeded(f"the policies of a namespace come to more than RULES_MAX={RULES_MAX} rules")
+                    raise LimitExceeded(f"the policies of a namespace need more than RULES_MAX={RULES_MAX} rules")
             chains.append(_Chain(members[workload], is_leaving, (*lines, "goto refuse" if is_leaving else "goto keep_out")))
     return chains, count
 

@@ -57,7 +57,7 @@ class Builds:
                 loaded = {image.name for image in await self._runtime.images() if not image.pulled}
             wanted = {image: reference for image, reference in _moving(template) if str(reference) not in loaded}
         except (VeilError, TimeoutError, KeyError, TypeError, ValueError, AttributeError) as error:
-            log.warning("each node asks for itself what tags stand for: %s", error)
+            log.warning("image tags cannot be resolved here, so each node resolves them itself: %s", error)
             return {}
         tasks = {
             image: asyncio.create_task(self._ask(reference, logins, confidential=confidential, own=own))
@@ -81,9 +81,9 @@ class Builds:
             async with RegistrySource(reference, login, self._registries.hosts(trusted=own)) as source:
                 return sha256((await source.root())[0])
         except VeilError as error:
-            log.info("each node asks for itself: %s", error.message)
+            log.info("an image tag cannot be resolved here, so each node resolves it itself: %s", error.message)
         except Exception as error:
-            log.error("what %s stands for cannot be read", reference, exc_info=error)
+            log.error("the digest of %s cannot be read", reference, exc_info=error)
         return ""
 
 

@@ -179,5 +179,5 @@ def _port(asked: Mapping[str, Any], ports: Mapping[str, Any]) -> int:
 
 def _whole(value: Any, least: int) -> int:
     if not isinstance(value, int) or value < least:
-        raise ValueError("a figure of a probe")
+        raise ValueError("a probe has an invalid number")
     return value

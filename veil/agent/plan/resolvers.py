@@ -74,7 +74,7 @@ def wishes_of(template: Mapping[str, Any]) -> Wishes:
         alone=template.get("dnsPolicy") == "None",
     )
     if not all(map(is_host_name, wishes.searched)) or not all(map(_OPTION.fullmatch, wishes.options)):
-        raise ValueError("how names are resolved")
+        raise ValueError("the DNS settings are invalid")
     return wishes
 
 
@@ -86,7 +86,7 @@ def resolv_conf(machine: Path = MACHINE, behind_systemd: Path = BEHIND_SYSTEMD) 
     lines = text.splitlines()
     reached = [server for server in _servers(lines) if _is_reached(server)]
     if not reached:
-        log.warning("%s names no server that containers reach: they ask %s", machine, ", ".join(PUBLIC))
+        log.warning("%s names no DNS server that containers can reach: they use %s", machine, ", ".join(PUBLIC))
     others = [line for line in lines if line.split()[:1] not in ([], ["nameserver"])]
     return "".join(f"{line}\n" for line in (*others, *(f"nameserver {server}" for server in reached or PUBLIC)))
 

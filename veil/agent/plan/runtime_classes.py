@@ -32,7 +32,10 @@ class RuntimeClasses:
 def not_offered(name: str) -> NotFound:
     return NotFound(
         f"this node does not offer the runtime class {name}",
-        hint=f"its operator names those that it offers in VEIL_RUNTIMES; a node that has it has the label {RUNTIME_LABEL}{name}",
+        hint=(
+            "its operator lists runtime classes in VEIL_RUNTIMES; nodes that offer this class have the label "
+            f"{RUNTIME_LABEL}{name}"
+        ),
     )
 
 

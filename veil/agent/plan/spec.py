@@ -194,7 +194,7 @@ def plan_instance(desired: DesiredInstance, surroundings: Surroundings) -> Insta
     except (KeyError, TypeError, ValueError, AttributeError) as error:
         raise InvalidInput(
             f"the template of {desired.namespace}/{desired.workload} cannot be run: {type(error).__name__}",
-            hint="apply the manifest again: admission says which field is wrong",
+            hint="apply the manifest again: the error then names the wrong field",
         ) from error
 
 
@@ -235,7 +235,7 @@ def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any
         raise ValueError("its name")
     names = [str(container["name"]) for container in (*containers, *inits)]
     if not containers or len(names) > CONTAINERS_MAX or len(set(names)) != len(names) or not all(map(is_dotted, names)):
-        raise ValueError("names of containers")
+        raise ValueError("the containers' names are invalid")
 
 
 def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
@@ -273,7 +273,7 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
 
 def _login_file(volume: Volume) -> Secret:
     if volume.kind is not VolumeKind.SECRET:
-        raise ValueError("logins that are no secret")
+        raise ValueError("registry logins must come from a Secret")
     return Secret(volume.files[LOGIN_FILE])
 
 
@@ -357,7 +357,7 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
 
 def _words(value: Any) -> tuple[str, ...]:
     if isinstance(value, str):
-        raise TypeError("a list of words, not one")
+        raise TypeError("a list of strings is expected, not a single string")
     return tuple(str(word) for word in value or ())
 
 

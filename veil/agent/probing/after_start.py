@@ -53,7 +53,7 @@ class AfterStart:
             except RuntimeUnavailable:
                 await asyncio.sleep(AGAIN_S)
             except VeilError as error:
-                log.warning("%s: its postStart: %s", id, error.message)
+                log.warning("%s: its postStart failed: %s", id, error.message)
                 return False
             else:
                 return True

@@ -50,5 +50,5 @@ class BeforeStop:
             elif not await self._caller.ask(id, action, grace_s):
                 log.warning("%s: its preStop has failed", id)
         except VeilError as error:
-            log.info("%s: its preStop could not be done: %s", id, error.message)
+            log.info("%s: its preStop could not run: %s", id, error.message)
         return max(LEAST_S, grace_s - (loop.time() - began_s))

@@ -35,7 +35,7 @@ async def serves(made: socket.socket, port: int, service: str) -> bool:
         writer.write(_question(port, service))
         return await _answer(reader, writer) == SERVING
     except asyncio.IncompleteReadError as error:
-        raise ValueError("the server has hung up") from error
+        raise ValueError("the server closed the connection") from error
     finally:
         writer.close()
 
@@ -71,7 +71,7 @@ async def _answer(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) ->
         head = await reader.readexactly(9)
         size, kind, flags, stream = int.from_bytes(head[:3]), head[3], head[4], int.from_bytes(head[5:]) & 0x7FFFFFFF
         if size > FRAME_MAX_BYTES:
-            raise ValueError("this is no HTTP/2")
+            raise ValueError("the server does not speak HTTP/2")
         payload, left = await reader.readexactly(size), left - 9 - size
         if kind in (_SETTINGS, _PING) and not flags & _ACK:
             writer.write(_frame(kind, _ACK, 0, payload if kind == _PING else b""))

@@ -152,7 +152,7 @@ class ContainerProber:
                 return await self._caller.ask(run.container.id, probe.action, probe.timeout_s)
         except (VeilError, OSError) as error:
             words = error.message if isinstance(error, VeilError) else error.strerror or ""
-            log.warning("%s: the %s cannot be made: %s", run.container.id, check.words, words)
+            log.warning("%s: the %s cannot run: %s", run.container.id, check.words, words)
             return None
 
     def _conclude(self, run: _Run, check: Check, success: bool, probe: Probe) -> None:

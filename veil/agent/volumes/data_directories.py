@@ -41,5 +41,5 @@ class DataDirectories:
             elif not mark.exists() or not (since := mark.read_text()):  # empty: this node died as it wrote it
                 mark.write_text(str(int(now_s)))
             elif now_s - float(since) >= KEPT_S:
-                log.info("the data of a workload that is gone is removed: %s", home.name[:16])
+                log.info("removed the data of a deleted workload: %s", home.name[:16])
                 remove_tree(home)

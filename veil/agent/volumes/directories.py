@@ -127,7 +127,7 @@ def volumes_of(
         files |= {str(file): base64.b64decode(content) for file, content in (what.get("binary") or {}).items()}
         parts = [part for file in files for part in file.split("/")]
         if name in found or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
-            raise ValueError("names of volumes or files")
+            raise ValueError("the name of a volume or file is invalid")
         size = what.get("size") if kind is VolumeKind.CLAIM else what.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
         limit = 0 if size is None else parse_bytes(size)
         found[name] = Volume(
@@ -296,10 +296,11 @@ class Volumes:
         if not self.are_allowed((volume,)):
             raise Forbidden(f"volume {volume.name}: this node does not allow its path", hint="set VEIL_HOST_PATHS on the node")
         if not volume.source.exists():
-            raise NotFound(f"volume {volume.name}: its path is not there on this node", hint="make it")
+            raise NotFound(f"volume {volume.name}: its path does not exist on this node", hint="make it")
         if volume.must_be and not _TYPES[volume.must_be](volume.source):
             raise NotFound(
-                f"volume {volume.name}: its path is no {volume.must_be} on this node", hint="name another type, or none"
+                f"volume {volume.name}: its path is not a {volume.must_be} on this node",
+                hint="set another type, or leave the type out",
             )
         return None
 

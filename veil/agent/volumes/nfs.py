@@ -56,4 +56,4 @@ class NfsMounts:
         if point not in [path for path, _ in self._mounted()]:
             raise NotFound(f"nothing is mounted at {point} on this node", hint="mount it there, as VEIL_NFS_MOUNTS says")
         if not self._answers(point):
-            raise NotFound(f"the server of {point} does not answer", hint="see whether it runs; it is asked again")
+            raise NotFound(f"the server of {point} does not answer", hint="check that the server runs; the node keeps trying")

@@ -57,7 +57,7 @@ def _opened(volume: Path, parts: tuple[str, ...]) -> Iterator[int]:
             os.close(there)
             there = inner
             if stat.S_ISLNK(os.fstat(there).st_mode):
-                raise Forbidden(f"{part} is a link in the volume", hint="name what it leads to as the subPath")
+                raise Forbidden(f"{part} is a link in the volume", hint="use the link's target as the subPath")
         yield there
     finally:
         os.close(there)

@@ -30,7 +30,7 @@ def ensure_token(path: Path) -> Secret:
     except FileExistsError:
         token = path.read_text().strip()
         if len(token) < TOKEN_BYTES:
-            raise ConfigInvalid(f"{path}: the token is too short", hint="delete the file: a new one is made") from None
+            raise ConfigInvalid(f"{path}: the token is too short", hint="delete the file: the node creates a new one") from None
         return Secret(token.encode())
     token = secrets.token_hex(TOKEN_BYTES)
     with os.fdopen(descriptor, "w") as file:

@@ -16,7 +16,7 @@ from veil.errors import Forbidden
 from veil.objects.nodes import SEEN_BY_ALL
 from veil.types import Address, Obj
 
-HINT = "ask who operates the node, or use a node of your own"
+HINT = "ask the node's operator, or use a node of your own"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -37,16 +37,16 @@ async def looking_only(request: web.Request, handler: Handler) -> web.StreamResp
     resource = request.match_info.route.resource
     content = ROUTES.get(resource.canonical) if resource is not None else None
     if content is not None and not reads((Party.VIEWER,), content):
-        raise Forbidden(f"{content} are for the node's own people", hint=HINT)
+        raise Forbidden(f"{content} are not shown to guests of this node", hint=HINT)
     if request.method != "GET" and request.path != DRAFTS:
-        raise Forbidden("this account may look, and change nothing here", hint=HINT)
+        raise Forbidden("this account has read-only access here", hint=HINT)
     return await handler(request)
 
 
 def check_no_guest(caller: Caller, what: str) -> None:
     """Raises Forbidden if ``caller`` is a guest."""
     if isinstance(caller, Guest):
-        raise Forbidden(f"{what} is for the node's own people", hint=HINT)
+        raise Forbidden(f"{what} is not available to guests of this node", hint=HINT)
 
 
 def as_seen(caller: Caller, obj: Obj) -> Obj:

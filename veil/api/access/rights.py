@@ -17,11 +17,11 @@ from veil.types import LABEL_WORKLOAD, Obj
 
 _FOR_PEOPLE = frozenset({Content.COMMANDS, Content.TRANSCRIPTS, Content.NODE})
 _WORKLOAD_HINT = "change the Workload: its controller makes and removes replicas"
-_REGISTRY_HINT = "a Node shows the registry and what the node says of itself: of its spec only `unschedulable` can be changed"
-_VIEW_HINT = "they are there to be read: change the Workload"
+_REGISTRY_HINT = "a Node shows the registry's data and the node's own report: only `spec.unschedulable` can be changed"
+_VIEW_HINT = "they are read-only: change the Workload"
 _VIEW_HINTS = {
-    PODS: "it belongs to a workload: change that one; delete a pod to have it begin anew; `veil node drain` empties a node",
-    **dict.fromkeys((ENDPOINTS, ENDPOINTSLICES), "they show who is behind a Service: write that one, with a selector"),
+    PODS: "a pod belongs to a workload: change the workload; delete a pod to restart it; `veil node drain` empties a node",
+    **dict.fromkeys((ENDPOINTS, ENDPOINTSLICES), "they list the pods behind a Service: apply a Service with a selector"),
 }
 """The way out for those who write what is only shown."""
 
@@ -75,7 +75,7 @@ def check_visible(caller: Caller, obj: Obj) -> None:
     """Raises Forbidden when a controller writes an object that another node's controllers are in charge of."""
     if not caller.visible(obj):
         raise Forbidden(
-            f"{obj['kind']} {obj['metadata']['name']} is not in this node's charge", hint="leave it to its coordinator"
+            f"this node does not coordinate {obj['kind']} {obj['metadata']['name']}", hint="leave it to its coordinator"
         )
 
 
@@ -84,7 +84,7 @@ def check_free_standing(obj: Obj) -> None:
     if belongs_to_a_workload(obj):
         raise Forbidden(
             f"{obj['metadata']['name']} belongs to {obj['metadata']['labels'][LABEL_WORKLOAD]}, whose replica has its data there",
-            hint="it goes when that is deleted",
+            hint="delete the workload to remove the claim",
         )
 
 
@@ -93,7 +93,7 @@ def check_cordon(before: Obj, after: Obj) -> None:
     specs = [{**(obj.get("spec") or {}), "unschedulable": None} for obj in (before, after)]
     labels = [obj["metadata"].get("labels") or {} for obj in (before, after)]
     if specs[0] != specs[1] or labels[0] != labels[1]:
-        raise Forbidden("labels and taints of a node are its operator's", hint=f"{_REGISTRY_HINT}; labels are in its settings")
+        raise Forbidden("only a node's operator sets its labels and taints", hint=f"{_REGISTRY_HINT}; labels are in its settings")
 
 
 def check_asks(caller: Caller, subresource: str) -> None:

@@ -54,7 +54,8 @@ def ensure_certificates(directory: Path, hosts: Sequence[str], clock: Clock) -> 
             _make_server(files, ca_key_path, hosts, now)
     except (OSError, ValueError, TypeError) as error:
         raise ConfigInvalid(
-            f"{directory}: the API's certificates cannot be read or made: {error}", hint="delete them: they are made anew"
+            f"{directory}: the API's certificates cannot be read or created: {error}",
+            hint="delete them: the node creates new ones",
         ) from error
     return files
 

@@ -76,7 +76,7 @@ class PodEvictions:
         self._leaving[key] = node, now_s
         named = ", ".join(f"{one['namespace']}/{one['name']} ({one['reason'] or one['state']})" for one in left[:3])
         more = f" and {len(left) - 3} more" if len(left) > 3 else ""
-        raise Rejected(429, "TooManyRequests", f"replicas leave {node} one after the other; there are {named}{more}")
+        raise Rejected(429, "TooManyRequests", f"replicas leave {node} one at a time; still there: {named}{more}")
 
 
 def _pod(one: Obj, node: str) -> Obj:

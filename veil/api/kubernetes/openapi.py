@@ -112,8 +112,8 @@ def definition(kind: Kind, schemas: Mapping[str, Obj]) -> Obj:
     body = _convert(schema, 0)
     inner: Obj = body.get("properties", {})
     properties: Obj = {
-        "apiVersion": {"type": "string", "description": "The version of this form of the object."},
-        "kind": {"type": "string", "description": "What the object is."},
+        "apiVersion": {"type": "string", "description": "The API version of the object."},
+        "kind": {"type": "string", "description": "The kind of the object."},
         "metadata": {"description": "Name, namespace, labels, annotations.", "allOf": [{"$ref": _REF + _META}]},
     }
     for key in [key for key in inner if key not in properties] or ("spec", "status"):

@@ -156,7 +156,7 @@ def decode(data: bytes) -> Obj:
     named = envelope.get("type", {})
     kind = (named.get("apiVersion", ""), named.get("kind", ""))
     if kind not in _KINDS:
-        raise InvalidInput(f"{kind[1] or 'this kind'} is not taken as protobuf", hint="send application/json")
+        raise InvalidInput(f"{kind[1] or 'this kind'} is not accepted as protobuf", hint="send application/json")
     return {"apiVersion": kind[0], "kind": kind[1], **_message(envelope.get("raw", b""), _KINDS[kind])}
 
 
@@ -168,7 +168,7 @@ def _message(data: bytes, fields: Fields, *, whole: bool = False) -> Obj:
         of = kind[0] if isinstance(kind, list) else kind
         if kind is None or isinstance(content, int) != (of in (int, bool, COUNT, FLAG)):
             if whole and content:
-                raise InvalidInput("the template says something that is not taken as protobuf", hint="apply it as a manifest")
+                raise InvalidInput("the template has a field that is not accepted as protobuf", hint="apply it as a manifest")
             continue
         found = _value(content, of, whole=whole or name == "template")
         if of == NUMBER_OR_TEXT and not found:
@@ -222,7 +222,7 @@ def _records(data: bytes) -> Iterator[tuple[int, Any]]:
         elif form in (1, 5):
             size = 8 if form == 1 else 4
         else:
-            raise InvalidInput(f"the protobuf body has a field of form {form}")
+            raise InvalidInput(f"the protobuf body has a field of wire type {form}")
         if size > len(data) - at:
             raise InvalidInput("the protobuf body ends early")
         if form == 2:

@@ -63,7 +63,7 @@ class Metrics(Collector):
             try:
                 used = await asyncio.wait_for(self._use.used(own), USE_WAIT_S)
             except (VeilError, TimeoutError) as error:
-                log.info("what containers use is not among the metrics: %s", error)
+                log.info("the metrics leave out the containers' resource use: %s", error)
         self._used = used
         return self.text()
 

@@ -36,7 +36,7 @@ def _token(text: str) -> tuple[str, str, str]:
     try:
         return msgspec.json.decode(base64.urlsafe_b64decode(text), type=tuple[str, str, str])
     except (binascii.Error, ValueError, msgspec.DecodeError) as error:
-        raise Gone("the continue token is not one of ours", hint="list again from the start") from error
+        raise Gone("the continue token is invalid", hint="list again from the start") from error
 
 
 def _key(obj: Obj) -> tuple[str, str]:

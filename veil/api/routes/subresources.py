@@ -121,7 +121,7 @@ class Subresources:
         if request.method == "GET":
             return reply(shown)
         if live["spec"].get("everyNode"):
-            raise Forbidden(f"{target.name} has a replica on each node", hint="select fewer by its nodeSelector")
+            raise Forbidden(f"{target.name} runs one replica on each node", hint="use its nodeSelector to select fewer nodes")
         if request.method not in ("PUT", "PATCH"):
             raise not_allowed()
         if request.method == "PUT":

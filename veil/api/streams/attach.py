@@ -13,7 +13,7 @@ from veil.types import LogOptions, Obj
 async def attach(source: LogSource, instance: Obj, query: Query) -> ExecSession:
     """Returns a session that follows the container's log. Raises InvalidInput if the client sends input: the program has none."""
     if is_true(query.get("stdin", "")):
-        raise InvalidInput("its containers have no input", hint="`kubectl exec -it POD -- sh` is a shell beside them")
+        raise InvalidInput("its containers have no standard input", hint="`kubectl exec -it POD -- sh` opens a shell in the pod")
     return AttachSession(source.logs(instance, LogOptions(container=query.get("container", ""), follow=True, tail_lines=0)))
 
 

@@ -81,7 +81,7 @@ class _Messages:
         try:
             await self.response.send_bytes(bytes([channel]) + data)
         except ConnectionError:
-            log.debug("nobody hears the output any more")
+            log.debug("the client has stopped reading the output")
 
     async def close(self) -> None:
         await self.response.close()

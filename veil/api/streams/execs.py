@@ -46,7 +46,7 @@ async def respond(
         try:
             await session.close()
         except VeilError as error:
-            log.info("a command's end was not told: %s", error.message)
+            log.info("a command's session could not be closed: %s", error.message)
         await channels.close()
     return channels.response
 
@@ -55,7 +55,7 @@ async def run(source: ExecSource, instance: Obj, query: Query) -> ExecSession:
     """Starts the command that the query asks for. Raises InvalidInput, and what ``source`` does."""
     command = query.getall("command", [])
     if not command or len(command) > COMMAND_MAX_WORDS:
-        raise InvalidInput(f"command: 1 to COMMAND_MAX_WORDS={COMMAND_MAX_WORDS} words", hint="name one after --")
+        raise InvalidInput(f"command: must have 1 to COMMAND_MAX_WORDS={COMMAND_MAX_WORDS} words", hint="name one after --")
     tty = is_true(query.get("tty", ""))
     return await source.open_exec(instance, container=query.get("container", ""), command=command, tty=tty)
 

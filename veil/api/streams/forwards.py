@@ -81,7 +81,7 @@ async def _carry(carrying: "_Streams | _Channels", closing: asyncio.Event) -> No
 def _ports(request: web.Request) -> list[int]:
     named = [part for value in request.query.getall("ports", []) for part in value.split(",")]
     if not 0 < len(named) <= PORTS_MAX or not all(one.isdecimal() and 0 < int(one) < 65536 for one in named):
-        raise InvalidInput("ports: 1 to PORTS_MAX=100 numbers of ports", hint="for example ?ports=80")
+        raise InvalidInput("ports: must be 1 to PORTS_MAX=100 port numbers", hint="for example ?ports=80")
     return [int(one) for one in named]
 
 

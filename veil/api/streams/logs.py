@@ -20,7 +20,7 @@ FIRST_PIECE_WAIT_S = 0.5
 LOOK_S = 5.0
 """How long a silent log is followed after the right to read it has ended."""
 
-ENDED = b"\nerror: the right to read this log has ended\n"
+ENDED = b"\nerror: you no longer have permission to read this log\n"
 TAIL_MAX_LINES = 1_000_000
 
 log = logging.getLogger(__name__)

@@ -82,7 +82,7 @@ class Frames:
             stream = 0 if kind in (PING, GOAWAY) or len(payload) < 4 else struct.unpack_from(">I", payload)[0] & 0x7FFFFFFF
             headers = self._headers(payload[10:]) if kind == SYN_STREAM else {}
         except (struct.error, zlib.error, UnicodeDecodeError) as error:
-            raise WireInvalid(f"a frame of SPDY that cannot be read: {error}") from error
+            raise WireInvalid(f"a SPDY frame cannot be read: {error}") from error
         return SpdyFrame(kind, stream, payload, headers, is_last=kind == SYN_STREAM and bool(flags & FIN))
 
     def _headers(self, packed: bytes) -> dict[str, str]:

@@ -63,7 +63,7 @@ async def upgrade(request: web.Request, protocol: str) -> Upgraded:
     reader = asyncio.StreamReader(limit=READ_MAX_BYTES)
     transport = request.transport
     if transport is None:
-        raise ConnectionResetError("the client has gone")
+        raise ConnectionResetError("the client has disconnected")
     reader.set_transport(transport)
     request.protocol.set_parser(cast(WebSocketReader, _Parser(reader)))
     response = web.StreamResponse(status=101, headers={"Connection": "Upgrade", "Upgrade": UPGRADE, PROTOCOL_HEADER: protocol})

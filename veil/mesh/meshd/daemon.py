@@ -146,7 +146,7 @@ class Daemon:
                     waiting[1].append(PeerReply(ReplyHead(status=head.status, size_bytes=len(payload)), payload))
                     waiting[0].set()
             case _:
-                raise WireInvalid(f"a parent does not say {type(head).__name__}")
+                raise WireInvalid(f"the parent sent an unexpected {type(head).__name__}")
 
     def _allow(self, addresses: dict[PeerId, tuple[str, ...]], nursery: trio.Nursery) -> None:
         addresses.pop(self._me, None)

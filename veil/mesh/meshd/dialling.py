@@ -42,11 +42,11 @@ async def resolve(place: TcpAddress, *, away: bool = False) -> list[TcpAddress]:
     try:
         found = await trio.socket.getaddrinfo(place.host, place.port, family=family, type=socket.SOCK_STREAM)
     except OSError as error:
-        raise MeshUnavailable(f"{place.host}: {error.strerror}", hint="see that this machine can resolve the name") from error
+        raise MeshUnavailable(f"{place.host}: {error.strerror}", hint="check that this machine can resolve the name") from error
     kinds = {socket.AF_INET: "ip4", socket.AF_INET6: "ip6"}
     places = dict.fromkeys(TcpAddress(kinds[one[0]], str(one[4][0]), place.port) for one in found if one[0] in kinds)
     if away and not (places := {one: None for one in places if leads_away(str(one))}):
-        raise MeshUnavailable(f"{place.host} leads to this machine itself", hint="have its operator publish another address")
+        raise MeshUnavailable(f"{place.host} leads to this machine itself", hint="ask its operator to publish another address")
     return list(places)
 
 
@@ -123,7 +123,7 @@ def check_free(place: TcpAddress) -> None:
             hints = {
                 errno.EADDRNOTAVAIL: f"set VEIL_LIBP2P_LISTEN={everywhere} and VEIL_LIBP2P_ANNOUNCE={place}",
                 errno.EADDRINUSE: "is another node using this port?",
-                errno.EACCES: "ports below 1024 are root's: choose another in VEIL_LIBP2P_LISTEN",
+                errno.EACCES: "only root may use ports below 1024: choose another in VEIL_LIBP2P_LISTEN",
             }
             words = {errno.EADDRNOTAVAIL: "this machine does not have that address", errno.EADDRINUSE: "the port is taken"}
             number = error.errno or 0

@@ -61,7 +61,7 @@ class _NotNeeded(MeshUnavailable):
     """The content was whole before this source's piece came; its stream is of no more use."""
 
     def __init__(self) -> None:
-        super().__init__("was not needed any more")
+        super().__init__("was no longer needed")
 
 
 class _Attempt:
@@ -101,7 +101,7 @@ class _Attempt:
                 raise self._fatal
             if not self._is_whole():
                 names = "; ".join(self._failures) or "no source"
-                raise NotFound(f"blob {self._digest.hex()}: no source gave all of it: {names}")
+                raise NotFound(f"blob {self._digest.hex()}: no source sent all of it: {names}")
             await trio.to_thread.run_sync(receiving.sync)
 
     def _is_over(self) -> bool:

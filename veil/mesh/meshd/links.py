@@ -74,7 +74,7 @@ class _Attempt:
 
 
 async def _alone(peer: PeerId) -> None:
-    raise MeshUnavailable(f"nobody was asked for {peer_id_text(peer)}")
+    raise MeshUnavailable(f"no other member was asked to reach {peer_id_text(peer)}")
 
 
 class PeerLinks:
@@ -152,7 +152,7 @@ class PeerLinks:
         attempt = self._attempts.get(peer)
         if attempt is None or attempt.over.is_set():
             if self._nursery is None:
-                raise MeshUnavailable(f"{peer_id_text(peer)}: nobody is registered yet")
+                raise MeshUnavailable(f"{peer_id_text(peer)}: no node is registered yet")
             attempt = self._attempts[peer] = _Attempt()
             self._nursery.start_soon(self._reach, peer, attempt)
         await attempt.over.wait()

@@ -46,7 +46,7 @@ class Neighbours:
         try:
             await self._announce()
         except (OSError, zeroconf.Error) as error:
-            logger.warning("peers are not looked for by multicast: %s", error)
+            logger.warning("peers cannot be discovered by multicast: %s", error)
         finally:
             peerDiscovery.unregister_peer_discovered_handler(found)
 

@@ -177,7 +177,7 @@ class BoundedYamux(Yamux):
             self._unchecked_bytes = 0
             unread_bytes = length + sum(len(buffer) for buffer in self.stream_buffers.values())
             if unread_bytes > self.limits.unread_mib * 1024**2:
-                logger.warning("a peer sent %d bytes that nobody asked for; its connection ends", unread_bytes)
+                logger.warning("a peer sent %d unrequested bytes; closing its connection", unread_bytes)
                 raise trio.TooSlowError  # what libp2p ends a connection for
         with trio.fail_after(DATA_TIMEOUT_S):
             data: bytes = await self.secured_conn.read(length)

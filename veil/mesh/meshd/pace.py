@@ -20,7 +20,7 @@ def stall_guard() -> Iterator[None]:
     with trio.move_on_after(STALL_TIMEOUT_S) as scope:
         yield
     if scope.cancelled_caught:
-        raise DeadlineExceeded(f"a blob's transfer stood still for {STALL_TIMEOUT_S} s")
+        raise DeadlineExceeded(f"a blob's transfer stalled for {STALL_TIMEOUT_S} s")
 
 
 @contextmanager
@@ -30,4 +30,4 @@ def pace_guard(size_bytes: int) -> Iterator[None]:
     with trio.move_on_after(longest_s) as scope:
         yield
     if scope.cancelled_caught:
-        raise DeadlineExceeded(f"a blob of {size_bytes} bytes did not come within {longest_s:.0f} s")
+        raise DeadlineExceeded(f"a blob of {size_bytes} bytes did not arrive within {longest_s:.0f} s")

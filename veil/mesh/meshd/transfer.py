@@ -60,16 +60,18 @@ class Transfer:
                 async with self._pool.borrow(peer) as wire:
                     status = await _offer(wire, digest, file, size_bytes)
         except trio.TooSlowError as error:
-            raise DeadlineExceeded(f"blob {digest.hex()} to {peer_id_text(peer)}: not kept within {deadline_s} s") from error
+            raise DeadlineExceeded(f"blob {digest.hex()} to {peer_id_text(peer)}: not stored within {deadline_s} s") from error
         if status == "mismatch":
-            raise DigestMismatch(f"blob {digest.hex()}: {peer_id_text(peer)} found other bytes", hint="the file here was changed")
+            raise DigestMismatch(
+                f"blob {digest.hex()}: {peer_id_text(peer)} received bytes with another digest", hint="the file here was changed"
+            )
         if status == "full":
             raise CopyRefused(
-                f"blob {digest.hex()}: {peer_id_text(peer)} keeps no more contents for this node",
+                f"blob {digest.hex()}: {peer_id_text(peer)} has no room for more contents of this node",
                 hint="its log says whether its disk or this node's share of it is full",
             )
         if status != "ok":
-            raise MeshUnavailable(f"blob {digest.hex()}: {peer_id_text(peer)} could not keep it")
+            raise MeshUnavailable(f"blob {digest.hex()}: {peer_id_text(peer)} could not store it")
 
     async def fetch(self, digest: Digest, sources: Sequence[PeerId], deadline_s: float) -> None:
         """Keeps the content here, from those of ``sources`` that have it. Raises as :func:`fetch` does, DeadlineExceeded."""
@@ -159,7 +161,7 @@ class Transfer:
             self._quota.reserve(peer, digest, size_bytes)
         except LimitExceeded as error:
             if self._complained.take(peer):
-                logger.warning("contents of %s are not kept here any more: %s", peer_id_text(peer), error.message)
+                logger.warning("this node stores no more contents of %s: %s", peer_id_text(peer), error.message)
             return False
         return True
 

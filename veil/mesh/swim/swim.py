@@ -161,7 +161,9 @@ class Swim:
     def set_metadata(self, metadata: bytes, now_s: float) -> list[Effect]:
         """Announced now, or as soon as ANNOUNCE_INTERVAL_S allows. Raises LimitExceeded."""
         if len(metadata) > METADATA_MAX_BYTES:
-            raise LimitExceeded(f"metadata of {len(metadata)} bytes; at most METADATA_MAX_BYTES={METADATA_MAX_BYTES} are taken")
+            raise LimitExceeded(
+                f"metadata of {len(metadata)} bytes; at most METADATA_MAX_BYTES={METADATA_MAX_BYTES} are accepted"
+            )
         self._metadata = metadata
         if not self._announcing and not self._left:
             self._announcing = True

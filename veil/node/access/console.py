@@ -78,6 +78,6 @@ class ConsoleListener:
             context.load_cert_chain(path)
         except (OSError, ssl.SSLError) as error:
             raise ConfigInvalid(
-                f"VEIL_CONSOLE_CERTIFICATE: {path}: {error}", hint="a PEM file with the certificate, those above it, and the key"
+                f"VEIL_CONSOLE_CERTIFICATE: {path}: {error}", hint="use a PEM file with the certificate, its chain and the key"
             ) from error
         return context

@@ -60,8 +60,8 @@ class Guests:
         """Raises Forbidden for an account without any right."""
         if not self._has_rights(account):
             raise Forbidden(
-                f"{account} has no rights here: it operates another node, or none, views no namespace and holds no role",
-                hint="a namespace's owner gives them: `veil rights grant NAMESPACE ACCOUNT view`",
+                f"{account} has no rights here: it does not operate this node, may view no namespace and holds no role",
+                hint="a namespace's owner can grant access: `veil namespace rights grant NAMESPACE ACCOUNT view`",
             )
 
     async def _open(self, account: Address) -> Path:
@@ -70,7 +70,10 @@ class Guests:
             visiting = self.visiting()
             unused = next((one for one in self._sockets if one not in visiting), None)
             if unused is None:
-                raise Forbidden(f"GUESTS_MAX={GUESTS_MAX} accounts look into this node", hint="try again when one has signed out")
+                raise Forbidden(
+                    f"GUESTS_MAX={GUESTS_MAX} accounts are already signed in to this node",
+                    hint="try again when one of them has signed out",
+                )
             await self._api.close_guest(self._sockets.pop(unused))
         self._directory.mkdir(exist_ok=True, mode=0o700)
         path = self._directory / f"{hashlib.sha256(account.encode()).hexdigest()[:16]}.sock"

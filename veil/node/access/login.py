@@ -37,7 +37,7 @@ class NodeLogin:
 
     def text(self, account: str, host: str) -> Obj:
         if not is_address(account):
-            raise InvalidInput(f"{account!r} is no account", hint="0x and 40 hexadecimal digits")
+            raise InvalidInput(f"{account!r} is not an account", hint="an account is 0x and 40 hexadecimal digits")
         nonce, text = self._texts.make(Address(to_checksum_address(account)), host)
         return {"nonce": nonce, "text": text}
 
@@ -49,9 +49,12 @@ class NodeLogin:
         nonce = given.get("nonce", "")
         asked = self._texts.read(nonce, host)
         if asked is None:
-            raise Forbidden("that text was not asked for, is too old, or was used", hint="sign in again")
+            raise Forbidden("the sign-in message is unknown, has expired or was already used", hint="sign in again")
         if signer_of(asked.text, given.get("signature", "")) != asked.account:
-            raise Forbidden(f"that is no signature of {asked.account}", hint="contracts cannot sign in, people can")
+            raise Forbidden(
+                f"the signature is not from {asked.account}",
+                hint="sign with the account's own key; a contract account cannot sign in",
+            )
         if self._guests.is_operator(asked.account):
             self._texts.spend(nonce)
             return self._own()

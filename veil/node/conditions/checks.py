@@ -27,17 +27,20 @@ def registered(projection: Projection, peer: PeerId, operator: Address) -> str |
     if row is None:
         return "the registry does not have this peer: `veil node register`"
     if row.operator != operator and row.status != "Gone":
-        return ConditionVerdict(False, "OtherOperator", f"{row.operator} operates it, and it signs as {operator}")
+        return ConditionVerdict(False, "OtherOperator", f"its operator is {row.operator}, but it signs as {operator}")
     if not row.proven:
         return "the registry has no valid proof of possession of this peer"
     if row.down_incarnation is not None:
-        said = "others marked this node down; it comes back by itself once it sees most of them"
+        said = "other members marked this node down; it comes back by itself once it reaches most of them"
         return ConditionVerdict(False, "MarkedDown", said)
     if row.status == "Active" and row.info is None:
-        said = f"the registry has no info of it from {row.operator} yet: until then it has none of that account's rights"
+        said = (
+            f"{row.operator} has not published this node's info in the registry yet: until then the node has none "
+            "of that account's rights"
+        )
         return ConditionVerdict(True, "NotPublished", said)
     if row.status == "Cordoned":
-        return ConditionVerdict(True, "Cordoned", "it takes nothing new: `veil node uncordon` ends that")
+        return ConditionVerdict(True, "Cordoned", "it accepts no new replicas until you run `veil node uncordon`")
     if row.status == "Pending":
         return f"it is registered and waits for an administrator: `veil node approve {peer_id_text(peer)} --dir …`"
     return "" if row.status == "Active" else f"the registry says {row.status}"
@@ -63,30 +66,34 @@ async def answers(runtime: Runtime) -> str:
 
 def relaxed(pressures: Pressures, pressure: Pressure) -> str:
     """Checks that the machine is not under ``pressure``."""
-    return "nothing new is placed here until it has been over for a while" if pressure in pressures.active else ""
+    return "nothing new is placed here until the pressure has been gone for a while" if pressure in pressures.active else ""
 
 
 def on_duty(capacity: MeasuredCapacity) -> str | ConditionVerdict:
     """Reports whether the node is within its hours. Its operator chose them, so it is well either way."""
     if not capacity.off_duty:
         return ""
-    return ConditionVerdict(True, "OutsideHours", "nothing new comes, and what runs is handed over, until VEIL_HOURS begin")
+    return ConditionVerdict(
+        True, "OutsideHours", "this node accepts no new replicas and hands over running ones until VEIL_HOURS begin"
+    )
 
 
 def gpus_counted(gpus: Gpus) -> str | ConditionVerdict:
     """Checks that the machine's GPUs can be counted. A machine without any is well."""
     if gpus.problem or gpus.seen:
         return gpus.problem
-    return ConditionVerdict(True, "NoGpus", f"this node offers no GPU: {LIBRARY} finds none, or is not there")
+    return ConditionVerdict(True, "NoGpus", f"this node offers no GPU: {LIBRARY} finds none, or is not installed")
 
 
 def isolated(warnings: InstanceWarnings) -> str | ConditionVerdict:
     """Checks that the firewall keeps the Instances here apart."""
     networks = warnings.networks
     if networks is None:
-        return ConditionVerdict(True, "NoNetworks", "plain processes have this machine's own network")
+        return ConditionVerdict(True, "NoNetworks", "plain processes use this machine's network")
     if networks.by_runtime:
-        return ConditionVerdict(True, "OwnAlone", "its runtime keeps nobody apart: only this operator's instances get a network")
+        return ConditionVerdict(
+            True, "OwnAlone", "its runtime cannot isolate networks: only this operator's instances get a network"
+        )
     if isinstance(networks.problem, NotFound):
         return ConditionVerdict(False, "NftMissing", networks.problem.message)
     if networks.problem is not None:
@@ -98,7 +105,7 @@ def isolated(warnings: InstanceWarnings) -> str | ConditionVerdict:
 def serves(services: CarrierSupervisor | None, reachability: Reachability) -> str | ConditionVerdict:
     """Checks that the services' process listens, and reaches those of other nodes."""
     if services is None:
-        return ConditionVerdict(True, "NoNetworks", "its runtime's containers have no network of this node's")
+        return ConditionVerdict(True, "NoNetworks", "this node does not manage the networks of its runtime's containers")
     if services.problem or not reachability.closed:
         return services.problem
     return ConditionVerdict(False, "NodesClosed", f"no connection to {', '.join(reachability.closed)}")
@@ -107,7 +114,7 @@ def serves(services: CarrierSupervisor | None, reachability: Reachability) -> st
 def sites_served(services: CarrierSupervisor | None) -> ConditionVerdict:
     """Checks that the proxy serves the sites that lead to this node."""
     if services is None or not services.sites:
-        return ConditionVerdict(True, "NoSites", "no Ingress leads here")
+        return ConditionVerdict(True, "NoSites", "this node serves no Ingress")
     told = services.proxy_status
     return ConditionVerdict(not told.reason, told.reason or "Listening", told.message)
 

@@ -40,7 +40,7 @@ class Faults(logging.Handler):
         which, count, last_s = self._last
         if self._clock() - last_s > SHOWN_S:
             return ""
-        return f"{which}{f', {count} times' if count > 1 else ''}: what it belongs to is tried again with pauses"
+        return f"{which}{f', {count} times' if count > 1 else ''}: the node retries the failed task with pauses"
 
 
 def _place(error: BaseException) -> str:

@@ -33,5 +33,5 @@ class Funds:
         balance, price = [int(answer.value(str), 16) for answer in await self._endpoints.current().batch(calls)]
         self._looked_s = now_s
         metrics.BALANCE.set(balance)
-        said = f"the operator's account {self._operator} has no ether to pay for transactions: send it some"
+        said = f"the operator's account {self._operator} has no ether to pay for transactions: send ether to it"
         self.problem = said if balance < GAS_NEEDED * price else ""

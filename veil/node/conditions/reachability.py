@@ -11,11 +11,11 @@ def judge(reach: Reach, name: Callable[[PeerId], str]) -> ConditionVerdict:
     """Returns the verdict of the condition Dialled. ``name`` returns what people call a member."""
     if not reach.told:
         return ConditionVerdict(
-            False, "NotPublished", "peers are told of no address of this node, as it listens for its own machine alone"
+            False, "NotPublished", "this node publishes no address, because it listens only for its own machine"
         )
     there = _listed(reach.told)
     if not reach.trials:
-        return ConditionVerdict(True, "NotTried", f"no member has tried yet whether it reaches this node at {there}")
+        return ConditionVerdict(True, "NotTried", f"no member has tried to reach this node at {there} yet")
     well = [trial for trial in reach.trials if trial.reached]
     failed = _listed(sorted(name(trial.peer) for trial in reach.trials if not trial.reached))
     if not well:

@@ -54,7 +54,7 @@ class MemberEvaluator:
             reason = next((word for kind, word in _REASONS.items() if isinstance(self._abstains, kind)), "EvaluatorAway")
             return ConditionVerdict(False, reason, f"this member abstains: {self._abstains.message}")
         if not self.pid:
-            return ConditionVerdict(False, "EvaluatorAway", "the evaluator has ended and is being started again")
+            return ConditionVerdict(False, "EvaluatorAway", "the evaluator has ended and is being restarted")
         return ConditionVerdict(True, "InClass")
 
     async def keep_running(self) -> None:

@@ -37,8 +37,10 @@ KEYS_FETCH_TIMEOUT_S = 60.0
 JOURNAL_LOST = ConditionVerdict(
     False,
     "JournalLost",
-    "this member abstains until the next key epoch: another journal than the present one took its share, so what that one "
-    "released is not known here",
+    (
+        "this member abstains until the next key epoch: a different journal received its share, so this node "
+        "does not know what it has already decrypted"
+    ),
 )
 
 
@@ -135,7 +137,7 @@ class EpochLoader:
         if self._claims.of(Epoch(epoch.epoch)) is not ShareOwner.OURS:
             raise FheUnavailable(
                 f"the registry does not name this node's journal for its share of epoch {epoch.epoch} yet",
-                hint="the node publishes it by itself; its operator's account needs funds for that",
+                hint="the node publishes it by itself; the operator's account needs funds for the transaction",
             )
         return MemberEvaluator(ChildEvaluator(material, read_again=partial(self._material, epoch), threads=self._threads))
 
@@ -165,13 +167,15 @@ class EpochLoader:
         except OSError as error:
             raise ConfigInvalid(
                 f"VEIL_ZAMA_PUBLICKEY_FILE: {path} cannot be read: {error.strerror}; `veil key public {path}` writes it",
-                hint="unset it to take the key that the chain names",
+                hint="unset it to use the key that the chain names",
             ) from error
         if epoch.public_key not in set(map(sha256, publickey.split(content))):
             raise Untrusted(
-                f"VEIL_ZAMA_PUBLICKEY_FILE: {path} does not have the public key of epoch {epoch.epoch}; "
-                f"`veil key public {path}` writes it anew",
-                hint="unset it to take the key that the chain names",
+                (
+                    f"VEIL_ZAMA_PUBLICKEY_FILE: {path} does not have the public key of epoch {epoch.epoch}; `veil key "
+                    f"public {path}` writes it again"
+                ),
+                hint="unset it to use the key that the chain names",
             )
 
     async def _share(self, epoch: KeyEpoch) -> Secret:
@@ -190,17 +194,19 @@ def _read(content: bytes, row: EpochRow) -> KeyEpoch:
     try:
         return decode(content, KeyEpoch)
     except WireInvalid as error:
-        raise Untrusted(f"epoch {row.epoch} is of a form that this veil does not know, update it: {error.message}") from error
+        raise Untrusted(
+            f"epoch {row.epoch} has a format that this version of Veil does not know, update it: {error.message}"
+        ) from error
 
 
 def _check(epoch: KeyEpoch, row: EpochRow) -> None:
     if epoch.epoch != row.epoch or len(epoch.shares) != len(epoch.committee):
         raise Untrusted(
-            f"what the chain names as epoch {row.epoch} is another epoch, or has not one share for each member",
-            hint="whoever administers the cluster publishes a new epoch",
+            f"what the chain names as epoch {row.epoch} is another epoch, or does not have one share for each member",
+            hint="ask an administrator of the cluster to publish a new epoch",
         )
     if epoch.mode == "designated" and (len(epoch.committee), epoch.threshold) != (1, 1):
         raise Untrusted(
-            f"epoch {epoch.epoch} calls itself designated and has {len(epoch.committee)} members",
-            hint="whoever administers the cluster publishes a new epoch",
+            f"epoch {epoch.epoch} is marked as designated but has {len(epoch.committee)} members",
+            hint="ask an administrator of the cluster to publish a new epoch",
         )

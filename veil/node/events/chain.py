@@ -83,13 +83,16 @@ def told(event: ChainEvent, name: Callable[[PeerId], str]) -> Iterator[ChainEven
             )
         case EpochPublished():
             yield ChainEventText(
-                "KeyEpoch", f"epoch-{event.epoch}", "EpochPublished", "its keys are there, for members to get ready"
+                "KeyEpoch",
+                f"epoch-{event.epoch}",
+                "EpochPublished",
+                "its keys are published, and members are preparing to use them",
             )
         case EpochActivated():
             yield ChainEventText("KeyEpoch", f"epoch-{event.epoch}", "EpochActivated", "rounds use it from now on")
         case EpochRetired():
-            yield ChainEventText("KeyEpoch", f"epoch-{event.epoch}", "EpochRetired", "it is not used any more")
+            yield ChainEventText("KeyEpoch", f"epoch-{event.epoch}", "EpochRetired", "rounds no longer use it")
         case PolicyChanged():
-            yield ChainEventText("ClusterPolicy", POLICY_NAME, "PolicyChanged", "the cluster's settings are others now")
+            yield ChainEventText("ClusterPolicy", POLICY_NAME, "PolicyChanged", "the cluster's settings have changed")
         case ImageRootChanged():
-            yield ChainEventText("ClusterPolicy", POLICY_NAME, "ImagesChanged", "other images may run now")
+            yield ChainEventText("ClusterPolicy", POLICY_NAME, "ImagesChanged", "the list of allowed images has changed")

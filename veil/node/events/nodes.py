@@ -46,11 +46,13 @@ def told(before: Obj, after: Obj) -> Iterator[NodeEventText]:
     """
     if before["phase"] != after["phase"]:
         yield NodeEventText(
-            after["phase"], f"the registry has it as {after['phase']}, after {before['phase']}", after["phase"] in _USUAL
+            after["phase"],
+            f"its phase in the registry changed from {before['phase']} to {after['phase']}",
+            after["phase"] in _USUAL,
         )
     if (after["mesh"] == "dead") != (before["mesh"] == "dead"):
         dead = after["mesh"] == "dead"
-        yield NodeEventText("Dead" if dead else "Alive", "it does not answer any more" if dead else "it answers again", not dead)
+        yield NodeEventText("Dead" if dead else "Alive", "it has stopped answering" if dead else "it answers again", not dead)
     known = {entry["type"]: entry["status"] for entry in before.get("conditions", [])}
     for entry in after.get("conditions", []):
         if entry["type"] not in _SAID_ELSEWHERE and {known.get(entry["type"]), entry["status"]} == {"True", "False"}:

@@ -66,7 +66,7 @@ class EventsOfSources:
             answer = decode(await self._mesh.request(peer, SOURCE_EVENTS, question, deadline_s=ASK_DEADLINE_S), SourceEvents)
             events = [msgspec.json.decode(event, type=_Event) for event in answer.events]
         except (VeilError, msgspec.DecodeError, UnicodeDecodeError) as error:
-            log.info("%s does not say what happened to the sources of %s: %s", peer_id_text(peer)[-8:], namespace, error)
+            log.info("%s does not report the events of the GitSources in %s: %s", peer_id_text(peer)[-8:], namespace, error)
             return
         with self._store.batch():
             for event in events:

@@ -107,7 +107,7 @@ class Sources:
             answer = decode(await self._mesh.request(peer, SOURCES, question, deadline_s=ASK_DEADLINE_S), SourcesAnswer)
             told = {source.object_id: msgspec.json.decode(source.status, type=Obj) for source in answer.sources}
         except (VeilError, msgspec.DecodeError, UnicodeDecodeError) as error:
-            log.info("%s does not say how the sources of %s are: %s", peer_id_text(peer)[-8:], namespace, error)
+            log.info("%s does not report the status of the GitSources in %s: %s", peer_id_text(peer)[-8:], namespace, error)
             return
         is_news = False
         with self._store.batch():
@@ -117,7 +117,7 @@ class Sources:
                     continue
                 told_of = {**source, "status": {**status, **{key: value for key, value in known.items() if key in RECORDED}}}
                 if schema_errors(told_of, "GitSource"):
-                    log.warning("%s says of a source of %s what no status can say", peer_id_text(peer)[-8:], namespace)
+                    log.warning("%s reports an invalid status for a GitSource in %s", peer_id_text(peer)[-8:], namespace)
                     continue
                 is_news = is_news or told_of["status"] != known
                 self._store.put(told_of)

@@ -102,7 +102,7 @@ def told(before: Obj, after: Obj) -> list[tuple[str, str]]:
         by = f"append {placement['sequence']}" if "sequence" in placement else "signed by two coordinators"
         found.append(("Placed", f"{where}, {by}"))
     if after.get("restarts", 0) > before.get("restarts", 0):
-        found.append(("Restarted", "a container was started again"))
+        found.append(("Restarted", "a container was restarted"))
     state = [(one.get("phase", ""), one.get("reason", "")) for one in (before, after)]
     if state[0] != state[1]:
         phase, reason = state[1]

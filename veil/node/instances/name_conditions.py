@@ -33,13 +33,13 @@ def of_name(name: str, ready: int, fault: ServiceFault | None = None) -> NameCon
         return NameCondition(False, fault.reason, fault.message)
     if ready:
         return NameCondition(True, ENDPOINTS_READY, f"{ready} {'replica takes' if ready == 1 else 'replicas take'} connections")
-    return NameCondition(False, NONE_READY, f"nobody is ready behind {name}")
+    return NameCondition(False, NONE_READY, f"no replica is ready behind {name}")
 
 
 def of_silence(namespace: str) -> NameCondition:
     """Returns the condition for a namespace whose home nodes do not answer this node."""
     return NameCondition(
-        False, HOMES_SILENT, f"no home node of {namespace} answers: names lead to whom the last one named, for an hour"
+        False, HOMES_SILENT, f"no home node of {namespace} answers: names keep their last known replicas for an hour"
     )
 
 
@@ -48,7 +48,7 @@ def of_entrance(wanted: Collection[int], open_: Collection[int], others: Mapping
     taken = sorted(set(wanted) - set(open_) | (others.keys() & set(wanted)))
     if not taken:
         return NameCondition(True, PORTS_OPEN, f"at port {', '.join(map(str, sorted(wanted)))} of this machine")
-    whose = [f"port {port} is that of {f'Service {others[port]}' if port in others else 'another program'}" for port in taken]
+    whose = [f"port {port} is used by {f'Service {others[port]}' if port in others else 'another program'}" for port in taken]
     return NameCondition(False, ENTRANCE_TAKEN, f"{', '.join(whose)} on this machine; it opens once it is free")
 
 

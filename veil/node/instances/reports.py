@@ -36,7 +36,7 @@ log = logging.getLogger(__name__)
 SILENT_RENEWALS = 3
 """A replica that is not asked for may miss so many renewals before it is left out: while it ends, its winner says so."""
 
-LOST = "nothing was heard of it for a lease; if its node is gone, it is placed again"
+LOST = "its node has not reported for a whole lease; if the node is gone, the replica is placed again"
 
 
 class InstanceReports:
@@ -230,7 +230,10 @@ class InstanceReports:
 
 
 _CHECKED = ("QuorumAgreed", "")
-_UNCHECKED = ("DecryptionUnchecked", "no more key holders than needed were there, so none could notice a lie of another")
+_UNCHECKED = (
+    "DecryptionUnchecked",
+    "only the minimum number of key holders took part, so a wrong partial decryption would go unnoticed",
+)
 
 
 def _conditions(status: InstanceStatus, bound: AnyBound | None, before: list[Obj], now_s: float) -> list[Obj]:

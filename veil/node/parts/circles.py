@@ -28,7 +28,7 @@ class Duty(StrEnum):
     SOURCES = "GitSources"
     ENDINGS = "finished work"
     EVERYWHERE = "replicas on every node"
-    DATA = "where data is"
+    DATA = "places of volume data"
     SERVICES = "services"
 
 

@@ -91,7 +91,7 @@ class Auditing:
                 if (one := self._transcripts.find(RoundId(bound.leaf.round), role)) is not None:
                     found[role] = one
         if bound is None:
-            raise NotFound(f"this node keeps nothing of placement {name}", hint="ask the node that coordinated or runs it")
+            raise NotFound(f"this node has no record of placement {name}", hint="ask the node that coordinated or runs it")
         return {
             "placement": name,
             "shard": row.shard,
@@ -179,7 +179,7 @@ class Auditing:
                 answer = await self._mesh.request(peer, AUDIT, question, deadline_s=ASK_DEADLINE_S)
                 return peer, read_answer(answer)
             except VeilError as error:
-                log.info("%s tells nothing of leaf %s: %s", peer_id_text(peer)[-8:], leaf.hex()[:16], error.message)
+                log.info("%s reports nothing about leaf %s: %s", peer_id_text(peer)[-8:], leaf.hex()[:16], error.message)
                 return None
 
         return [answer for answer in await asyncio.gather(*(one(peer) for peer in peers)) if answer is not None]
@@ -197,7 +197,7 @@ class Auditing:
             telemetry = [vectors.get(peer) for peer in places.order]
             demand = demand_vector(self._local, opened, await self._mesh.get(Digest(opened.demand), deadline_s=ASK_DEADLINE_S))
             if demand is None:
-                raise DigestMismatch("the workload's demand is not what the opening names, or proves not what it has to")
+                raise DigestMismatch("the workload's demand is not the one that the opening names, or its proof is invalid")
             async with self._evaluating:
                 return sha256(places.lot + (await parts.evaluator.evaluate(opened.circuit, demand, telemetry)).result)
         except VeilError as error:
@@ -295,7 +295,9 @@ def parse_name(name: str) -> tuple[int, int, int | None]:
     """Returns shard, sequence and index of a Placement's name, ``3-17-0``; the index may be left out. Raises InvalidInput."""
     parts = name.split("-")
     if len(parts) not in (2, 3) or not all(part.isascii() and part.isdigit() and len(part) < 16 for part in parts):
-        raise InvalidInput(f"{name!r} is no placement", hint="shard-sequence-index, as `veil get placements` shows it")
+        raise InvalidInput(
+            f"{name!r} is not the name of a placement", hint="write shard-sequence-index, as `veil get placements` shows it"
+        )
     shard, sequence, *index = map(int, parts)
     return shard, sequence, index[0] if index else None
 

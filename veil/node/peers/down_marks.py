@@ -160,7 +160,7 @@ class DownMarks:
             found: dict[Address, bytes] = {self._chain.operator: await self._sign(peer, death, incarnation)}
             await self._collect(found, peer, incarnation, needed, members)
             if len(found) < needed:
-                log.info("%s is dead, but only %d of %d operators say so", name, len(found), needed)
+                log.info("%s seems dead, but only %d of %d operators confirm it", name, len(found), needed)
             elif not self._doubt(peer, self._look()) and self._may_pay(peer):
                 await self._chain.mark_down(peer, incarnation, list(found.values()))
                 log.warning("%s is marked down at incarnation %d, by %d operators", name, incarnation, needed)
@@ -208,10 +208,10 @@ class DownMarks:
         try:
             answer = decode(await self._mesh.request(one, MARK_DOWN, question, deadline_s=ASK_DEADLINE_S), MarkDownAnswer)
         except VeilError as error:
-            log.info("%s does not say whether a node is dead: %s", peer_id_text(one)[-8:], error.message)
+            log.info("%s does not report whether a node is dead: %s", peer_id_text(one)[-8:], error.message)
             return b""
         if answer.reason:
-            log.info("%s does not hold %s dead: %s", peer_id_text(one)[-8:], peer_id_text(peer)[-8:], answer.reason)
+            log.info("%s does not consider %s dead: %s", peer_id_text(one)[-8:], peer_id_text(peer)[-8:], answer.reason)
         return answer.signature
 
     async def _sign(self, peer: PeerId, death: _Death, incarnation: int) -> bytes:
@@ -250,4 +250,4 @@ class DownMarks:
             await self._chain.mark_up(self._local.peer, max(own, marked + 1))
             log.warning("this node was marked down at incarnation %d, and is back at %d", marked, max(own, marked + 1))
         except Conflict as error:
-            log.info("this node's mark was not taken back: %s", error.message)
+            log.info("this node's down mark could not be removed: %s", error.message)

@@ -193,7 +193,7 @@ class MeshExecs:
             raise
         if not self._shares.has(name):
             await session.close()
-            raise LimitExceeded("other members needed the place of this session", hint="close one")
+            raise LimitExceeded("this session was closed to make room for other members' sessions", hint="close one")
         self._served[name] = _Served(peer, key.object_id[:16], session, self._idle_timer(name))
         return ExecOutput()
 

@@ -96,7 +96,7 @@ class MeshLogs:
     async def _next(self, name: bytes, peer: PeerId) -> bytes:
         reader = self._readers.get(name)
         if reader is None or reader.peer != peer:
-            raise NotFound("no such reading; it may have been idle for too long")
+            raise NotFound("no such log stream; it may have been idle for too long")
         reader.idle.cancel()
         reader.idle = self._idle_timer(name)
         chunk = await self._chunk(name, reader)

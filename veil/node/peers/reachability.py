@@ -110,7 +110,7 @@ class Reachability:
             self._closed.pop(peer, None)
             self._known[peer] = address, self._clock.monotonic_s()
         except VeilError as error:
-            log.debug("%s does not say where it takes connections: %s", peer_id_text(peer)[-8:], error.message)
+            log.debug("%s does not report where it accepts connections: %s", peer_id_text(peer)[-8:], error.message)
         finally:
             del self._looking[peer]
 

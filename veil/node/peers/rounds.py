@@ -59,7 +59,7 @@ class MeshRounds:
             answer = await self._mesh.request(peer, ROUNDS, encode(RoundsQuestion(object_id=wanted)), deadline_s=DEADLINE_S)
             return decode(answer, RoundsAnswer).notes
         except VeilError as error:
-            log.info("%s tells nothing of a workload's rounds: %s", peer_id_text(peer)[-8:], error.message)
+            log.info("%s reports nothing about a workload's rounds: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:

@@ -261,7 +261,7 @@ class ServiceDirectory:
                 raw = await self._mesh.request(home, SERVICES, question, deadline_s=ASK_DEADLINE_S)
                 answer = decode(raw, ServicesAnswer)
             except VeilError as error:
-                log.debug("%s does not say what is in %s: %s", peer_id_text(home)[-8:], name, error.message)
+                log.debug("%s does not report the services in %s: %s", peer_id_text(home)[-8:], name, error.message)
                 continue
             if answer.services is not None:
                 self._heard[name] = _Heard.of(answer, sha256(raw))
@@ -321,7 +321,7 @@ class ServiceDirectory:
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ServicesQuestion)
         if self._identity.peer_id not in self._projection.namespace(question.namespace).homes:
-            raise Forbidden("this is no home node of the namespace")
+            raise Forbidden("this node is not a home node of the namespace")
         runs = any(self._runs_here(sender, of) for of, _ in self._objects("Workload", question.namespace))
         if not self._access.told(SERVICES, sender, question.namespace, [Party.WINNER] if runs else []):
             return encode(NOTHING)  # or it has just begun to run one, and winners have not said so yet

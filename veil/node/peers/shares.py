@@ -23,12 +23,12 @@ class MemberSlots:
     def take(self, name: bytes, peer: PeerId) -> None:
         """Gives ``peer`` a place. Raises AlreadyExists for a name in use, LimitExceeded for a member that has its share."""
         if name in self._taken:
-            raise AlreadyExists("that name is in use", hint="name each one anew")
+            raise AlreadyExists("that name is in use", hint="use a new name each time")
         if len(self._taken) >= self._most:
             counts = Counter(self._taken.values())
             richest, count = counts.most_common(1)[0]
             if count <= counts[peer] + 1:
-                raise LimitExceeded(f"all {self._most} places are taken, {counts[peer]} of them by you", hint="end one")
+                raise LimitExceeded(f"all {self._most} slots are in use, {counts[peer]} of them by you", hint="end one")
             oldest = next(one for one, owner in self._taken.items() if owner == richest)
             del self._taken[oldest]
             self._end(oldest)

@@ -84,7 +84,7 @@ class MeshUse:
                 answer = await self._mesh.request(peer, EARLIER_USE, question, deadline_s=DEADLINE_S)
                 return _by_instance(decode(answer, UseAnswer).containers)
         except VeilError as error:
-            log.info("%s does not say what its instances use: %s", peer_id_text(peer)[-8:], error.message)
+            log.info("%s does not report the resource use of its instances: %s", peer_id_text(peer)[-8:], error.message)
             return ()
 
     async def _serve(self, peer: PeerId, payload: bytes) -> bytes:

@@ -1,6 +1,6 @@
 """The nodes of accounts that may view a namespace show what is sealed to its home nodes, as those do.
 
-Whom the owner of a namespace gives the right to view (`veil rights grant … view`, ``viewers``) reads through a node that it
+Whom the owner of a namespace gives the right to view (`veil namespace rights grant … view`, ``viewers``) reads through a node that it
 operates. That node asks a home node, again and again, for the keys to sealed parts and for the replicas' statuses; the home node
 looks the right up in the chain for every question. A key is tried on the part that the chain names by digest, so that a home
 node can keep something back, and cannot invent it. When the right ends, what it opened is forgotten here; what people have read
@@ -115,7 +115,7 @@ class Viewing:
             try:
                 pages = await self._pages(namespace, home, before)
             except VeilError as error:
-                log.info("%s does not show what is sealed to it: %s", peer_id_text(home)[-8:], error.message)
+                log.info("%s does not return the sealed objects that it can read: %s", peer_id_text(home)[-8:], error.message)
                 continue
             if (now := self._taken(namespace, pages)) != before:
                 self._seen[namespace] = now
@@ -177,7 +177,7 @@ class Viewing:
     async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
         question = decode(payload, ViewQuestion)
         if self._mesh.peer_id not in self._access.homes(question.namespace):
-            raise Forbidden("this is no home node of the namespace")
+            raise Forbidden("this node is not a home node of the namespace")
         self._access.check(VIEW, sender, question.namespace)
         known, page, size_bytes, more = self._workloads(question.namespace), [], 0, False
         for of in sorted(of for of in known if of > question.after):

@@ -70,7 +70,7 @@ class MeshWords:
         try:
             answer = decode(await self._mesh.request(peer, WORDS, question, deadline_s=DEADLINE_S), WordsAnswer)
         except VeilError as error:
-            log.info("%s does not say why its instances do not run: %s", peer_id_text(peer)[-8:], error.message)
+            log.info("%s does not report why its instances do not run: %s", peer_id_text(peer)[-8:], error.message)
             return {}
         return {_key(one): (one.reason, one.words) for one in answer.replicas}
 

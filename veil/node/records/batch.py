@@ -23,6 +23,6 @@ async def _look(obj: Obj, look: Callable[[Obj], Awaitable[None]], for_what: str)
     try:
         await look(obj)
     except (Conflict, LimitExceeded, NotFound) as error:
-        log.debug("%s: %s: it has changed meanwhile, or has no room for it: %s", name, for_what, error.message)
+        log.debug("%s: cannot record %s, because the object has changed or is too large: %s", name, for_what, error.message)
     except VeilError as error:
         log.warning("%s: %s: %s: %s", name, for_what, error.reason, error.message)

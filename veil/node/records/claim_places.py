@@ -42,7 +42,7 @@ class ClaimPlaces:
             if places is not None and not same_places(places, places_of(workload)):
                 await self._write(workload, places)
 
-        await look_at([self._store.get(KIND, *key) for key in new], bind, for_what="on which node it is")
+        await look_at([self._store.get(KIND, *key) for key in new], bind, for_what="which node it is on")
         await look_at(mine, note, for_what="where its data is")
 
     async def _write(self, obj: Obj, places: Places) -> Obj:

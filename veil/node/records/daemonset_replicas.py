@@ -37,7 +37,7 @@ class ReplicaCounts:
     async def sync(self) -> None:
         """Looks at all such workloads once."""
         mine = [one for one in self._store.list("Workload") if one["spec"].get("everyNode") and self._acts(one)]
-        await look_at(mine, self._look, for_what="on how many nodes it is to be")
+        await look_at(mine, self._look, for_what="how many nodes should run it")
 
     async def _look(self, workload: Obj) -> None:
         count = self._count(workload)

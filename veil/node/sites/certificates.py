@@ -91,7 +91,7 @@ class SiteCertificates:
             self.problems.pop(key_of(ingress), None)
             return
         if not self._directory:
-            said = "it needs a certificate, and this node's operator names no issuer (VEIL_ACME_DIRECTORY)"
+            said = "it needs a certificate, and this node's operator has set no issuer (VEIL_ACME_DIRECTORY)"
             self.problems[key_of(ingress)] = Problem("NoIssuer", said)
             return
         try:
@@ -105,7 +105,7 @@ class SiteCertificates:
             pause_s = min(2 * self._failed.get(names, (0.0, AGAIN_S / 2))[1], AGAIN_MAX_S)
             self._failed[names] = now_s + pause_s, pause_s
             log.warning("no certificate for %s: %s", ", ".join(names), error.message)
-            said = f"no certificate for {', '.join(names)}: {error.message}; it is asked for again in {pause_s / 60:.0f} minutes"
+            said = f"no certificate for {', '.join(names)}: {error.message}; the node tries again in {pause_s / 60:.0f} minutes"
             self.problems[key_of(ingress)] = Problem("IssuerRefused", said)
 
     def _is_settled(self, namespace: str, names: tuple[str, ...]) -> bool:

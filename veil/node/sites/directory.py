@@ -16,10 +16,12 @@ from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, PeerId, rfc3339
 
 CONDITION = "Ready"
-STARTING = Problem("Starting", "its node begins to listen")
+STARTING = Problem("Starting", "its node is starting to listen")
 
-NO_ENTRANCE = Problem("NoEntrance", "none of the namespace's home nodes is its owner's, and no other listens for it")
-NO_NETWORKS = Problem("NotListening", "the runtime of its home node gives containers no network of the node's")
+NO_ENTRANCE = Problem(
+    "NoEntrance", "the namespace's owner operates none of its home nodes, and no other home node listens for it"
+)
+NO_NETWORKS = Problem("NotListening", "its home node does not manage the networks of its runtime's containers")
 
 Note = Callable[..., None]
 """See :meth:`veil.node.instances.events.InstanceEvents.note`."""

@@ -53,13 +53,13 @@ async def issue(order: Order) -> Issued:
         async with asyncio.timeout(DEADLINE_S):
             said, _ = await process.communicate(msgspec.json.encode(order))
     except TimeoutError as error:
-        raise Refused(f"{order.directory} does not come to an end") from error
+        raise Refused(f"{order.directory} did not complete the order in time") from error
     finally:
         if process.returncode is None:
             process.kill()
             await process.wait()
     if process.returncode:
-        raise Refused(f"the process that asks for certificates ended with {process.returncode}", hint="see the node's log")
+        raise Refused(f"the process that requests certificates ended with {process.returncode}", hint="see the node's log")
     issued = msgspec.json.decode(said, type=Issued)
     if issued.refused:
         raise Refused(issued.refused)

@@ -31,7 +31,7 @@ class Problem(NamedTuple):
     message: str
 
 
-MALFORMED = Problem("Malformed", "it was not written by this version of Veil, which does not take it")
+MALFORMED = Problem("Malformed", "this version of Veil cannot read it")
 
 
 class SitePlan(NamedTuple):
@@ -75,7 +75,9 @@ def planned(
                 if known.setdefault((way.path, way.exact), way) != way:
                     found.append(Problem("PathTaken", f"another Ingress has {host}{way.path}"))
                 elif not way.port:
-                    found.append(Problem("BackendMissing", f"{way.service.partition('/')[2]} has no such port, or is not there"))
+                    found.append(
+                        Problem("BackendMissing", f"{way.service.partition('/')[2]} does not exist, or has no such port")
+                    )
         for entry in spec.get("tls") or ():
             named = [host for host in entry.get("hosts") or hosts(spec) if host not in taken]
             proven |= {*named} if "issuer" in spec else set()
@@ -86,7 +88,7 @@ def planned(
                 found.append(Problem("CertificateMissing", error.message))
                 continue
             if ended := end_of(pem, now_s):
-                found.append(Problem("CertificateExpired", f"the certificate for {', '.join(named)} ended on {ended}"))
+                found.append(Problem("CertificateExpired", f"the certificate for {', '.join(named)} expired on {ended}"))
             certified.setdefault(pem, {}).update(dict.fromkeys(named))
             redirected |= {host for host in claims(spec) if spec.get("redirect", True) and _covers(named, host)}
     sites = [
@@ -165,7 +167,9 @@ def _port(wanted: Obj, service: Obj | None, workload: Obj | None) -> int:
 def _certificate(name: str, namespace: str, find: Find, spec: Obj) -> str:
     """That of a Secret. Raises InvalidInput."""
     if (secret := find("Secret", namespace, name)) is None:
-        raise InvalidInput(f"it is being asked for (Secret {name})" if "issuer" in spec else f"there is no Secret {name}")
+        raise InvalidInput(
+            f"the certificate has been requested (Secret {name})" if "issuer" in spec else f"there is no Secret {name}"
+        )
     try:
         return pem_of(secret)
     except InvalidInput as error:

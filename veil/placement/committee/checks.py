@@ -77,13 +77,13 @@ Check = Callable[[Case], Objection | None]
 def form_is_due(case: Case) -> Objection | None:
     """Objects to a round that leaves its coordinator a choice, where the cluster's policy wants rounds that leave none."""
     if draws.are_due(case.local.view) and not isinstance(case.open, DrawnOpen):
-        return Objection(reasons.FORM_OUTDATED, "the cluster's policy wants rounds of a later form", wait=True)
+        return Objection(reasons.FORM_OUTDATED, "the cluster's policy requires a newer round format", wait=True)
     return None
 
 
 def epoch_is_ours(case: Case) -> Objection | None:
     if case.open.epoch != case.parts.key_epoch.epoch:
-        return Objection(reasons.EPOCH_DIFFERS, "the round is of another key epoch")
+        return Objection(reasons.EPOCH_DIFFERS, "the round belongs to another key epoch")
     return None
 
 
@@ -97,7 +97,9 @@ def circuit_is_registered(case: Case) -> Objection | None:
         return Objection(reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy", wait=True)
     fitting = choose_circuit(epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas))
     if fitting is None or (found.profile, found.shape) != (fitting.profile, fitting.shape):
-        return Objection(reasons.CIRCUIT_UNKNOWN, "a circuit of another profile or shape than the round needs", wait=True)
+        return Objection(
+            reasons.CIRCUIT_UNKNOWN, "the circuit does not have the profile or shape that the round needs", wait=True
+        )
     return None
 
 
@@ -107,7 +109,9 @@ def coordinator_is_ranked(case: Case) -> Objection | None:
         return Objection(reasons.NOT_COORDINATOR, "the object belongs to another shard")
     if not case.local.ranking.may_coordinate(case.coordinator, shard, term):
         behind = term > case.local.ranking.term()
-        return Objection(reasons.NOT_COORDINATOR, "not among the first ranks of the shard in this term", wait=behind)
+        return Objection(
+            reasons.NOT_COORDINATOR, "the coordinator is not among the first ranks of the shard in this term", wait=behind
+        )
     return None
 
 
@@ -115,7 +119,7 @@ def round_is_open(case: Case) -> Objection | None:
     if case.local.wall_s() > case.open.expires_s:
         return Objection(reasons.ROUND_EXPIRED, "the round is over")
     if case.open.expires_s > case.local.latest_end_s():
-        return Objection(reasons.ROUND_EXPIRED, "the round would last longer than any may")
+        return Objection(reasons.ROUND_EXPIRED, "the round would last longer than allowed")
     return None
 
 
@@ -130,9 +134,11 @@ def members_are_a_quorum(case: Case) -> Objection | None:
     sizes = range(epoch.threshold, epoch.threshold + 3)
     sound = list(members) == sorted(set(members)) and len(members) in sizes and members[-1] <= len(epoch.committee)
     if not sound or decryptor.member not in members:
-        return Objection(reasons.MEMBERS_WRONG, "not a sorted quorum that includes this member")
+        return Objection(reasons.MEMBERS_WRONG, "the members are not a sorted quorum that includes this member")
     if len(members) == epoch.threshold and possible_checkers(epoch, members, case.local.cannot_check):
-        return Objection(reasons.MEMBERS_WRONG, "nobody would check the decision, and a member that is alive could", wait=True)
+        return Objection(
+            reasons.MEMBERS_WRONG, "the quorum has no member to check the decision, although a live member could", wait=True
+        )
     return None
 
 
@@ -160,7 +166,7 @@ def demand_is_anchored(case: Case) -> Objection | None:
     if found is None or demand is None or demand.demand != case.open.demand:
         return Objection(reasons.DEMAND_NOT_ANCHORED, "the chain has no such demand in this epoch", wait=True)
     if demand.resources != found.envelope.resources:
-        return Objection(reasons.DEMAND_NOT_ANCHORED, "the demand is that of other resources", wait=True)
+        return Objection(reasons.DEMAND_NOT_ANCHORED, "the demand was made for other resources", wait=True)
     return None
 
 
@@ -174,7 +180,7 @@ def candidates_are_complete(case: Case) -> Objection | None:
     profile, replicas = case.local.view.policy().profile if case.local.view.reads_policy() else None, len(case.open.replicas)
     circuit = choose_circuit(case.parts.key_epoch, profile, candidates=len(able), replicas=replicas) if profile else None
     if isinstance(case.open, DrawnOpen) and case.open.draw > draws.DRAWS_AHEAD_MAX + case.decided():
-        return Objection(reasons.CANDIDATES_WRONG, "a later draw of candidates than decisions lead to")
+        return Objection(reasons.CANDIDATES_WRONG, "the draw of candidates is further ahead than the decisions so far allow")
     if isinstance(case.open, DrawnOpen) and circuit:
         expected = draws.drawn(case.local.view, found, Term(case.open.term), case.open.draw, able, circuit)
     else:
@@ -194,7 +200,7 @@ def candidates_have_company(case: Case) -> Objection | None:
     found = anchored(case.local.view, object_id)
     if found is None or has_company(case.local.view, object_id, found.envelope):
         return None
-    message = "the workload selects few nodes of other organisations, without their leave"
+    message = "the workload selects few nodes of other organisations, without their permission"
     return Objection(reasons.FEW_CANDIDATES, message, wait=True)
 
 
@@ -206,7 +212,7 @@ def company_is_left(case: Case) -> Objection | None:
     certain = {PeerId(one.peer) for one in case.exclusions if is_certain(one, case.earlier, case.used_up, case.local)}
     if keeps_company(case.local.view, found, map(PeerId, case.open.candidates), certain, most=circuit.candidates):
         return None
-    return Objection(reasons.FEW_CANDIDATES, "too few nodes of other organisations are left beside those that are left out")
+    return Objection(reasons.FEW_CANDIDATES, "too few nodes of other organisations remain after the exclusions")
 
 
 def exclusions_are_founded(case: Case) -> Objection | None:
@@ -233,12 +239,12 @@ def silence_is_heard(case: Case) -> Objection | None:
         return None
     search, patience_s = case.search, case.local.settings.commit_s / 4
     if search is None or not search.peers.issuperset(absent):
-        message = "a candidate that did not commit, and this member was not told to look for it"
+        message = "a candidate did not commit, and the coordinator did not ask this member to look for it"
         return Objection(reasons.CANDIDATE_OMITTED, message, wait=True, peers=absent)
     if found := tuple(peer for peer in absent if search.found_s.get(peer, float("inf")) <= search.begun_s + patience_s):
-        return Objection(reasons.CANDIDATE_OMITTED, "a candidate that did commit, to this member", peers=found)
+        return Objection(reasons.CANDIDATE_OMITTED, "a candidate was left out although it committed to this member", peers=found)
     if case.local.now() < search.begun_s + patience_s:
-        return Objection(reasons.CANDIDATE_OMITTED, "a candidate that this member still looks for", wait=True, peers=absent)
+        return Objection(reasons.CANDIDATE_OMITTED, "this member is still looking for a candidate", wait=True, peers=absent)
     return None
 
 
@@ -251,7 +257,9 @@ def telemetry_is_fresh(case: Case) -> Objection | None:
         copied += [peer for peer, digest in named.items() if case.used.get(digest, (peer, round)) != (peer, round)]
     if copied:
         return Objection(
-            reasons.CIPHERTEXT_REUSED, "a commitment to telemetry that was used before", peers=tuple(dict.fromkeys(copied))
+            reasons.CIPHERTEXT_REUSED,
+            "a candidate committed to telemetry that was used before",
+            peers=tuple(dict.fromkeys(copied)),
         )
     return None
 

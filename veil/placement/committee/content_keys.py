@@ -102,7 +102,7 @@ class KeyKeeper:
             index = list(parts.key_epoch.committee).index(self.local.peer)
             sound = (part.object_id, part.epoch, part.piece) == (granted.opened.object_id, granted.opened.epoch, granted.piece)
             if not sound:
-                raise Untrusted("the sealed part is of another object, epoch or piece")
+                raise Untrusted("the sealed part belongs to another object, epoch or piece")
             share = self.local.identity.open(part.shares[index])
         except (Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", wanted.hex()[:8], error)
@@ -118,11 +118,11 @@ class KeyKeeper:
         read_commits(self.local, opened, inputs)
         parts = self.local.parts_of(opened.epoch)
         if parts is None or self.local.peer not in parts.key_epoch.committee:
-            raise Untrusted("this node is not of the round's committee")
+            raise Untrusted("this node is not in the round's committee")
         shard = Shard(opened.shard)
         ranked = self.local.ranking.may_coordinate(sender, shard, Term(opened.term))
         if sender != request.open.signer or not ranked or shard != shard_of(ObjectId(opened.object_id)):
-            raise Untrusted("not by a coordinator of the shard")
+            raise Untrusted("the request is not from a coordinator of the shard")
         if request.piece == "resources" and self.local.wall_s() > opened.expires_s:
             raise Untrusted("the round is over")
         self._check_choice(parts, opened, request)
@@ -143,7 +143,7 @@ class KeyKeeper:
     def _part_of(self, opened: Open, request: KeyRequest) -> bytes:
         found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if found is None or found.generation != opened.generation:
-            raise Untrusted("the chain's generation is another one")
+            raise Untrusted("the chain has a different generation")
         if request.piece == "resources":
             wanted = found.envelope.resources
         else:
@@ -155,7 +155,7 @@ class KeyKeeper:
             named = (leaf.peer, leaf.object_id, leaf.generation, leaf.round)
             expected = (request.winner, opened.object_id, opened.generation, opened.round)
             if named != expected or leaf.replica not in opened.replicas:
-                raise Untrusted("the leaf is another one")
+                raise Untrusted("the leaf does not match the request")
         if not wanted:
             raise Untrusted("the workload has no such part")
         return wanted

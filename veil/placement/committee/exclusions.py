@@ -47,7 +47,7 @@ def read_exclusions(local: Local, opened: Open, signed: Signed, by: PeerId) -> t
     exclusions = open_signed(signed, local.cluster, Exclusions, by=by)
     named = tuple(exclusion.peer for exclusion in exclusions.exclusions)
     if exclusions.round != opened.round or named != opened.excluded:
-        raise WireInvalid("exclusions of another round, or not of exactly the nodes that the opening leaves out")
+        raise WireInvalid("the exclusions belong to another round, or do not match the nodes that the opening leaves out")
     return exclusions.exclusions
 
 

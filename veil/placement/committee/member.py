@@ -46,8 +46,8 @@ from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
-BUSY = Objection(reasons.COMMITTEE_BUSY, "this member has more rounds to evaluate than it can in time")
-TOO_LATE = Objection(reasons.ROUND_EXPIRED, "the coordinator does not wait any more")
+BUSY = Objection(reasons.COMMITTEE_BUSY, "this member has too many rounds to evaluate in time")
+TOO_LATE = Objection(reasons.ROUND_EXPIRED, "the coordinator has stopped waiting")
 
 
 class CommitteeMember:
@@ -95,7 +95,7 @@ class CommitteeMember:
         try:
             read = self._pads.read(parts, signer, telemetry.vector)
         except (CiphertextInvalid, WireInvalid):
-            log.warning("telemetry of the wrong form from %s", signer.hex()[:16])
+            log.warning("malformed telemetry from %s", signer.hex()[:16])
             return []
         self._signed[signer, round] = signed
         if isinstance(read, MissingPad):
@@ -201,7 +201,7 @@ class CommitteeMember:
             commits = read_commits(self.local, opened, inputs)
             exclusions = read_exclusions(self.local, opened, request.exclusions, sender)
         except (SignatureInvalid, WireInvalid) as error:
-            log.warning("a release request of %s that does not hold together: %s", sender.hex()[:16], error)
+            log.warning("an inconsistent release request from %s: %s", sender.hex()[:16], error)
             return []
         if sender != request.open.signer:
             return []
@@ -356,7 +356,7 @@ class CommitteeMember:
         demand = self.local.demands.get(Digest(entry.open.demand))
         if demand is None:
             if self.local.now() >= entry.deadline_s:
-                return self._answer(entry, Objection(reasons.DEMAND_NOT_ANCHORED, "nobody reachable has the demand"))
+                return self._answer(entry, Objection(reasons.DEMAND_NOT_ANCHORED, "no reachable node has the demand"))
             return [FetchContent(Digest(entry.open.demand))]
         entry.state = RequestState.EVALUATING
         self._reached(entry, "checked")
@@ -364,7 +364,7 @@ class CommitteeMember:
             return self._release(entry)
         vector = demand_vector(self.local, entry.open, demand)
         if vector is None:
-            message = "nobody has shown that the workload's demand is a sound ciphertext of this epoch"
+            message = "there is no proof that the workload's demand is a valid ciphertext of this epoch"
             return self._answer(entry, Objection(reasons.DEMAND_NOT_PROVEN, message))
         places, revealed = self._places(entry)
         telemetry = [revealed.get(peer) for peer in places.order]
@@ -396,11 +396,11 @@ class CommitteeMember:
             return self._answer(entry, TOO_LATE)
         case = self._case(entry)
         if case is None or case.parts.decryptor is None:
-            return self._answer(entry, Objection(reasons.EPOCH_MISSING, "this node has no key epoch any more"))
+            return self._answer(entry, Objection(reasons.EPOCH_MISSING, "this node no longer has a key epoch"))
         evaluation = sha256(entry.result)
         finding = first_finding(case, self._checks)
         if finding is None and entry.request.evaluation not in (b"", evaluation):
-            finding = Objection(reasons.EVALUATION_DIFFERS, "this member's own evaluation is another one")
+            finding = Objection(reasons.EVALUATION_DIFFERS, "this member's own evaluation differs")
         finding = finding or self._over_budget(entry, case) or self._unspent(entry, evaluation)
         if finding is not None:
             return self._answer(entry, finding)
@@ -446,16 +446,16 @@ class CommitteeMember:
         of, limit = ObjectId(entry.open.object_id), self.local.view.decision_limit(ObjectId(entry.open.object_id))
         if 0 < limit <= self._rounds.of_namespace(epoch, of[:16]):
             return Objection(
-                reasons.NAMESPACE_LIMIT, "the decisions that the registry allows the namespace in the epoch are used up"
+                reasons.NAMESPACE_LIMIT, "the namespace has used up the decisions that the registry allows it in this epoch"
             )
         if not self._allowance.allows(entry.open):
             return Objection(
-                reasons.HOURLY_LIMIT, "the replicas that others' nodes decide about in an hour for the namespace are used up"
+                reasons.HOURLY_LIMIT, "the namespace has used up its hourly limit of replicas on other organisations' nodes"
             )
         most = self.local.view.policy().decisions_per_candidate
         over = tuple(peer for peer in entry.commits if self._rounds.decisions(epoch, peer) >= most)
         return (
-            Objection(reasons.BUDGET_EXHAUSTED, "candidates whose decisions in the epoch are used up", peers=over)
+            Objection(reasons.BUDGET_EXHAUSTED, "some candidates have used up their decisions in this epoch", peers=over)
             if over
             else None
         )
@@ -479,7 +479,7 @@ class CommitteeMember:
             spent = self._spend(entry, evaluation)
         except StorageUnavailable as error:
             log.error("round %s: %s", entry.open.round.hex()[:8], error.message)
-            return Objection(reasons.STORAGE_UNAVAILABLE, "the disk of a committee member takes no writes")
+            return Objection(reasons.STORAGE_UNAVAILABLE, "a committee member cannot write to its disk")
         return None if spent else Objection(reasons.ROUND_SPENT, "the round was used before")
 
     def _spend(self, entry: Request, evaluation: Digest) -> bool:

@@ -134,12 +134,12 @@ class HeldPads:
         if wanted is None:
             return []
         if pads is None:
-            log.warning("a batch of pads of %s does not prove what it should", maker.hex()[:16])
+            log.warning("a batch of pads from %s has an invalid proof", maker.hex()[:16])
             return [DropContent(batch)]
         try:
             replaced = self._store.put(wanted.epoch, maker, batch, pads)
         except StorageUnavailable as error:
-            log.error("pads are not held: %s", error.message)
+            log.error("pads cannot be stored: %s", error.message)
             return []
         return [DropContent(one) for one in replaced]
 

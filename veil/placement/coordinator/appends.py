@@ -84,7 +84,7 @@ class ShardAppends:
     _flight: _Flight | None = None
 
     def add(self, waiting: WaitingLeaf) -> None:
-        assert waiting.key not in self, "a replica is appended once at a time"
+        assert waiting.key not in self, "a replica is already being appended"
         self._queue.append(waiting)
 
     @property

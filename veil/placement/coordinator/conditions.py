@@ -64,7 +64,7 @@ class Conditions:
         An outcome stays shown while the next attempt runs. For a replica that runs and is to move, only its holder is told.
         """
         if reason == reasons.NO_NODE_FITS and self._has_data(key):
-            reason, message = reasons.DATA_STAYS, "the node that has its data is away, or has no room"
+            reason, message = reasons.DATA_STAYS, "the node that has its data is unreachable, or has no room"
         before, lease = self._shown.get(key), self._leases.get(key)
         busy = reason in (reasons.PLACING, reasons.APPENDING)
         if lease is not None:

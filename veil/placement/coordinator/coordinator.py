@@ -105,7 +105,7 @@ class Coordinator:
     def view_changed(self) -> Effects:
         """Follows the chain after it has moved."""
         for shard in self.shards.view_changed():
-            log.info("another node appended in shard %d: listening before anything is placed again", shard)
+            log.info("another node appended in shard %d: waiting for renewals before placing anything again", shard)
             self._stale(shard)
         effects: Effects = []
         for shard, appends in self._appends.items():
@@ -123,7 +123,7 @@ class Coordinator:
         effects, self._parting = [*self._parting, *self._call_roll()], []
         for key in self.leases.expired():
             if self.shards.is_acting(shard_of(key.object_id)):  # others may have ceased to be told of it
-                effects += self._conditions.show(key, reasons.NODE_LOST, "the node that held it is not heard any more")
+                effects += self._conditions.show(key, reasons.NODE_LOST, "the node that ran it has stopped reporting")
         for round in list(self._rounds.values()):
             effects += round.tick() + self._after(round)
         for waiting in self._signatures.overdue():
@@ -132,7 +132,7 @@ class Coordinator:
             if (sequence := appends.give_up()) is not None:
                 self.shards.own.pop((shard, sequence), None)
             if self.shards.is_acting(shard) and appends.wants_turn():
-                log.info("others append each time in shard %d: asking for a turn", shard)
+                log.info("other coordinators keep appending first in shard %d: asking for a turn", shard)
                 effects.append(TakeTurn(shard))
             effects += self._next(shard)
         return effects + self._winners.tell_again(self.shards.is_acting) + self._tell_gone() + self._open_rounds()
@@ -204,7 +204,7 @@ class Coordinator:
         if appends is None:
             return []
         shown = [] if outcome != "unwritten" else appends.keys
-        message = "the disk of the node that places it takes no writes"
+        message = "the node that places it cannot write to its disk"
         effects = [effect for key in shown for effect in self._conditions.show(key, reasons.STORAGE_UNAVAILABLE, message)]
         return effects + self._landed(shard, appends.on_answer(sequence, outcome))
 
@@ -227,7 +227,7 @@ class Coordinator:
                 effects += self._try(group)
             else:
                 unheard = [entry for entry in group if entry.wanted.key not in self._conditions]
-                effects += self._show_all(unheard, reasons.PLACING, "it waits for its turn: others' rounds are open")
+                effects += self._show_all(unheard, reasons.PLACING, "it waits for its turn: rounds of other workloads are open")
         return effects
 
     def _has_room(self) -> bool:
@@ -250,15 +250,17 @@ class Coordinator:
         if not group:
             return []
         if self._shard(shard).is_closed:
-            return self._show_all(group, reasons.APPENDING, "others append each time: waiting for a turn in the log")
+            return self._show_all(
+                group, reasons.APPENDING, "other coordinators keep appending first: waiting for a turn in the log"
+            )
         if not self.shards.may_place(shard, found.block):
-            return self._show_all(group, reasons.LISTENING, "waiting for a lease, in case another node holds it")
+            return self._show_all(group, reasons.LISTENING, "waiting for one lease, in case another node runs it")
         parts = self.local.epoch
         if parts is None:
             return self._postpone(group, reasons.EPOCH_MISSING, "the cluster has no key epoch that this node can use")
         demand = anchored_demand(self.local.view, object_id, parts.key_epoch.epoch)
         if demand is None or demand.resources != found.envelope.resources:
-            return self._postpone(group, reasons.DEMAND_NOT_IN_EPOCH, "its demand is not encrypted for the present key epoch")
+            return self._postpone(group, reasons.DEMAND_NOT_IN_EPOCH, "its demand is not encrypted for the current key epoch")
         return self._open(group, parts, found, demand)
 
     def _gathers(self, group: list[BacklogEntry], found: Anchored) -> bool:
@@ -279,7 +281,7 @@ class Coordinator:
             return self._postpone(group, reasons.NO_CANDIDATES, "no Active node matches what its placement asks for")
         if not has_company(view, key.object_id, found.envelope):
             return self._postpone(
-                group, reasons.FEW_CANDIDATES, "it selects few nodes of other organisations, without their leave"
+                group, reasons.FEW_CANDIDATES, "it selects few nodes of other organisations, without their permission"
             )
         exclusions = self._exclusions(group[0], able)
         asked = able - {PeerId(exclusion.peer) for exclusion in exclusions}
@@ -500,7 +502,7 @@ class Coordinator:
         if reason == reasons.NO_NODE_FITS and group[0].spent:
             reason, message = (
                 reasons.BUDGET_EXHAUSTED,
-                "no other node has room, and the epoch allows no more decisions about these",
+                "no other node has room, and the epoch allows no more decisions about the remaining nodes",
             )
         for entry in group:
             self.backlog.later(entry, self._setting(entry.wanted.key))

@@ -38,7 +38,7 @@ class Countersigner:
             wanted = {key_of(leaf): hashed for leaf, hashed in zip(leaves, hashes, strict=True)}
             free = self._signed.sign(term, wanted, instead_of=set(self._leases.given_up.values()))
         except StorageUnavailable as error:
-            log.error("nothing is signed as a coordinator: %s", error.message)
+            log.error("this coordinator cannot countersign: %s", error.message)
             return None
         return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes)) if free else None
 
@@ -47,7 +47,7 @@ class Countersigner:
         try:
             opened = self._check(sender, request)
         except (Untrusted, FheUnavailable) as error:
-            log.info("nothing is signed for %s: %s", sender.hex()[:16], error.message)
+            log.info("refused to countersign for %s: %s", sender.hex()[:16], error.message)
             return []
         said = self.sign(Shard(opened.shard), request.after, request.leaves)
         return [self.local.send(sender, said)] if said is not None else []
@@ -59,11 +59,11 @@ class Countersigner:
         shard, term, parts = Shard(opened.shard), Term(opened.term), self.local.parts_of(opened.epoch)
         ranks = self.local.ranking.coordinators(shard, term)
         if not self.local.view.policy().has_channel or parts is None:
-            raise Untrusted("this cluster has no state channel, or this node not the round's key epoch")
+            raise Untrusted("this cluster has no state channel, or this node does not have the round's key epoch")
         if term != self.local.ranking.term() or shard != shard_of(ObjectId(opened.object_id)):
-            raise Untrusted("a round of another term or shard")
+            raise Untrusted("the round belongs to another term or shard")
         if sender != request.open.signer or sender not in ranks or self.local.peer not in ranks:
-            raise Untrusted("not from one coordinator of the shard to another")
+            raise Untrusted("sender and receiver are not both coordinators of the shard")
         if self.local.wall_s() > opened.expires_s:
             raise Untrusted("the round is over")
         self._check_leaves(opened, request)
@@ -77,19 +77,19 @@ class Countersigner:
         expected = (request.winner, opened.object_id, opened.generation, opened.round, opened.epoch, transcript)
         for leaf in request.leaves:
             if (leaf.peer, leaf.object_id, leaf.generation, leaf.round, leaf.epoch, leaf.transcript) != expected:
-                raise Untrusted("a leaf of another round, workload or node")
+                raise Untrusted("the leaf belongs to another round, workload or node")
             lease = self._leases.get(key_of(leaf))
             if lease is not None and lease.peer != leaf.peer and not lease.moving:
-                raise Untrusted("a replica that another node holds")
+                raise Untrusted("another node holds the replica")
         replicas = [leaf.replica for leaf in request.leaves]
         if len(set(replicas)) != len(replicas) or not set(replicas) <= set(opened.replicas):
-            raise Untrusted("replicas that are not the round's")
+            raise Untrusted("the replicas do not belong to the round")
 
     def _check_news(self, shard: Shard, sender: PeerId, after: int) -> None:
         """What its author did not know of when it decided would make the round void, as it does for an append."""
         view = self.local.view
         if after > 0 and view.log_at(shard, after) is None:
-            raise Untrusted("an append that is not seen here yet")
+            raise Untrusted("this node has not seen the append yet")
         own = next((node for node in view.nodes() if node.peer == sender), None)
         sequence = after + 1
         while (row := view.log_at(shard, sequence)) is not None:

@@ -113,7 +113,7 @@ class Round:
         self._quorum = Quorum(parts.key_epoch.threshold, members)
         self._finding: RoundFailure | None = None
         self._decided: Decided | None = None
-        self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not take it")
+        self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it")
         self._accepted: list[Accepted] = []
         self._withdrawn: set[int] = set()
 
@@ -218,7 +218,7 @@ class Round:
 
     def _on_busy(self) -> Effects:
         if self._quorum.turned_away:
-            message = "the committee has more rounds to evaluate than it can in time"
+            message = "the committee has too many rounds to evaluate in time"
             return self._fail(RoundFailure(reasons.COMMITTEE_BUSY, message, turned_away=True))
         return self._ask_the_busy() + self._consider()
 
@@ -232,7 +232,7 @@ class Round:
             if replica not in self._withdrawn:
                 self._accepted.append(Accepted(decided.leaf(signer, replica, salt), accept.expires_s, proof))
         if accept.replicas != accept.offered:
-            self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not take it")
+            self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it")
             decided.refusals[signer] = signed
         return self._go_on(decided, signer, accept.replicas)
 
@@ -240,7 +240,7 @@ class Round:
         decided = self._answering(signer, decline.replicas)
         if decided is None:
             return []
-        self._refusal = RoundFailure(decline.reason, "the chosen nodes did not take it")
+        self._refusal = RoundFailure(decline.reason, "the chosen nodes did not accept it")
         decided.refusals[signer] = signed
         return self._go_on(decided, signer, ())
 
@@ -333,7 +333,7 @@ class Round:
         """Says why too few members answered in time without giving a reason: they are too few, or too busy."""
         missing = {member for member in self._quorum.missing if not self.local.is_gone(self._peer(member))}
         if len(missing | set(self._quorum.agreeing)) >= self._quorum.threshold:
-            return RoundFailure(reasons.COMMITTEE_BUSY, "committee members are there, and did not answer in time")
+            return RoundFailure(reasons.COMMITTEE_BUSY, "committee members are reachable, but did not answer in time")
         return RoundFailure(reasons.QUORUM_MISSING, "committee members did not answer in time")
 
     def _open_result(self) -> Effects:

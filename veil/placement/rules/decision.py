@@ -86,16 +86,16 @@ def check_choice(
         members = members or partial.members
         named = (partial.round, partial.evaluation, partial.transcript, partial.members)
         if named != (opened.round, evaluation, transcript, members):
-            raise Untrusted("a partial of another round, transcript or set")
+            raise Untrusted("a partial belongs to another round, transcript or set")
         if partial.member > len(committee) or committee[partial.member - 1] != signed.signer:
-            raise Untrusted("a partial that its member did not sign")
+            raise Untrusted("a partial is not signed by its member")
         shares[partial.member] = partial.partial
     if not set(shares) <= set(members) or len(shares) < parts.key_epoch.threshold:
-        raise Untrusted("not the partials of threshold members of one quorum")
+        raise Untrusted("the partials do not come from enough members of one quorum")
     places, ciphertexts = read_result(opened, said.result)
     decided = parts.combiner.open(ciphertexts, members, shares)
     if not decided.checked and possible_checkers(parts.key_epoch, shares, cannot):
-        raise Untrusted("nobody has checked the decision, and a committee member that is alive could")
+        raise Untrusted("the decision is unchecked, although a live committee member could check it")
     order = candidates_in_order(parts.key_epoch, opened, places, decided.bits)[: shown_max(len(opened.replicas))]
     if said.place >= len(order) or order[said.place] != said.winner:
         raise Untrusted("the decision does not name that node at that place")

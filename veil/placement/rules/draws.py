@@ -74,7 +74,7 @@ def read_result(opened: Open, result: bytes) -> tuple[Places, bytes]:
         return Places(tuple(map(PeerId, opened.candidates))), result
     lot, ciphertexts = result[:LOT_BYTES], result[LOT_BYTES:]
     if len(lot) < LOT_BYTES:
-        raise CiphertextInvalid("a result without the order of its candidates", hint="send it as it was made")
+        raise CiphertextInvalid("the result lacks the order of its candidates", hint="send the result unchanged")
     return Places(_by_lot(opened, lot), lot), ciphertexts
 
 

@@ -296,7 +296,7 @@ class Candidate:
         except WireInvalid:
             return [self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE))]
         if not is_asked_for(self.local, offered.open, resources, offered.shares):
-            log.warning("round %s asked for something else than its workload's figures", offered.open.round.hex()[:8])
+            log.warning("round %s asked for resources that differ from its workload's", offered.open.round.hex()[:8])
             return [self._answer(offered, self._declined(offered, reasons.DEMAND_NOT_ANCHORED))]
         return [self._answer(offered, self._reserve(offered, resources))]
 
@@ -327,7 +327,7 @@ class Candidate:
             salts.append(leaf.salt)
         if not taken:
             return self._declined(offered, reason)
-        log.info("round %s: %d of %d taken", offered.open.round.hex()[:8], len(taken), len(offered.offer.replicas))
+        log.info("round %s: %d of %d accepted", offered.open.round.hex()[:8], len(taken), len(offered.offer.replicas))
         accept = Accept(
             round=offered.open.round,
             offered=offered.offer.replicas,
@@ -349,7 +349,7 @@ class Candidate:
             self._counters.raise_to(TAKEN + owner, self.local.wall_s())
             self._holdings.reserved(binding, held=held)
         except StorageUnavailable as error:
-            log.error("a replica is not taken: %s", error.message)
+            log.error("a replica is declined: %s", error.message)
             self._capacity.release(binding.key)
             return False
         return True

@@ -299,11 +299,11 @@ class Holdings:
                 self._tails.of(shard)
         for key, shard in shards.items():
             tenure = self._progress[key].tenure
-            assert tenure is not None, "a bound replica has one"
+            assert tenure is not None, "a bound replica has a tenure"
             before = tenure.permit
             tenure.look(self._tails.news(shard), now, self._sight.read_s, settings.lease_s)
             if tenure.permit != before:
-                log.warning("a replica is ended: another node may run it by now, and no coordinator answers")
+                log.warning("stopping a replica: another node may run it by now, and no coordinator answers")
                 self.changed()
 
     def told(self, asker: PeerId, ends: Iterable[ShardEnd]) -> HoldingsAnswer:
@@ -486,7 +486,7 @@ class Holdings:
         try:
             progress.sealed = decode(content, SealedPart)
         except WireInvalid:
-            log.warning("a sealed template that is none")
+            log.warning("a sealed template is malformed")
             return
         self._open_template(key)
 

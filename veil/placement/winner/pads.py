@@ -191,7 +191,7 @@ class OwnPads:
         try:
             verify_signature(voucher, self.local.cluster, PadsVoucher(maker=self.local.peer, root=root), by=peer)
         except SignatureInvalid:
-            log.warning("%s holds pads and does not vouch for them", peer.hex()[:16])
+            log.warning("%s holds pads, but its voucher for them has an invalid signature", peer.hex()[:16])
             return False
         return True
 

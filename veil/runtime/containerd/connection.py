@@ -45,7 +45,7 @@ class BundleLeft(ContainerFailed):
     """The directory of a task that containerd does not know is in the way of a new one: it is being removed, or was forgotten."""
 
     def __init__(self, message: str, bundle: Path) -> None:
-        super().__init__(message, hint="restart containerd: it removes what it does not know")
+        super().__init__(message, hint="restart containerd, which then removes the leftover directory")
         self.bundle = bundle
 
 

@@ -157,7 +157,7 @@ class ContainerdRuntime:
         if self._user_namespaces:
             self._user_namespaces = await self._try_user_namespaces()
         if self._own is not None:
-            self._renewing = asyncio.create_task(kept_up("what containers read of the machine", self._own.keep_up))
+            self._renewing = asyncio.create_task(kept_up("updating the containers' /proc files", self._own.keep_up))
 
     async def _try_user_namespaces(self) -> bool:
         reason = await why_not(
@@ -287,7 +287,7 @@ class ContainerdRuntime:
             self._ready.pop(id, None)
             record = await self._get_record(id)
             if self._runs(record).is_gvisor:
-                raise ContainerFailed(f"gVisor changes no limits of container {id}", hint="make it anew")
+                raise ContainerFailed(f"gVisor cannot change the limits of container {id}", hint="create the container again")
             changed = resources(cpu_milli, memory_bytes, pids)
             if await self._tasks.get(id) is not None:
                 await self._tasks.update(id, changed)
@@ -354,7 +354,7 @@ class ContainerdRuntime:
                     layers = await self._snapshots.prepare(key, image.chain)
                     await asyncio.to_thread(fill, new, layers, self._mounts / f"{spec.id}.image")
             except OSError as error:
-                raise ContainerFailed(f"a volume does not get the image's files: {error.strerror or error}") from error
+                raise ContainerFailed(f"the image's files cannot be copied into a volume: {error.strerror or error}") from error
             finally:
                 await self._snapshots.remove(key)
 
@@ -394,11 +394,12 @@ class ContainerdRuntime:
             )
         if found.own_kernel and spec.devices:
             raise Conflict(
-                f"the runtime class {found.name} gives containers no GPU and no other device", hint="ask for another one"
+                f"the runtime class {found.name} gives containers no GPU and no other device", hint="choose another runtime class"
             )
         if found.own_kernel and (spec.host_pid or spec.host_ipc):
             raise Conflict(
-                f"the runtime class {found.name} shares nothing of the machine's", hint="leave out hostPID and hostIPC"
+                f"the runtime class {found.name} cannot share the machine's processes or memory",
+                hint="leave out hostPID and hostIPC",
             )
         return found
 
@@ -409,7 +410,7 @@ class ContainerdRuntime:
         """Returns the user that the specification names, else the image's. Raises ContainerFailed."""
         found = await self._resolved(spec.user or str(image.config.get("User") or ""), spec, image)
         if spec.not_root and found.uid == 0:
-            raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or take an image with a USER")
+            raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or use an image with a USER")
         return replace(found, additional_gids=(*found.additional_gids, *spec.groups))
 
     async def _resolved(self, user: str, spec: ContainerSpec, image: UnpackedImage) -> User:
@@ -441,7 +442,7 @@ class ContainerdRuntime:
             finally:
                 waiting.cancel()
                 await asyncio.gather(waiting, return_exceptions=True)
-        raise ContainerFailed(f"container {id} does not die", hint="it hangs in the kernel; look at its processes with ps")
+        raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
 
     async def _remove_task(self, id: str) -> None:
         """A task that was made and never started is no RUNNING one and containerd deletes it as it is."""
@@ -532,4 +533,4 @@ def _touch(id: str, logs: Sequence[Path]) -> None:
         try:
             os.close(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_APPEND | os.O_CLOEXEC, 0o640))
         except OSError as error:
-            raise ContainerFailed(f"container {id}: log file {path}: {error.strerror}", hint="make its directory") from error
+            raise ContainerFailed(f"container {id}: log file {path}: {error.strerror}", hint="create its directory") from error

@@ -113,7 +113,7 @@ class ContainerdSession:
                 await self._tasks.resize(self._id, self._exec_id, columns, rows)
 
     async def wait(self) -> int:
-        assert self._ending is not None, "it was started"
+        assert self._ending is not None, "the session has not been started"
         return await asyncio.shield(self._ending)
 
     async def close(self) -> None:

@@ -49,7 +49,7 @@ def remove_bundle(bundle: Path, namespace: str, id: str) -> None:
     """Remove the directory of a task that containerd does not know, with its mounts; nothing that is not one. Blocks."""
     if (bundle.parent.name, bundle.name) != (namespace, id):
         return
-    log.warning("containerd has forgotten %s of container %s: it is removed", bundle, id)
+    log.warning("containerd has lost %s of container %s: removing it", bundle, id)
     unmount_below(bundle)
     remove_tree(bundle)
 

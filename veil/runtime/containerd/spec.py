@@ -131,7 +131,7 @@ def _process(spec: ContainerSpec, image: Mapping[str, Any], user: User) -> dict[
     # a new command makes the image's arguments meaningless (as in Kubernetes)
     arguments = list(spec.args or ([] if spec.command else image.get("Cmd") or []))
     if not entrypoint + arguments:
-        raise ContainerFailed(f"container {spec.id}: neither it nor its image says what to run", hint="set command")
+        raise ContainerFailed(f"container {spec.id}: neither the container nor its image names a command", hint="set command")
     capabilities = list(CAPABILITIES if spec.capabilities is None else spec.capabilities)
     return {
         "terminal": False,
@@ -165,7 +165,7 @@ def _device(path: Path) -> dict[str, Any]:
     except OSError as error:
         raise ContainerFailed(f"device {path}: {error.strerror}", hint="load its driver") from error
     if not stat.S_ISCHR(found.st_mode):
-        raise ContainerFailed(f"{path} is no character device", hint="see what made it")
+        raise ContainerFailed(f"{path} is not a character device", hint="check what created this file")
     numbers = {"major": os.major(found.st_rdev), "minor": os.minor(found.st_rdev)}
     return {"path": str(path), "type": "c", **numbers, "fileMode": 0o666, "uid": 0, "gid": 0}
 

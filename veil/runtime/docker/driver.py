@@ -121,16 +121,18 @@ class DockerRuntime:
             with contextlib.suppress(NotFound):
                 return view(await self._inspect(spec.id))
             if spec.not_root and (spec.user or await self._images.user(spec.image)).split(":")[0] in ("", "0", "root"):
-                raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or take an image with a USER")
+                raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or use an image with a USER")
             manifest = await self._images.digest(spec.image)
             body = create_body(spec, self._namespace, manifest)
             try:
                 await self._connection.call("POST", "/containers/create", query={"name": self._name(spec.id)}, body=body)
             except NotFound as error:
-                raise ImageUnavailable(f"image {spec.image} is not here any more", hint="pull it again") from error
+                raise ImageUnavailable(f"image {spec.image} has been removed from this node", hint="pull it again") from error
             if await self._images.digest(spec.image) != manifest:  # a pull ended meanwhile: of which was it made?
                 await self._connection.call("DELETE", f"/containers/{self._name(spec.id)}", query={"force": "1", "v": "1"})
-                raise ImageUnavailable(f"image {spec.image} is another one by now", hint="make the container again")
+                raise ImageUnavailable(
+                    f"image {spec.image} changed while the container was created", hint="create the container again"
+                )
             return view(await self._inspect(spec.id))
 
     async def start(self, id: str) -> Container:
@@ -219,7 +221,8 @@ class DockerRuntime:
             await self._connection.call("POST", f"/containers/{self._name(id)}/update", body=body)
         except NotFound as error:
             raise ContainerFailed(
-                f"container {id}: this daemon changes no limits of containers (podman 4)", hint="make it anew, or use dockerd"
+                f"container {id}: this daemon cannot change the limits of containers (podman 4)",
+                hint="create the container again, or use dockerd",
             ) from error
 
     async def _until_it_answers(self) -> None:
@@ -293,7 +296,7 @@ class DockerRuntime:
                 await self._connection.call("POST", f"/containers/{name}/kill", query={"signal": number})
             if await self._has_ended(id, patience_s):
                 return
-        raise ContainerFailed(f"container {id} does not die", hint="it hangs in the kernel; look at its processes with ps")
+        raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
 
 
 def _touch(id: str, logs: tuple[Path, Path]) -> None:

@@ -93,7 +93,7 @@ class DockerImages:
         except ImageUnavailable as error:
             if policy is not None or not would_do:
                 raise
-            log.warning("%s: the image that is here is used, which may be an old one", error.message)
+            log.warning("%s: using the local image, which may be out of date", error.message)
             return here
 
     async def _renew(
@@ -196,7 +196,7 @@ def _auth(login: RegistryLogin, registry: str) -> str:
 
 
 def _not_pulled(reference: ImageReference, why: str, login: RegistryLogin | None) -> ImageUnavailable:
-    said = f"image {reference} cannot be had: {why[:200]}{elsewhere(login)}"
+    said = f"image {reference} cannot be fetched: {why[:200]}{elsewhere(login)}"
     return ImageUnavailable(said, hint="check its name and the registry's login")
 
 
@@ -212,7 +212,7 @@ def as_docker_archive(archive: Path, name: str, manifest: Manifest, into: IO[byt
             added.size = len(data)
             out.addfile(added, io.BytesIO(data))
     except (OSError, tarfile.TarError, KeyError) as error:
-        raise ImageUnavailable(f"{archive} does not hold all of its image: {error}", hint="write it anew") from error
+        raise ImageUnavailable(f"{archive} holds only a part of its image: {error}", hint="create the archive again") from error
     into.seek(0)
 
 

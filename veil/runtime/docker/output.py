@@ -73,7 +73,7 @@ class OutputCopies:
             except NotFound:
                 return
             except (RuntimeUnavailable, asyncio.IncompleteReadError, aiohttp.ClientError, OSError) as error:
-                log.info("the output of %s is not copied for a moment: %s", id, error)
+                log.info("copying the output of %s is interrupted: %s", id, error)
             await asyncio.sleep(RETRY_S * random.uniform(0.5, 1.0))  # noqa: S311 - jitter
 
     async def _copy_once(self, id: str, name: str, stdout: Path, stderr: Path) -> None:

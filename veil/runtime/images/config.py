@@ -52,9 +52,9 @@ def _diff_ids(document: Mapping[str, Any], name: str) -> tuple[str, ...]:
     rootfs = _object(document, "rootfs", name)
     found = rootfs.get("diff_ids")
     if not isinstance(found, list) or not all(isinstance(one, str) and _DIFF_ID.fullmatch(one) for one in found):
-        raise ImageUnavailable(f"image {name}: its config names no layers", hint="this is no container image, or a broken one")
+        raise ImageUnavailable(f"image {name}: its config names no layers", hint="this is not a container image, or it is broken")
     if (kind := rootfs.get("type") or "layers") != "layers":
-        raise ImageUnavailable(f"image {name}: its file system is of the unknown type {kind!r}", hint="build the image anew")
+        raise ImageUnavailable(f"image {name}: its file system is of the unknown type {kind!r}", hint="rebuild the image")
     return tuple(found)
 
 
@@ -75,12 +75,12 @@ def _words(config: Mapping[str, Any], field: str, name: str) -> list[str]:
     found = config.get(field) or []
     words = [found] if isinstance(found, str) else found
     if not isinstance(words, list) or not all(isinstance(word, str) for word in words):
-        raise ImageUnavailable(f"image {name}: {field} in its config is no list of texts", hint="build the image anew")
+        raise ImageUnavailable(f"image {name}: {field} in its config is not a list of strings", hint="rebuild the image")
     return words
 
 
 def _object(document: Mapping[str, Any], field: str, name: str) -> Mapping[str, Any]:
     found = document.get(field) or {}
     if not isinstance(found, dict):
-        raise ImageUnavailable(f"image {name}: {field} in its config is no object", hint="build the image anew")
+        raise ImageUnavailable(f"image {name}: {field} in its config is not an object", hint="rebuild the image")
     return found

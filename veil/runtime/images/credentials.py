@@ -60,7 +60,9 @@ def elsewhere(login: RegistryLogin | None) -> str:
     """
     if login is None or not login.program:
         return ""
-    return f" (its login is with the program docker-credential-{login.program}, which is not asked: write the login out)"
+    return (
+        f" (its login is kept by docker-credential-{login.program}, which Veil does not run: put the login itself into the file)"
+    )
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,7 +82,7 @@ class Logins:
             login = next(filter(usable, logins), logins[0] if logins else None)
         except _MALFORMED as error:
             raise ImageUnavailable(
-                "the workload's registry logins are of no use: they are not as docker login writes them",
+                "the workload's registry logins cannot be used: they are not in the format that docker login writes",
                 hint="correct config.json in the secret that imagePullSecrets names",
             ) from error
         return None if login is None else replace(login, sealed=True)
@@ -95,12 +97,12 @@ def login_for(path: Path | None, registry: str, repository: str = "") -> Registr
         return None
     try:
         if path.stat().st_mode & 0o077:
-            raise _useless("others may read it", "chmod 600 it")
+            raise _useless("other users can read it", "chmod 600 it")
         return _find(path.read_bytes()[:FILE_MAX_BYTES], registry, repository)
     except OSError as error:
         raise _useless(error.strerror or "it cannot be read", "see VEIL_REGISTRY_CREDENTIALS") from error
     except _MALFORMED as error:
-        raise _useless("it is not as docker login writes it", "see VEIL_REGISTRY_CREDENTIALS") from error
+        raise _useless("it is not in the format that docker login writes", "see VEIL_REGISTRY_CREDENTIALS") from error
 
 
 def login_to_use(own: RegistryLogin | None, path: Path | None, registry: str, repository: str) -> RegistryLogin | None:
@@ -155,4 +157,4 @@ def _login(entry: dict[str, Any]) -> RegistryLogin:
 
 
 def _useless(why: str, hint: str) -> ImageUnavailable:
-    return ImageUnavailable(f"the node's file of registry logins is of no use: {why}", hint=hint)
+    return ImageUnavailable(f"the node's file of registry logins cannot be used: {why}", hint=hint)

@@ -49,7 +49,7 @@ class LayoutSource:
             entries = json.loads(await self._whole("index.json"))["manifests"]
             names = {entry["digest"]: _name(entry.get("annotations") or {}) for entry in entries}
         except (ValueError, KeyError, TypeError, AttributeError) as error:
-            raise ImageUnavailable(f"{self._archive}: its index is malformed", hint="write the archive anew") from error
+            raise ImageUnavailable(f"{self._archive}: its index is malformed", hint="create the archive again") from error
         found = sorted({name for name in names.values() if name})
         if len(found) > 1 and len(names) > 1:
             raise ImageUnavailable(f"{self._archive} holds several images: {', '.join(found)}", hint="save one at a time")

@@ -95,7 +95,9 @@ async def resolve(source: ImageSource, name: str) -> Manifest:
         chosen = _choose(document, name)
         raw = chosen.data or await source.document(chosen)
         if sha256(raw) != chosen.digest:
-            raise DigestMismatch(f"image {name}: manifest {chosen.digest} came as {sha256(raw)}", hint="do not use this registry")
+            raise DigestMismatch(
+                f"image {name}: manifest {chosen.digest} arrived with the digest {sha256(raw)}", hint="do not use this registry"
+            )
         document, media_type = _parse(raw, name), chosen.media_type
     return _manifest(document, raw, media_type, name)
 
@@ -104,11 +106,12 @@ def _manifest(document: dict[str, Any], raw: bytes, media_type: str, name: str) 
     layers = document.get("layers")
     if not isinstance(layers, list) or not isinstance(document.get("config"), dict):
         raise ImageUnavailable(
-            f"image {name}: this is no image manifest ({media_type})", hint="use an OCI or Docker schema 2 image"
+            f"image {name}: this is not an image manifest ({media_type})", hint="use an OCI or Docker schema 2 image"
         )
     if (kind := str(document["config"].get("mediaType") or "")) not in CONFIG_TYPES:
         raise ImageUnavailable(
-            f"image {name} is no container image, but {document.get('artifactType') or kind}", hint="name what a build made"
+            f"image {name} is not a container image, but {document.get('artifactType') or kind}",
+            hint="use the name of a container image",
         )
     if len(layers) > MAX_LAYERS:
         raise ImageUnavailable(f"image {name} has {len(layers)} layers", hint=f"at most {MAX_LAYERS} are possible")
@@ -132,7 +135,7 @@ def _choose(index: dict[str, Any], name: str) -> Descriptor:
     if not ours:
         has = ", ".join(sorted({_platform(entry) for entry in entries})) or "nothing"
         raise ImageUnavailable(
-            f"image {name} is not there for linux/{wanted}, only for {has}", hint="use an image for this machine"
+            f"image {name} does not exist for linux/{wanted}, only for {has}", hint="use an image for this machine"
         )
     return _descriptor(ours[0], name, MAX_MANIFEST_BYTES)
 
@@ -175,7 +178,7 @@ def _descriptor(value: Any, name: str, max_bytes: int) -> Descriptor:
         other = None
     if other and other[1] != "sha256":
         raise ImageUnavailable(f"image {name}: its digests are {other[1]}", hint="build the image with sha256, which Veil checks")
-    raise ImageUnavailable(f"image {name}: a descriptor is malformed or over {max_bytes} bytes", hint="build the image anew")
+    raise ImageUnavailable(f"image {name}: a descriptor is malformed or over {max_bytes} bytes", hint="rebuild the image")
 
 
 def _embedded(text: Any, digest: str, size: int) -> bytes:
@@ -189,11 +192,11 @@ def _embedded(text: Any, digest: str, size: int) -> bytes:
 
 def _parse(raw: bytes, name: str) -> dict[str, Any]:
     if len(raw) > MAX_MANIFEST_BYTES:
-        raise ImageUnavailable(f"image {name}: manifest over {MAX_MANIFEST_BYTES} bytes", hint="this is no usable image")
+        raise ImageUnavailable(f"image {name}: manifest over {MAX_MANIFEST_BYTES} bytes", hint="this image cannot be used")
     try:
         document = json.loads(raw)
     except ValueError:
         document = None
     if not isinstance(document, dict):
-        raise ImageUnavailable(f"image {name}: its manifest is no JSON object", hint="the registry or archive is broken")
+        raise ImageUnavailable(f"image {name}: its manifest is not a JSON object", hint="the registry or archive is broken")
     return document

@@ -41,7 +41,7 @@ def never_pulled(reference: ImageReference, *, guarded: bool) -> ImageUnavailabl
 
     ``guarded``: it is here, and was given to another login.
     """
-    why = "was fetched with another's login" if guarded else "is not on this node"
+    why = "was fetched with a different login" if guarded else "is not on this node"
     return ImageUnavailable(
         f"image {reference} {why}, and imagePullPolicy is Never",
         hint=f"load it there, `veil image load ARCHIVE --name {reference}`, or allow it to be pulled",

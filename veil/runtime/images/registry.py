@@ -179,7 +179,7 @@ class RegistrySource:
             self._authorization = self._login.basic
             return
         if not realm:
-            kind = "it wants a login" if self._login is None else "it takes no login of this kind"
+            kind = "it requires a login" if self._login is None else "it does not accept this kind of login"
             raise self._unavailable(kind + self._elsewhere)
         fields.setdefault("scope", f"repository:{self._reference.repository}:pull")
         token = await self._token(self._redirected(self._reference.endpoint, realm), fields)
@@ -211,7 +211,7 @@ class RegistrySource:
     def _unavailable(self, why: str) -> ImageUnavailable:
         return ImageUnavailable(
             f"image {self._reference}: {why}",
-            hint="check its name, the way to the registry, and the login: imagePullSecrets, or VEIL_REGISTRY_CREDENTIALS",
+            hint="check its name, the connection to the registry, and the login: imagePullSecrets, or VEIL_REGISTRY_CREDENTIALS",
         )
 
 
@@ -253,8 +253,8 @@ async def _own_words(response: aiohttp.ClientResponse) -> str:
 
 
 def _words(status: int, host: str) -> str:
-    said = {401: "wants a login", 403: "refuses", 404: "does not have it", 429: "wants fewer requests"}
-    return f"{host} {said.get(status, 'fails' if status >= 500 else 'gives no image')} (status {status})"
+    said = {401: "wants a login", 403: "refuses", 404: "does not have it", 429: "limits the rate of requests"}
+    return f"{host} {said.get(status, 'fails' if status >= 500 else 'returns no image')} (status {status})"
 
 
 async def _read_bounded(stream: aiohttp.StreamReader, max_bytes: int) -> bytes:
@@ -262,5 +262,5 @@ async def _read_bounded(stream: aiohttp.StreamReader, max_bytes: int) -> bytes:
     async for chunk in stream.iter_chunked(_CHUNK_BYTES):
         data += chunk
         if len(data) > max_bytes:
-            raise ImageUnavailable(f"a manifest of over {max_bytes} bytes", hint="this is no usable image")
+            raise ImageUnavailable(f"a manifest of over {max_bytes} bytes", hint="this image cannot be used")
     return bytes(data)

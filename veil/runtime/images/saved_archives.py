@@ -50,7 +50,7 @@ def _converted(archive: Path, tar: tarfile.TarFile, into: Path) -> Path:
             raise ImageUnavailable(f"{archive} holds several images: {names}", hint="save one at a time")
         _write(tar, images[0], into)
     except (KeyError, IndexError, TypeError, ValueError, AttributeError) as error:
-        raise ImageUnavailable(f"{archive} holds no image, or not all of one: {error}", hint=HINT) from error
+        raise ImageUnavailable(f"{archive} holds no complete image: {error}", hint=HINT) from error
     return into
 
 

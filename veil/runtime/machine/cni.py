@@ -81,7 +81,9 @@ class Plugins:
             address = str(result["ips"][0]["address"]).partition("/")[0]
             interface = str(result["interfaces"][0]["name"])
         except (KeyError, IndexError, TypeError) as error:
-            raise ContainerFailed(f"network of {id}: the plugins gave no address", hint="see their version") from error
+            raise ContainerFailed(
+                f"network of {id}: the plugins gave no address", hint="check the version of the CNI plugins"
+            ) from error
         return Attachment(address=address, interface=interface, result=result)
 
     async def detach(
@@ -154,7 +156,7 @@ class Plugins:
             if isinstance(error, TimeoutError):
                 raise ContainerFailed(
                     f"CNI plugin {plugin} {command} took over {PLUGIN_TIMEOUT_S:.0f} s",
-                    hint="something holds the lock of iptables",
+                    hint="another program may hold the lock of iptables",
                 ) from error
             raise
         if process.returncode:

@@ -25,7 +25,7 @@ def kill_all(processes: Sequence[ProcessId]) -> None:
         process.send(signal.SIGKILL)
     for process in processes:
         if not process.wait_gone_sync(KILL_DEADLINE_S):
-            log.warning("process %d does not die", process.pid)
+            log.warning("process %d cannot be killed", process.pid)
 
 
 def cgroup_roots() -> list[Path]:

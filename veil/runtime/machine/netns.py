@@ -63,7 +63,7 @@ def _in_network_of(pid: int, make: Callable[[], T]) -> T:
         return _in_thread(run, f"network of {pid}")
     except OSError as error:
         raise ContainerFailed(
-            f"the network of process {pid} cannot be entered: {error}", hint="it has ended, probably"
+            f"the network of process {pid} cannot be entered: {error}", hint="the process has probably ended"
         ) from error
 
 

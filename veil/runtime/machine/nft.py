@@ -82,7 +82,9 @@ async def _nft(*arguments: str, given: str = "") -> str:
             PROGRAM, *arguments, env=environment(), stdin=pipe, stdout=pipe, stderr=pipe
         )
     except FileNotFoundError as error:
-        raise NotFound("this machine has no nft, which keeps instances apart", hint="install nftables") from error
+        raise NotFound(
+            "nft is not installed on this machine, and the node needs it to keep instances apart", hint="install nftables"
+        ) from error
     try:
         async with asyncio.timeout(DEADLINE_S):
             output, complaint = await process.communicate(given.encode())

@@ -67,7 +67,9 @@ class WaitingConnections:
                     again_s = AGAIN_S[0]
                 else:
                     error = done.pop().exception()
-                    log.info("nothing waits for %s at %s: %s", peer_id_text(PeerId(meeting.peer))[-8:], meeting.hosts, error)
+                    log.info(
+                        "no connection is waiting for %s at %s: %s", peer_id_text(PeerId(meeting.peer))[-8:], meeting.hosts, error
+                    )
                     await asyncio.sleep(again_s * random.uniform(0.5, 1))  # noqa: S311 - jitter
                     again_s = min(2 * again_s, AGAIN_S[1])
         finally:

@@ -68,7 +68,7 @@ class Connections:
         was_away = self.is_away(peer)
         async with self._gates[peer]:
             if self.is_away(peer) and not was_away:
-                raise ConnectionError("its machine has just stopped to answer")
+                raise ConnectionError("its machine has just stopped answering")
             try:
                 return await _ask(await self._connect(peer), asked)
             except TimeoutError:
@@ -96,7 +96,7 @@ class Connections:
         """Returns a new connection whose other end has the key of ``peer``."""
         address = self._address_of(peer)
         if address is None:
-            raise ConnectionError("nobody has said yet how to get there")
+            raise ConnectionError("its address is not known yet")
         error: Exception = ConnectionError("it has no address")
         for host in address.hosts or ("",) * bool(address.token):
             try:
@@ -107,7 +107,7 @@ class Connections:
             if peer_of(made.writer) == peer:
                 return made
             made.abort()
-            error = ConnectionError(f"another node than {peer_id_text(peer)} answers at {host}")
+            error = ConnectionError(f"a node other than {peer_id_text(peer)} answers at {host}")
         raise error
 
     async def _reach(self, peer: PeerId, address: ServiceAddress, host: str) -> Stream:
@@ -146,5 +146,5 @@ async def _ask(shared: Stream, asked: bytes) -> Stream:
         said = await shared.reader.readexactly(1)
     if said != YES:
         shared.abort()
-        raise ConnectionRefusedError("its node refuses" if said == NO else "nobody listens there")
+        raise ConnectionRefusedError("its node refuses the connection" if said == NO else "nothing listens there")
     return shared

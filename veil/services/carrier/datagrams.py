@@ -219,7 +219,10 @@ class Datagrams(asyncio.DatagramProtocol):
             return self._kernel.meant(client)
         except OSError as error:
             if not self._is_unsaid:
-                log.warning("datagrams are not carried: the kernel does not say where they go: %s", error.strerror or error)
+                log.warning(
+                    "UDP is not forwarded, because the kernel does not report a datagram's destination: %s",
+                    error.strerror or error,
+                )
             self._is_unsaid = True
             return "", 0
 
@@ -284,7 +287,7 @@ class Datagrams(asyncio.DatagramProtocol):
         lookups = self._lookups()
         if target.peer == self._me:
             if not (host := lookups.here(target.key, target.port, "UDP", goal.source)):
-                raise ConnectionError("it is not here any more")
+                raise ConnectionError("the replica has left this node")
             sockets = Sockets(host, target.port, heard)
             lane.send, lane.end = sockets.send, sockets.close
             return lane

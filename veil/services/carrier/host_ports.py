@@ -56,7 +56,7 @@ class HostPorts:
             self._open[port] = host_port, await asyncio.start_server(enter, ALL_ADDRESSES, port, limit=LIMIT_BYTES)
         except OSError as error:
             if port not in self._taken:
-                log.warning("%s has no entrance at port %d: %s", host_port.service, port, error.strerror)
+                log.warning("%s cannot listen on port %d: %s", host_port.service, port, error.strerror)
             self._taken.add(port)
             return
         self._taken.discard(port)

@@ -105,5 +105,5 @@ class Incoming:
         if not (address := lookups.here(key, asked.port, asked.protocol, source)):
             raise NotFound("the replica is not here, or does not list the port")
         if not lookups.admits(key, asked.port, asked.protocol, source, peer):
-            raise Forbidden(f"no NetworkPolicy lets {asked.workload or asked.client} in")
+            raise Forbidden(f"no NetworkPolicy allows connections from {asked.workload or asked.client}")
         return address, asked.port, asked.protocol

@@ -64,7 +64,7 @@ class PeerListener:
             try:
                 connection, address = await loop.sock_accept(self.listener)
             except OSError as error:
-                log.warning("no connection is taken: %s", error)
+                log.warning("a connection cannot be accepted: %s", error)
                 await asyncio.sleep(RETRY_S)
                 continue
             await asyncio.sleep(0)  # a flood gets no more turns than other tasks
@@ -103,4 +103,4 @@ class PeerListener:
         """Logs the first, second, fourth, eighth refusal and so on, so that a flood does not fill the log as well."""
         count = self._admission.refused
         if count & (count - 1) == 0:
-            log.warning("%s and others began too many connections that led to nothing: %d were turned away", address, count)
+            log.warning("%s and others opened too many connections without completing them: %d were refused", address, count)

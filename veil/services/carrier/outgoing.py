@@ -113,7 +113,7 @@ class Outgoing:
                 if outcome is RelayOutcome.ENDED:
                     self._connections.keep(target.peer, shared)
             if outcome is RelayOutcome.UNUSED:
-                raise ConnectionError("it ended before a word")
+                raise ConnectionError("the connection ended before any data arrived")
         except (*Failed, TimeoutError, VeilError) as error:
             now_s = time.monotonic()
             self._avoided = {one: until_s for one, until_s in self._avoided.items() if until_s > now_s}
@@ -128,7 +128,7 @@ class Outgoing:
         """Returns a connection to a replica's port on another node."""
         space = lookups.space(target.key.object_id)
         if space is None or not space.ticket:
-            raise ConnectionError("no home node has given its word yet")
+            raise ConnectionError("no home node has issued a ticket yet")
         asked = ServiceOpen(
             to=target.peer,
             at_s=int(time.time()),
@@ -168,6 +168,6 @@ def meant(connection: socket.socket) -> tuple[str, int]:
 
 async def _dial(host: str, port: int) -> Stream:
     if not host:
-        raise ConnectionError("it is not here any more")
+        raise ConnectionError("the replica has left this node")
     async with asyncio.timeout(CONNECT_S):
         return Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))

@@ -99,7 +99,7 @@ class Sites:
                 await self._until_open([port for port in ports if port])
                 self._given = wanted
         taken = [str(port) for port in state.site_ports if port not in ports]
-        message = f"another program has port {' and '.join(taken)}" if taken else ""
+        message = f"another program uses port {' and '.join(taken)}" if taken else ""
         serves = proxy.mark(state.sites, state.certificates)
         return ProxyStatus(tuple(port for port in ports if port), "SitePortTaken" if taken else "", message, serves)
 
@@ -160,7 +160,7 @@ async def _check(program: str, configuration: Path) -> None:
         async with asyncio.timeout(CHECK_S):
             said, _ = await process.communicate()
     except TimeoutError as error:
-        raise ContainerFailed("haproxy does not answer", hint="see whether `haproxy -v` does") from error
+        raise ContainerFailed("haproxy does not answer", hint="check that `haproxy -v` works") from error
     finally:
         if process.returncode is None:
             process.kill()

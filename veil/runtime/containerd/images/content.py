@@ -46,7 +46,7 @@ async def read(connection: ContainerdConnection, digest: str) -> bytes:
 async def read_json(connection: ContainerdConnection, digest: str) -> dict[str, Any]:
     value = json.loads(await read(connection, digest))
     if not isinstance(value, dict):
-        raise ContainerFailed(f"content {digest} is no JSON object", hint="the image is not an OCI image")
+        raise ContainerFailed(f"content {digest} is not a JSON object", hint="the image is not an OCI image")
     return value
 
 
@@ -124,4 +124,6 @@ async def _stream(
 
 
 def _mismatch(digest: str, got: str) -> DigestMismatch:
-    return DigestMismatch(f"content {digest}: received {got}", hint="the registry or archive is broken or lies; nothing was kept")
+    return DigestMismatch(
+        f"content {digest}: received {got}", hint="the registry or archive is broken or was tampered with; nothing was kept"
+    )

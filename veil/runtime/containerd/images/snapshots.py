@@ -143,7 +143,7 @@ class Snapshots:
         if applied.applied.digest != diff_id:
             raise DigestMismatch(
                 f"layer {layer.digest} unpacks to {applied.applied.digest}, its image says {diff_id}",
-                hint="the image is broken: build it anew",
+                hint="the image is broken: rebuild it",
             )
         await content.label(self._connection, layer.digest, {"containerd.io/uncompressed": diff_id})
 

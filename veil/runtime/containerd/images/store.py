@@ -108,7 +108,7 @@ class ContainerdImages:
             except ImageUnavailable as error:
                 if not would_do:
                     raise
-                log.warning("%s: the image that is here is used, which may be an old one", error.message)
+                log.warning("%s: using the local image, which may be out of date", error.message)
                 return here
 
     async def _is_given(
@@ -135,7 +135,7 @@ class ContainerdImages:
                 async with asyncio.timeout(ask_timeout_s):
                     manifest = await resolve(source, full)
             except TimeoutError as error:
-                raise ImageUnavailable(f"image {full}: its registry says nothing for {ask_timeout_s} s") from error
+                raise ImageUnavailable(f"image {full}: its registry did not answer within {ask_timeout_s} s") from error
             digest = manifest.descriptor.digest
             if digest != here:
                 for_all = not trusted or await asyncio.to_thread(self._registries.gives_to_all, reference)
@@ -202,7 +202,7 @@ class ContainerdImages:
     async def _unpack(self, manifest: Manifest, name: str, lease: str) -> str:
         diff_ids = parse_config(await content.read_json(self._connection, manifest.config.digest), name).diff_ids
         if len(diff_ids) != len(manifest.layers):
-            raise ImageUnavailable(f"image {name}: its config does not match its layers", hint="build the image anew")
+            raise ImageUnavailable(f"image {name}: its config does not match its layers", hint="rebuild the image")
         chain, least = "", await self._snapshots.least_free_bytes()
         for layer, diff_id in zip(manifest.layers, diff_ids, strict=True):
             chain = await self._snapshots.unpack(layer, diff_id, chain, lease=lease, least_free_bytes=least)

@@ -66,9 +66,9 @@ def limit_together(parent: str, shared: SharedLimits) -> None:
     for kind, limit in limits.items():
         try:
             if not any(_set(root, root / parent.lstrip("/"), kind, limit) for root in cgroup_roots()):
-                log.warning("this machine has no limit of %s for all containers together", kind)
+                log.warning("this machine cannot limit the %s of all containers together", kind)
         except OSError as error:
-            log.warning("no limit of %s for all containers together: %s: %s", kind, error.filename, error.strerror)
+            log.warning("the %s of all containers together cannot be limited: %s: %s", kind, error.filename, error.strerror)
 
 
 def _set(root: Path, directory: Path, kind: str, limit: int) -> bool:
@@ -79,7 +79,7 @@ def _set(root: Path, directory: Path, kind: str, limit: int) -> bool:
     directory.mkdir(exist_ok=True)
     file = next((file for file in _FILES[kind] if (directory / file).exists()), "")
     if file in _IN_USE and int((directory / _IN_USE[file]).read_text()) > limit:
-        log.warning("containers use more memory than this node gives: their limit together stays as it was")
+        log.warning("containers use more memory than this node offers: their combined limit stays unchanged")
     elif file:
         (directory / file).write_text(_text(file, limit))
     return bool(file)

@@ -123,7 +123,9 @@ def laid(spec: Mapping[str, Any], layers: Sequence[Any]) -> Sequence[Any]:
         return [_root(one, home / "root", first) for one in layers]
     except OSError as error:
         clear(home)
-        raise ContainerFailed(f"mount of {error.filename or home}: {error.strerror or error}", hint="is it there?") from error
+        raise ContainerFailed(
+            f"mount of {error.filename or home}: {error.strerror or error}", hint="check that the path exists"
+        ) from error
 
 
 def clear(home: Path) -> None:

@@ -46,7 +46,7 @@ _PROGRAM = "trial"
 async def why_not(socket: Path, *, snapshotter: str, runc_root: Path | None, cgroup_parent: str) -> str:
     """Returns what prevents user namespaces, in containerd's or the kernel's words; empty when they work."""
     if snapshotter not in _SNAPSHOTTERS:
-        return f"this was never tried with the snapshotter {snapshotter}"
+        return f"user namespaces are not supported with the snapshotter {snapshotter}"
     connection = ContainerdConnection(socket, NAMESPACE)
     snapshots, tasks = Snapshots(connection, snapshotter), Tasks(connection)
     id = f"trial-{secrets.token_hex(8)}"
@@ -109,7 +109,7 @@ async def _remove(connection: ContainerdConnection, snapshots: Snapshots, tasks:
         with contextlib.suppress(NotFound, Conflict):  # another trial may be under way
             await connection.call("namespaces", "Delete", name=NAMESPACE)
     except VeilError as error:
-        log.warning("container %s of containerd's namespace %s stays: %s", id, NAMESPACE, error.message)
+        log.warning("container %s in containerd's namespace %s cannot be removed: %s", id, NAMESPACE, error.message)
     finally:
         await connection.close()
 
