@@ -132,9 +132,11 @@ def placements() -> list[Obj]:
 def events() -> list[Obj]:
     found = [event(f"web-1-{number}", "Placed", "on paris: shard 7, append 10", 300 - number) for number in range(3)]
     found += [event(f"import-1-{number}", "NoNodeFits", "no node has room for it", 40, usual=False, count=4) for number in (0, 1)]
-    found.append(event("epoch-3", "EpochPublished", "its keys are there, for members to get ready", 2400, kind="KeyEpoch"))
+    found.append(
+        event("epoch-3", "EpochPublished", "its keys are published, and members are preparing to use them", 2400, kind="KeyEpoch")
+    )
     found.append(event(OPERATORS["berlin"], "TransactionMined", "applyObjects: mined", 20, kind="Operator", count=14))
-    found.append(event("lisbon", "Dead", "it does not answer any more", 1200, kind="Node", usual=False))
+    found.append(event("lisbon", "Dead", "it has stopped answering", 1200, kind="Node", usual=False))
     return found
 
 

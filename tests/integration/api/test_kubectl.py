@@ -684,7 +684,7 @@ async def test_a_daemonset_is_a_workload_on_every_node(served: FakeNode, kubectl
     assert listed[0].split() == ["NAME", "DESIRED", "CURRENT", "READY", "UP-TO-DATE", "AVAILABLE", "AGE"]
     assert listed[1].split()[:6] == ["agent", "3", "3", "3", "3", "3"]
     assert (await kubectl("get", "deployments", "-o", "name")).out == ""
-    assert "has a replica on each node" in (await kubectl("scale", "workload", "agent", "--replicas=5")).err
+    assert "runs one replica on each node" in (await kubectl("scale", "workload", "agent", "--replicas=5")).err
     assert (await kubectl("delete", "ds", "agent")).out == 'daemonset.apps "agent" deleted\n'
 
 

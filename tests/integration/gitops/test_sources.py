@@ -65,7 +65,7 @@ async def test_a_server_of_this_machine_needs_its_operators_word(
     spec = {"url": https.remote().url.replace("localhost", server), "ref": {"branch": "main"}, "credentials": {"ca": https.ca}}
     repositories = Repositories(tmp_path / "fetched")
     try:
-        with pytest.raises(Forbidden, match=f"^{server} is no public server"):
+        with pytest.raises(Forbidden, match=f"^{server} is not a public server"):
             await repositories.resolve(a_source(spec))
         with pytest.raises(Forbidden):
             await repositories.read(a_source(spec), ResolvedRef(commit))

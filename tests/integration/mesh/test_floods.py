@@ -260,7 +260,7 @@ def test_a_peer_cannot_fill_the_disk(tmp_path, defended):
             assert refused == (3 if defended else 0)
             small = attacker.store.put(os.urandom(200_000))
             if defended:
-                with pytest.raises(MeshUnavailable, match="keeps no more"):
+                with pytest.raises(MeshUnavailable, match="has no room for more contents"):
                     await attacker.transfer.push(small, server.peer, 5)
             assert used_bytes(server.store.directory) == (900_000 if defended else 1_800_000)
 

@@ -291,7 +291,7 @@ async def test_devices_that_are_given(
     numbers = f"{os.major(number):x}:{os.minor(number):x}"
     assert await ask(runtime, f"test -c {given} && stat -c '%t:%T' {given}") == (0, numbers)
     assert "not permitted" not in (await ask(runtime, f"head -c 0 {given}"))[1]
-    with pytest.raises(ContainerFailed, match="no character device"):
+    with pytest.raises(ContainerFailed, match="not a character device"):
         await runtime.create(replace(spec, id="other", devices=(tmp_path,)))
     with pytest.raises(ContainerFailed, match="No such file"):
         await runtime.create(replace(spec, id="other", devices=(tmp_path / "nvidia1",)))

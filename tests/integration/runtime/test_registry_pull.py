@@ -173,14 +173,14 @@ async def test_a_wrong_login_is_named_without_its_password(runtime: ContainerdRu
         await runtime.pull(f"{registry.address}/a/b:1")
     assert "sesame" not in caught.value.message + caught.value.hint
     registry.wants_token, registry.wants_basic = False, "Basic other"
-    with pytest.raises(ImageUnavailable, match="wants a login"):
+    with pytest.raises(ImageUnavailable, match="requires a login"):
         await runtime.pull(f"{registry.address}/a/b:1")
 
 
 async def test_a_login_is_for_its_registry_only(runtime: ContainerdRuntime, registry: Registry, login: Path) -> None:
     logins(login, "registry.invalid", auth=LOGIN.removeprefix("Basic "))
     registry.wants_basic = LOGIN
-    with pytest.raises(ImageUnavailable, match="wants a login"):
+    with pytest.raises(ImageUnavailable, match="requires a login"):
         await runtime.pull(f"{registry.address}/a/b:1")
     assert {header for _, header in registry.seen} == {""}
 
@@ -200,7 +200,7 @@ async def test_who_is_refused_hears_of_a_login_that_a_program_keeps(
     """Docker Desktop writes such a file. Public images are there for all the same."""
     login.write_text(json.dumps({"auths": {registry.address: {}}, "credsStore": "desktop"}))
     registry.wants_basic = LOGIN
-    with pytest.raises(ImageUnavailable, match=r"wants a login .*docker-credential-desktop, which is not asked"):
+    with pytest.raises(ImageUnavailable, match=r"requires a login .*docker-credential-desktop, which Veil does not run"):
         await runtime.pull(f"{registry.address}/a/b:1")
     helper = Logins((Secret(json.dumps({"credHelpers": {registry.address: "ecr-login"}}).encode()),)).find(registry.address)
     with pytest.raises(ImageUnavailable, match="docker-credential-ecr-login"):
@@ -216,12 +216,12 @@ async def test_a_file_of_logins_that_others_may_read_or_that_is_none(
     runtime: ContainerdRuntime, registry: Registry, login: Path
 ) -> None:
     login.chmod(0o644)
-    with pytest.raises(ImageUnavailable, match="others may read it"):
+    with pytest.raises(ImageUnavailable, match="other users can read it"):
         await runtime.pull(f"{registry.address}/a/b:1")
     for content in ("[]", "{", json.dumps({"auths": {registry.address: 1}})):
         login.write_text(content)
         login.chmod(0o600)
-        with pytest.raises(ImageUnavailable, match="not as docker login writes it"):
+        with pytest.raises(ImageUnavailable, match="not in the format that docker login writes"):
             await runtime.pull(f"{registry.address}/a/b:1")
     login.unlink()
     with pytest.raises(ImageUnavailable, match="No such file"):
@@ -241,7 +241,7 @@ async def test_a_registry_that_takes_too_long(
 
 async def test_a_registry_that_wants_fewer_requests_for_long(runtime: ContainerdRuntime, registry: Registry) -> None:
     registry.failures = [429] * 10
-    with pytest.raises(ImageUnavailable, match=r"wants fewer requests \(status 429\)"):
+    with pytest.raises(ImageUnavailable, match=r"limits the rate of requests \(status 429\)"):
         await runtime.pull(f"{registry.address}/a/b:1")
     assert len(registry.failures) == 7
 
@@ -301,7 +301,7 @@ async def test_an_image_of_one_callers_login_is_no_others(
     assert await runtime.pull(name, own) == digest
     assert registry.asked == [], "it was given to this login"
     for other in (None, wrong):
-        with pytest.raises(ImageUnavailable, match="wants a login") as caught:
+        with pytest.raises(ImageUnavailable, match="requires a login") as caught:
             await runtime.pull(name, other)
         assert not any(word in str(caught.value) for word in ("ann", "bob", "sesame", "guess"))
     after_a_restart = ContainerdRuntime(runtime._socket, namespace=runtime._namespace, snapshotter=runtime._snapshotter)
@@ -326,7 +326,7 @@ async def test_an_image_that_the_node_may_have_is_everybodys(runtime: Containerd
 
 @pytest.mark.parametrize("text", ["{", "[]", '{"auths": 1}', '{"auths": {"r.test": {"auth": "YQ=="}}}'])
 def test_logins_that_are_none(text: str) -> None:
-    with pytest.raises(ImageUnavailable, match="the workload's registry logins are of no use"):
+    with pytest.raises(ImageUnavailable, match="the workload's registry logins cannot be used"):
         Logins((Secret(text.encode()),)).find("r.test")
     assert Logins((Secret(b'{"auths": {}}'),)).find("r.test") is None
 
@@ -413,7 +413,7 @@ async def test_never_asks_nobody(runtime: ContainerdRuntime, registry: Registry)
     own = Logins((Secret(auths(registry).encode()),)).find(registry.address)
     digest = await runtime.pull(name, own)
     assert await runtime.pull(name, own, PullPolicy.NEVER) == digest
-    with pytest.raises(ImageUnavailable, match="another's login"):
+    with pytest.raises(ImageUnavailable, match="a different login"):
         await runtime.pull(name, None, PullPolicy.NEVER)
 
 
@@ -431,12 +431,12 @@ async def test_only_trusted_callers_have_what_is_the_operators(
 ) -> None:
     """Its logins, its registries in private networks, and the images that came by them."""
     image = f"{registry.address}/a/b:1"
-    with pytest.raises(ImageUnavailable, match="is no public server"):
+    with pytest.raises(ImageUnavailable, match="is not a public server"):
         await runtime.pull(image, trusted=False)
     assert registry.seen == []
     registry.wants_basic = LOGIN
     manifest = await runtime.pull(image)
-    with pytest.raises(ImageUnavailable, match="is no public server"):
+    with pytest.raises(ImageUnavailable, match="is not a public server"):
         await runtime.pull(image, trusted=False)
     runtime._images._registries = Registries(logins=login, listed=("127.0.0.1",))
     with pytest.raises(ImageUnavailable, match="login"):
@@ -460,9 +460,9 @@ async def test_a_registry_leads_nobody_into_private_networks(
         runtime._images._registries = Registries(listed=("localhost",))
         image = f"localhost:{registry.address.partition(':')[2]}/a/b:1"
         registry.wants_token = True
-        with pytest.raises(ImageUnavailable, match=r"127\.0\.0\.1 is no public server"):
+        with pytest.raises(ImageUnavailable, match=r"127\.0\.0\.1 is not a public server"):
             await runtime.pull(image, trusted=False)
         registry.wants_token, registry.redirect_blobs_to = False, f"http://{inside.address}"
-        with pytest.raises(ImageUnavailable, match=r"127\.0\.0\.1 is no public server"):
+        with pytest.raises(ImageUnavailable, match=r"127\.0\.0\.1 is not a public server"):
             await runtime.pull(image, trusted=False)
         assert inside.seen == []

@@ -54,7 +54,7 @@ async def test_one_that_fails_is_tried_again_with_back_off(host: Any) -> None:
     host.want(with_inits(host, "one"))
     await host.until(lambda: host.status().reason == "CrashLoopBackOff")
     assert (host.status().phase, host.status().exit_code) == ("Creating", 6)
-    assert host.status().message == "init container i0 ended with exit code 6; the next try waits longer each time"
+    assert host.status().message == "init container i0 ended with exit code 6; each restart waits longer"
     host.machine.behaviours["one",] = Behaviour(exit_code=0)
     assert 9 <= await host.until(lambda: host.status().phase == "Running", 30) <= 11
     assert (host.status().restarts, host.status().exit_code) == (2, 0)

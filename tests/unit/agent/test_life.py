@@ -386,7 +386,7 @@ async def test_a_template_of_others_is_not_quoted(host: Any) -> None:
     host.machine.missing_images.add("app:1")
     host.want(replace(host.instance(), public=False))
     await host.until(lambda: host.status().reason == "ImagePullBackOff")
-    assert host.status().message == "an image cannot be fetched; its home nodes are told why"
+    assert host.status().message == "an image cannot be fetched; its home nodes show why"
     assert list(host.agent.words().values()) == [("ImagePullBackOff", "image app:1: not found")]
 
 

@@ -113,7 +113,7 @@ async def test_who_names_no_container_means_the_one_that_is_no_sidecar(host: Any
     for name, chosen in (("", "main"), ("proxy", "proxy")):
         await host.agent.sessions.open_exec(host.key(), name, ["sh"], tty=False)
         assert host.machine.sessions[-1][0] == host.id(container=chosen)
-    with pytest.raises(InvalidInput, match="There are main, proxy"):
+    with pytest.raises(InvalidInput, match="several containers: main, proxy"):
         await host.agent.sessions.open_exec(host.key(), "other", ["sh"], tty=False)
     host.machine.write(host.id(), stdout=b"here\n")
     assert [piece async for piece in host.agent.sessions.logs(host.key(), LogOptions())] == [b"here\n"]

@@ -203,7 +203,7 @@ async def test_controllers_see_and_write_only_what_is_in_their_charge(served: Fa
         with pytest.raises(NotFound):
             await controllers.patch(WORKLOADS, "other", {"metadata": {"annotations": {"a": "b"}}}, "default")
         served.hidden.add("other-1-0")
-        with pytest.raises(Forbidden, match="charge"):
+        with pytest.raises(Forbidden, match="does not coordinate"):
             await controllers.create(INSTANCES, an_instance("other-1-0"), "default")
 
 

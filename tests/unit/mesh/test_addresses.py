@@ -62,7 +62,7 @@ def test_bootstrap_addresses_are_by_peer_in_every_form():
 @pytest.mark.parametrize(
     ("text", "said"),
     [
-        ("/ip4/10.0.0.1/tcp/1", "whose address"),
+        ("/ip4/10.0.0.1/tcp/1", "has no peer ID"),
         ("/p2p/12D3KooW", "12D3KooW"),
         ("/ip4/10.0.0.1/tcp/1/p2p/nobody", "nobody"),
         (f"1.2.3.4:4001/p2p/{peer_id_text(OTHER)}", "not a multiaddr"),
@@ -80,9 +80,9 @@ def test_announced_addresses_are_this_nodes_and_can_be_dialled():
     assert parse_announce([mine, "/dns4/a.example.org/tcp/2"], ME) == ("/ip4/203.0.113.7/tcp/4001", "/dns4/a.example.org/tcp/2")
     for text, said in (
         (f"/ip4/203.0.113.7/tcp/4001/p2p/{peer_id_text(OTHER)}", "another node"),
-        ("/ip4/0.0.0.0/tcp/4001", "nobody can dial"),
-        ("/ip6/::/tcp/4001", "nobody can dial"),
-        ("/ip4/203.0.113.7/tcp/0", "nobody can dial"),
+        ("/ip4/0.0.0.0/tcp/4001", "other nodes cannot dial"),
+        ("/ip6/::/tcp/4001", "other nodes cannot dial"),
+        ("/ip4/203.0.113.7/tcp/0", "other nodes cannot dial"),
         ("203.0.113.7", "not a multiaddr"),
     ):
         with pytest.raises(ConfigInvalid, match=f"VEIL_LIBP2P_ANNOUNCE: .*{said}"):

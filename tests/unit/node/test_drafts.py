@@ -89,7 +89,7 @@ async def test_who_may_not_sign_is_told_before_the_wallet_opens(world: World, ch
     drafts = PolicyDrafts(chain, world.projection, world.mesh)
     with pytest.raises(Forbidden, match="POLICY_ADMIN"):
         await drafts.draft(ImageChange(allow=(text(GOOD),)), SOMEBODY)
-    with pytest.raises(InvalidInput, match="no account"):
+    with pytest.raises(InvalidInput, match="not an account"):
         await drafts.draft(ImageChange(allow=(text(GOOD),)), Address("somebody"))
 
 
@@ -97,6 +97,6 @@ async def test_who_may_not_sign_is_told_before_the_wallet_opens(world: World, ch
     "body", [{}, {"images": {"alow": []}}, {"images": {"allow": "sha256:"}}, {"images": {}, "settings": {}}, []]
 )
 async def test_what_is_no_draft_is_refused_with_the_form(body: Any) -> None:
-    with pytest.raises(InvalidInput, match="no draft") as refused:
+    with pytest.raises(InvalidInput, match="invalid policy draft") as refused:
         await respond(Mock(), body)
     assert "allow" in refused.value.hint

@@ -141,7 +141,7 @@ def test_one_instance_is_evicted_by_its_name(drained: Drained) -> None:
 
 def test_what_has_ended_for_good_is_not_evicted(drained: Drained) -> None:
     drained.placed.statuses[binding(0).key] = InstanceStatus(phase="Succeeded", reason="Completed")
-    with pytest.raises(Conflict, match="would run again elsewhere"):
+    with pytest.raises(Conflict, match="would run again on another node"):
         drained.draining.evict("team", "web-1-0", at_once=True)
     drained.placed.held[0] = binding(0, "superseded")
     drained.draining.evict("team", "web-1-0", at_once=True)

@@ -86,7 +86,7 @@ async def test_when_all_are_silent_it_is_said_who_and_for_how_long() -> None:
     members = Members()
     copies = await members.start()
     members.network.afflict(Drop(protocol=BLOB_PUSH))
-    with pytest.raises(MeshUnavailable, match=r"no other member took a copy: 12D3\w+ has taken nothing for 10 s"):
+    with pytest.raises(MeshUnavailable, match=r"no other member accepted a copy: 12D3\w+ has accepted no data for 10 s"):
         await copies.keep(contents(1), ())
     assert TRIED_FOR_S <= now() <= TRIED_FOR_S + SILENCE_MAX_S + 2
 
@@ -121,7 +121,7 @@ async def test_a_member_without_room_is_not_asked_again(monkeypatch: pytest.Monk
         raise CopyRefused("keeps no more contents for this node")
 
     monkeypatch.setattr(members, "_push", full)
-    with pytest.raises(CopyRefused, match="no other member took a copy: keeps no more") as caught:
+    with pytest.raises(CopyRefused, match="no other member accepted a copy: keeps no more") as caught:
         await copies.keep(contents(1), ())
     assert "VEIL_MESH_PEER_DISK_MIB" in caught.value.hint
     assert now() < 1

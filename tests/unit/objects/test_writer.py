@@ -330,7 +330,7 @@ async def test_home_nodes_and_rights_are_anchored_in_the_registry(world: Any) ->
     assert await chain.rights_of(half, Address("0x" + "cc" * 20)) == Right.EDIT, "given otherwise"
     nobody = Identity.generate().peer_id
     before = chain.ledger.state.head
-    with pytest.raises(ConfigInvalid, match="no registered node"):
+    with pytest.raises(ConfigInvalid, match="not a registered node"):
         await world.first.writer.apply(valid({**team, "spec": {"homePeers": [peer_id_text(nobody)]}}), changed)
     assert chain.ledger.state.head == before, "nothing was sent"
     await world.first.writer.delete(changed)
@@ -406,7 +406,7 @@ async def test_when_nobody_takes_a_copy_no_transaction_is_sent(world: Any, monke
     for node in world.others:
         world.network.kill(node.identity.peer_id)
     blocks = len(world.ledger.blocks)
-    with pytest.raises(MeshUnavailable, match="no other member took a copy"):
+    with pytest.raises(MeshUnavailable, match="no other member accepted a copy"):
         await world.first.writer.apply(valid(a_workload()), None)
     assert len(world.ledger.blocks) == blocks
 

@@ -61,7 +61,7 @@ def test_what_is_listed_is_allowed_too(entry: str, name: str, address: str, admi
 def test_of_several_addresses_those_that_are_allowed() -> None:
     answers = [("10.1.2.3", 1), (PUBLIC[0], 2)]
     assert Hosts().allowed("git.example.org", answers) == [2]
-    with pytest.raises(Forbidden, match=r"^git\.example\.org is no public server") as refused:
+    with pytest.raises(Forbidden, match=r"^git\.example\.org is not a public server") as refused:
         Hosts().allowed("git.example.org", answers[:1])
     (value,) = re.findall(r"VEIL_GIT_HOSTS=([^ ,]+)", refused.value.hint)
     assert Hosts(hosts(value)).allowed("git.example.org", answers) == [1, 2], "what the message says is enough"

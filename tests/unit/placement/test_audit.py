@@ -318,7 +318,7 @@ def test_an_evaluator_of_another_class_is_said_to_be_this_nodes_own_matter():
     report = scene.audit(evaluation=scene.evaluate(scene.own, other_class=True))
     (evaluation,) = [result for result in report.results if result.check == "evaluation"]
     assert scene.peer(0) in evaluation.liars
-    assert "its evaluator gives other bits than it did then" in evaluation.message
+    assert "its evaluator now gives a different result" in evaluation.message
 
 
 # not enough

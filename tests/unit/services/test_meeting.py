@@ -125,7 +125,7 @@ async def test_a_third_cannot_take_the_place_of_who_is_sought() -> None:
         token = seeker.addresses[waiter.peer].token
         host, port = third.listener.place
         third.waiting.sync((Meeting(peer=seeker.peer, hosts=(host,), port=port, token=token),))
-        with pytest.raises(ConnectionError, match="another node"):
+        with pytest.raises(ConnectionError, match="a node other than"):
             await seeker.says(waiter, b"x")
 
 

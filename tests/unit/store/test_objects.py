@@ -255,8 +255,8 @@ def test_a_full_disk_stops_nobody_and_is_caught_up_with(tmp_path: Path, caplog: 
     store.delete("Workload", "default", "a")
     store.put(obj("after"))
     assert store.get("Workload", "default", "after")
-    assert [r.message for r in caplog.records if "takes no writes" in r.message] != []
-    assert len([r for r in caplog.records if "takes no writes" in r.message]) == 1, "said once"
+    assert [r.message for r in caplog.records if "cannot be written" in r.message] != []
+    assert len([r for r in caplog.records if "cannot be written" in r.message]) == 1, "said once"
     store._database.execute("PRAGMA max_page_count=1000000")
     store.put(obj("room"))
     before = store.list("Workload")

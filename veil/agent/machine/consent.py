@@ -30,14 +30,13 @@ class Consent:
             raise Forbidden(
                 "this node allows hostNetwork only for its operator's namespaces",
                 hint=(
-                    f"select a node that allows it with the label {NETWORK_LABEL}, or ask this node's operator to set "
-                    "VEIL_HOST_NETWORK"
+                    f"select a node that allows it with the label {NETWORK_LABEL}, or ask the operator to set VEIL_HOST_NETWORK"
                 ),
             )
         if refused := self._refused(plan.network.ports if plan.network is not None else ()):
             raise Forbidden(
                 f"this node does not allow port {refused} for other organisations' namespaces",
-                hint=f"select a node that allows it with a label {PORTS_LABEL}…, or ask this node's operator to set VEIL_HOST_PORTS",
+                hint=f"select a node that allows it with a label {PORTS_LABEL}…, or ask the operator to set VEIL_HOST_PORTS",
             )
 
     def check_processes(self, plan: InstancePlan) -> None:
@@ -49,7 +48,7 @@ class Consent:
             if wanted and not given and not plan.own:
                 raise Forbidden(
                     f"this node shares {whose} only with its operator's namespaces",
-                    hint=f"select a node that allows it with the label {label}, or ask this node's operator to set {setting}",
+                    hint=f"select a node that allows it with the label {label}, or ask the operator to set {setting}",
                 )
 
     def is_given(self, plan: InstancePlan) -> bool:

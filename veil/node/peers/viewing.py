@@ -1,6 +1,6 @@
 """The nodes of accounts that may view a namespace show what is sealed to its home nodes, as those do.
 
-Whom the owner of a namespace gives the right to view (`veil namespace rights grant … view`, ``viewers``) reads through a node that it
+An account with the right to view a namespace (`veil namespace rights grant … view`, ``viewers``) reads through a node that it
 operates. That node asks a home node, again and again, for the keys to sealed parts and for the replicas' statuses; the home node
 looks the right up in the chain for every question. A key is tried on the part that the chain names by digest, so that a home
 node can keep something back, and cannot invent it. When the right ends, what it opened is forgotten here; what people have read

@@ -253,7 +253,7 @@ async def _own_words(response: aiohttp.ClientResponse) -> str:
 
 
 def _words(status: int, host: str) -> str:
-    said = {401: "wants a login", 403: "refuses", 404: "does not have it", 429: "limits the rate of requests"}
+    said = {401: "requires a login", 403: "refuses", 404: "does not have it", 429: "limits the rate of requests"}
     return f"{host} {said.get(status, 'fails' if status >= 500 else 'returns no image')} (status {status})"
 
 

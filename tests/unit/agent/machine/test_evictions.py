@@ -66,7 +66,7 @@ async def test_who_holds_too_much_is_ended_and_begins_anew(host: Any) -> None:
     await host.restart_agent()  # in virtual time
     host.want(asking(writing(host, 1, 9 * MB), 8 * MB), asking(writing(host, 2, 7 * MB), 8 * MB), writing(host, 3, 99 * MB))
     await host.until(lambda: host.status(1).reason == EVICTED, 12)
-    assert (host.status(1).phase, host.status(1).message) == ("Creating", "container main held more than its ephemeral-storage")
+    assert (host.status(1).phase, host.status(1).message) == ("Creating", "container main used more than its ephemeral-storage")
     assert host.running() == {host.id(2), host.id(3)}, "one within its figure, and one without"
     assert host.id(1) not in host.machine.written
     await host.until(lambda: host.status(1).phase == "Running", 11)
@@ -88,7 +88,7 @@ async def test_volumes_count_for_the_instance(host: Any) -> None:
     assert host.status().phase == "Running"
     fill(host, "data", 6 * MB)
     await host.until(lambda: host.status().reason == EVICTED, 12)
-    assert host.status().message == "containers and volumes together held more than the containers' ephemeral-storage"
+    assert host.status().message == "containers and volumes together used more than the containers' ephemeral-storage"
     assert not path.exists()
     await host.until(lambda: host.status().phase == "Running", 11)
 
@@ -105,7 +105,7 @@ async def test_a_volume_has_a_limit_of_its_own(host: Any, medium: str, kind: str
     assert host.status().phase == "Running"
     fill(host, "data", 2 * MB, kind)
     await host.until(lambda: host.status().reason == EVICTED, 12)
-    assert host.status().message == "volume data held more than its sizeLimit"
+    assert host.status().message == "volume data used more than its sizeLimit"
 
 
 async def test_logs_count_for_their_container(host: Any) -> None:
@@ -174,7 +174,7 @@ async def test_the_disk_runs_short(host: Any) -> None:
     assert len(host.running()) == 4, "that was enough"
     machine.disk_used_bytes = machine.disk_total_bytes - 850 * MB
     await host.until(lambda: host.status(2).reason == EVICTED, 12)
-    assert host.status(2).message == "the node's disk is nearly full and it held most over its request"
+    assert host.status(2).message == "the node's disk is nearly full and this instance was furthest above its request"
     assert len(host.running()) == 3
     await asyncio.sleep(30)
     assert len(host.running()) == 3, "1150 MB of 10 GB are free"
@@ -229,7 +229,10 @@ async def test_who_brought_a_large_image_goes_before_who_wrote_less(host: Any) -
     machine.unpacked_bytes = {"docker.io/library/large:1": 1100 * MB, "docker.io/library/app:1": 5 * MB}
     machine.disk_total_bytes, machine.disk_used_bytes, machine.image_bytes = 10 << 30, (10 << 30) - 100 * MB, 1100 * MB
     await host.until(lambda: host.status(3).reason == EVICTED, 12)
-    assert host.status(3).message == "the node's disk is nearly full and it held most over its request, with its image"
+    assert (
+        host.status(3).message
+        == "the node's disk is nearly full and this instance was furthest above its request, with its image"
+    )
     assert host.running() == {host.id(1), host.id(2)}, "550 MB each, and 505"
     await host.until(lambda: host.status(2).reason == EVICTED, 12)
     await host.until(lambda: "large:1" not in machine.images, 12)

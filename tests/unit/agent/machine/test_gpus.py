@@ -84,7 +84,7 @@ async def test_each_gpu_goes_to_one_container_also_after_a_restart(host: Any, gp
 async def test_what_cannot_be_had_is_said(host: Any, gpus: Gpus, library: Library) -> None:
     host.want(asking(host, 1, 3))
     await host.until(lambda: host.status(1).reason == GPU_UNAVAILABLE)
-    assert host.status(1).message == "not as many GPUs are free on this node as are asked for"
+    assert host.status(1).message == "this node has fewer free GPUs than the instance asks for"
     assert (host.status(1).phase, host.count("create")) == ("Pending", 0)
     (gpus._devices / "nvidia1").unlink()
     host.want(asking(host, 2, 2))
@@ -92,7 +92,7 @@ async def test_what_cannot_be_had_is_said(host: Any, gpus: Gpus, library: Librar
     library.gpus = []
     await gpus.sync()
     host.want(asking(host, 3, 1))
-    await host.until(lambda: "this node has no GPU that it can see (libnvidia-ml.so.1 is not there)" in host.status(3).message)
+    await host.until(lambda: "this node finds no GPU (libnvidia-ml.so.1 is not there)" in host.status(3).message)
 
 
 async def test_a_gpu_that_somebody_else_computes_on_is_not_ours_to_give(host: Any, gpus: Gpus, library: Library) -> None:

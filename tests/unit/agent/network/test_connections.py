@@ -14,7 +14,7 @@ pytestmark = pytest.mark.looptime
 async def test_who_has_no_network_of_its_own_is_not_connected_to(host: Any) -> None:
     made = host.instance(1)
     host.want(made, replace(host.instance(2), spec={**made.spec, "hostNetwork": True}))
-    with pytest.raises(Forbidden, match="the machine's own network"):
+    with pytest.raises(Forbidden, match="uses hostNetwork"):
         await host.agent.sessions.open_port(host.key(2), 80)
     with pytest.raises(NotFound, match="does not run"):
         await host.agent.sessions.open_port(host.key(3), 80)

@@ -80,7 +80,7 @@ async def test_a_runtime_that_says_it_too_late_is_named(host: Any) -> None:
     object.__setattr__(wanted, "own", True)
     host.want(wanted)
     await host.until(lambda: host.status().reason == "NetworkUnavailable")
-    assert "gives an address to a container that is made" in host.status().message
+    assert "assigns an address only after it creates a container" in host.status().message
     assert host.count("create") == 0
 
 

@@ -47,7 +47,7 @@ async def test_its_size_is_a_limit_and_it_stays_when_the_instance_is_evicted(hos
     data = host.log_dir.with_name("claims") / claims_name(host.key().object_id, "") / "data-0" / "rows"
     data.write_bytes(bytes(2 << 20))
     await host.until(lambda: host.status().reason == "Evicted", 30)
-    assert host.status().message == "volume data held more than its size"
+    assert host.status().message == "volume data used more than its size"
     assert data.exists()
     data.unlink()
     await host.until(lambda: host.running() == {host.id()}, 60)

@@ -93,7 +93,7 @@ async def test_a_path_that_the_node_does_not_allow(host: Any) -> None:
     for number, path in enumerate((shared / "below", shared.parent, "/etc", shared), 1):
         host.want(with_volumes(host, {"name": "data", "hostPath": {"path": str(path)}}, number=number))
         await host.until(lambda number=number: host.status(number).reason == "VolumeUnavailable")
-    assert host.status(4).message == "volume data: its path is not there on this node"
+    assert host.status(4).message == "volume data: its path does not exist on this node"
     assert host.count("create") == 0
     shared.mkdir()
     await host.until(lambda: host.status(4).phase == "Running", 15)

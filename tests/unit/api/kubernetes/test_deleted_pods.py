@@ -94,7 +94,7 @@ async def test_what_is_refused(served: FakeNode, client: ApiClient) -> None:
     with pytest.raises(Conflict, match="uid"):
         await client.delete(PODS, "hello-1-0", "default", uid="another")
     served.store.put(an_instance("hello-1-1", "Succeeded"))
-    with pytest.raises(Conflict, match="ended for good"):
+    with pytest.raises(Conflict, match="finished permanently"):
         await client.delete(PODS, "hello-1-1", "default")
     served.store.put(a_node(cordoned=True))
     with pytest.raises(Conflict, match="cordoned") as drained:

@@ -208,7 +208,7 @@ async def test_waiting_for_what_this_node_is_not_told_says_so(served: FakeNode, 
     served.store.put(withheld())
     code, _, err = await veil("wait", "wl/hello", "--for=condition=Available", "--timeout=100ms")
     assert code == 2
-    assert "this node is not told whether Workload hello is Available (Withheld: only home nodes" in err
+    assert "this node is not told whether Workload hello is Available (Withheld: its status is known only to" in err
     assert "hint: `veil why workload/hello` shows why" in err
 
 

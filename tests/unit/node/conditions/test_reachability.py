@@ -19,7 +19,7 @@ def trial(peer: PeerId, *reached: str) -> Trial:
     ("reach", "verdict"),
     [
         (Reach(), (False, "NotPublished", "no address")),
-        (Reach(told=TOLD), (True, "NotTried", f"no member has tried yet whether it reaches this node at {PUBLIC} and {PRIVATE}")),
+        (Reach(told=TOLD), (True, "NotTried", f"no member has tried to reach this node at {PUBLIC} and {PRIVATE} yet")),
         (
             Reach(told=TOLD, trials=(trial(B, PUBLIC), trial(A, PUBLIC))),
             (True, "ByPeers", f"peers reach this node at {PUBLIC}: a and b tried"),

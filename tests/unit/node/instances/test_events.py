@@ -24,7 +24,7 @@ def test_what_is_worth_a_note() -> None:
     signed = {**running, "placement": {"shard": 3, "leaf": "ab"}}
     assert told({"phase": "Running"}, signed) == [("Placed", "on node-2: shard 3, signed by two coordinators")]
     assert told(signed, {**running, "placement": {**PLACEMENT, "leaf": "ab"}}) == [], "the append comes later"
-    assert told(running, {**running, "restarts": 1}) == [("Restarted", "a container was started again")]
+    assert told(running, {**running, "restarts": 1}) == [("Restarted", "a container was restarted")]
     looping = {**running, "phase": "Creating", "reason": "CrashLoopBackOff", "message": "it ended with 3"}
     assert told(running, looping) == [("CrashLoopBackOff", "it ended with 3")]
 

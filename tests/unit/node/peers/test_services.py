@@ -204,7 +204,7 @@ async def test_whether_a_name_leads_anywhere_is_told_where_it_is_known(scene: Sc
     assert scene.said("Workload", "hello") == ("True", "EndpointsReady", "1 replica takes connections")
     scene.ready(0, scene.world.other.peer_id, InstanceStatus(phase="Running"))
     await scene.home.sync()
-    assert scene.said("Workload", "hello") == ("False", "NoneReady", "nobody is ready behind hello")
+    assert scene.said("Workload", "hello") == ("False", "NoneReady", "no replica is ready behind hello")
     since = scene.world.store.get("Workload", "default", "hello")["status"]["conditions"]
     await asyncio.sleep(100)
     await scene.home.sync()
@@ -236,7 +236,7 @@ async def test_a_taken_port_is_told_at_its_service(scene: Scene) -> None:
     await asyncio.sleep(OPENED_S + 1)
     await scene.home.sync()
     assert scene.said("Service", "first", "EntranceOpen")[:2] == ("False", "EntranceTaken")
-    assert "that of another program" in scene.said("Service", "first", "EntranceOpen")[2]
+    assert "used by another program" in scene.said("Service", "first", "EntranceOpen")[2]
     (scene.directory / "home" / "services.entrances").write_text("[80]")
     await scene.home.sync()
     assert scene.said("Service", "first", "EntranceOpen")[:2] == ("True", "PortsOpen")

@@ -81,7 +81,7 @@ def test_a_refusal_moves_to_the_next_and_after_three_the_round_is_over(table):
         Exclusion(peer=peer, reason=reasons.REFUSED, round=table.round, word=table.signed(number, decline_of(table, 0)))
         for peer, number in sorted((peer, table.peers.index(peer)) for peer in refused)
     )
-    assert opened.round.failed == RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not take it", without=without)
+    assert opened.round.failed == RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it", without=without)
 
 
 def test_what_a_node_does_not_take_goes_to_the_next(table):

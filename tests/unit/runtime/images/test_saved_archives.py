@@ -65,9 +65,9 @@ def test_a_layout_stays_as_it_is_but_for_its_compression(tmp_path: Path) -> None
     ("images", "why"),
     [
         ([IMAGE, IMAGE | {"RepoTags": None}], "several images: r.io/app:1, one without a name"),
-        ([], "no image"),
-        ({}, "no image"),
-        ([{"Config": "c.json"}], "no image, or not all of one"),
+        ([], "no complete image"),
+        ({}, "no complete image"),
+        ([{"Config": "c.json"}], "no complete image"),
         ([IMAGE | {"Layers": ["none/layer.tar"]}], "none/layer.tar"),
     ],
 )

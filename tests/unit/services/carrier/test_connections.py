@@ -88,7 +88,7 @@ async def test_a_silent_machine_costs_one_wait(far: Far) -> None:
 async def test_another_node_at_its_address_is_not_taken_for_it(far: Far) -> None:
     other = Identity.generate().peer_id
     connections = connecting_to(lambda peer: far.address_of(far.peer))
-    with pytest.raises(ConnectionError, match="another node"):
+    with pytest.raises(ConnectionError, match="a node other than"):
         await connections.open(other, b"asked")
 
 

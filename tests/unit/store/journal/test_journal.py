@@ -226,6 +226,7 @@ def test_a_damaged_journal_stops_the_node(path: Path) -> None:
     with pytest.raises(ConfigInvalid) as error:
         Journal(path)
     assert str(path) in error.value.message
+    assert "Never restore an older copy" in error.value.hint, "it would forget the questions that were counted"
     assert path.read_bytes().startswith(b"this was"), "it is left as it is"
 
 
