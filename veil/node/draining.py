@@ -110,7 +110,7 @@ class Draining:
             named = ", ".join(sorted(here)[:NAMED_MAX]) + (", …" if len(here) > NAMED_MAX else "")
             raise NotFound(
                 f"{namespace}/{name} is not on {self._name()}",
-                hint=f"here are {named}" if here else "ask the node that runs it",
+                hint=f"this node runs {named}" if here else "ask the node that runs it",
             )
         if self._has_ended(binding):
             raise Conflict(f"{namespace}/{name} has finished, and would run again on another node", hint="delete its Workload")

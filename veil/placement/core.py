@@ -123,7 +123,7 @@ class Core:
                 return self.coordinator.on_countersignature(sender, message, signed)
             case rounds.Bound() | rounds.Countersigned():
                 return self.holdings.on_bound(sender, message)
-        raise WireInvalid(f"nobody takes a {type(message).__name__}")
+        raise WireInvalid(f"a {type(message).__name__} is not expected here")
 
     def _on_passed(self, by: PeerId, passed: rounds.Passed) -> Effects:
         message, signed = open_passed(passed, self.local.cluster), passed.message

@@ -135,7 +135,7 @@ def test_one_instance_is_evicted_by_its_name(drained: Drained) -> None:
     assert drained.placed.evicted == [(1, True)]
     with pytest.raises(NotFound, match="other/web-1-1 is not on node-1") as raised:
         drained.draining.evict("other", "web-1-1", at_once=True)
-    assert raised.value.hint == "here are team/web-1-0, team/web-1-1, team/web-1-2"
+    assert raised.value.hint == "this node runs team/web-1-0, team/web-1-1, team/web-1-2"
     assert drained.placed.evicted == [(1, True)]
 
 

@@ -232,7 +232,7 @@ def _plan(desired: DesiredInstance, surroundings: Surroundings) -> InstancePlan:
 def _check_names(desired: DesiredInstance, containers: Sequence[Mapping[str, Any]], inits: Sequence[Mapping[str, Any]]) -> None:
     """Raises ValueError for names that are not fit for paths, ids and host names."""
     if not is_label(desired.namespace) or not is_label(desired.workload):
-        raise ValueError("its name")
+        raise ValueError("the name of its namespace or workload is invalid")
     names = [str(container["name"]) for container in (*containers, *inits)]
     if not containers or len(names) > CONTAINERS_MAX or len(set(names)) != len(names) or not all(map(is_dotted, names)):
         raise ValueError("the containers' names are invalid")

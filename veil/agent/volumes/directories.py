@@ -180,12 +180,12 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
     for given in container.get("volumeMounts") or ():
         volume, path = volumes[str(given["name"])], str(given["mountPath"])
         if not path.startswith("/") or ".." in path.split("/"):
-            raise ValueError("a mount path")
+            raise ValueError("a mountPath is invalid")
         read_only = bool(given.get("readOnly", False)) or volume.read_only
         source = volume.source
         if sub_path := str(given.get("subPath", "")):
             if volume.files and not any(file == sub_path or file.startswith(f"{sub_path}/") for file in volume.files):
-                raise ValueError("a sub-path")
+                raise ValueError("a subPath is invalid")
             source = source / sub_path if volume.files else volume.parts[sub_path]
         follows = given.get("mountPropagation", "None") == "HostToContainer"
         begins = volume.image_files and not sub_path
@@ -296,7 +296,7 @@ class Volumes:
         if not self.are_allowed((volume,)):
             raise Forbidden(f"volume {volume.name}: this node does not allow its path", hint="set VEIL_HOST_PATHS on the node")
         if not volume.source.exists():
-            raise NotFound(f"volume {volume.name}: its path does not exist on this node", hint="make it")
+            raise NotFound(f"volume {volume.name}: its path does not exist on this node", hint="create it")
         if volume.must_be and not _TYPES[volume.must_be](volume.source):
             raise NotFound(
                 f"volume {volume.name}: its path is not a {volume.must_be} on this node",

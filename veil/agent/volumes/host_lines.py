@@ -14,5 +14,5 @@ LOOPBACK_HOSTS = "127.0.0.1\tlocalhost\n::1\tlocalhost ip6-localhost ip6-loopbac
 def host_line(address: str, *names: str) -> str:
     """Returns one line of a hosts file. Raises ValueError for what is no address, or no host's name."""
     if not names or not all(map(is_host_name, names)):
-        raise ValueError("a host's name")
+        raise ValueError("a host name is invalid")
     return f"{ip_address(address)}\t{' '.join(names)}\n"

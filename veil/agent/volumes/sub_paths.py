@@ -22,7 +22,7 @@ def parts_of(sub_path: str) -> tuple[str, ...]:
     """Returns the steps of a sub-path. Raises ValueError for one that leads out of its volume."""
     parts = PurePosixPath(sub_path).parts
     if not parts or ".." in parts or parts[0] == "/":
-        raise ValueError("a sub-path")
+        raise ValueError("a subPath is invalid")
     return parts
 
 

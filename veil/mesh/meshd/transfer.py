@@ -105,7 +105,7 @@ class Transfer:
         with trio.move_on_after(FRAME_TIMEOUT_S) as reading:
             data = await wire.read_frame(HEAD_MAX_BYTES)
         if reading.cancelled_caught:
-            raise DeadlineExceeded("a peer dribbles")
+            raise DeadlineExceeded("a peer sends too slowly")
         try:
             get = decode(data, BlobGet)
         except WireInvalid:

@@ -169,7 +169,7 @@ class MeshExecs:
     async def _serve_restart(self, peer: PeerId, payload: bytes) -> ExecOutput:
         question = decode(payload, RestartOne)
         key = self._admit(RESTART, peer, question)
-        log.info("%s begins %s anew", peer_id_text(peer), key.text)
+        log.info("%s restarts %s", peer_id_text(peer), key.text)
         self._note(peer, key, "restart")
 
         async def begin() -> ExecSession:
@@ -193,7 +193,9 @@ class MeshExecs:
             raise
         if not self._shares.has(name):
             await session.close()
-            raise LimitExceeded("this session was closed to make room for other members' sessions", hint="close one")
+            raise LimitExceeded(
+                "this session was closed to make room for other members' sessions", hint="close one of your other sessions"
+            )
         self._served[name] = _Served(peer, key.object_id[:16], session, self._idle_timer(name))
         return ExecOutput()
 

@@ -28,7 +28,9 @@ class MemberSlots:
             counts = Counter(self._taken.values())
             richest, count = counts.most_common(1)[0]
             if count <= counts[peer] + 1:
-                raise LimitExceeded(f"all {self._most} slots are in use, {counts[peer]} of them by you", hint="end one")
+                raise LimitExceeded(
+                    f"all {self._most} slots are in use, {counts[peer]} of them by you", hint="close one of yours"
+                )
             oldest = next(one for one, owner in self._taken.items() if owner == richest)
             del self._taken[oldest]
             self._end(oldest)

@@ -160,7 +160,7 @@ class Plugins:
                 ) from error
             raise
         if process.returncode:
-            words = str((_document(output) or {}).get("msg") or complaint.decode(errors="replace").strip() or "no word")
+            words = str((_document(output) or {}).get("msg") or complaint.decode(errors="replace").strip() or "no output")
             raise ContainerFailed(f"CNI plugin {plugin} {command}: {words}", hint="see the machine's interfaces and iptables")
         return output
 

@@ -96,7 +96,7 @@ async def _nft(*arguments: str, given: str = "") -> str:
             raise ContainerFailed(f"nft took over {DEADLINE_S:.0f} s", hint="is the machine overloaded?") from error
         raise
     if process.returncode:
-        said = (complaint.decode(errors="replace").strip() or "no word").splitlines()[0]
+        said = (complaint.decode(errors="replace").strip() or "no output").splitlines()[0]
         raise ContainerFailed(f"nft: {said}", hint="the kernel needs nf_tables with fib, nat and reject: modprobe nft_fib_inet")
     return output.decode()
 

@@ -69,7 +69,7 @@ class Sockets:
         try:
             one.send(data)
         except OSError as error:
-            log.debug("%s:%d takes nothing: %s", *self._to, error.strerror)
+            log.debug("cannot send to %s:%d: %s", *self._to, error.strerror)
 
     def _connect(self, flow: int) -> socket.socket:
         """Opens a flow's socket in the place of the silent ones, or of the one that has been silent for longest."""

@@ -174,7 +174,7 @@ def main() -> None:
     try:
         asyncio.run(serve(Path(path), Path(key), address, listen))
     except OSError as error:
-        log.error("it ends: %s", error)
+        log.error("the process that serves instances ends: %s", error)
         sys.exit(1)
 
 

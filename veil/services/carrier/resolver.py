@@ -158,7 +158,7 @@ class NameResolver:
                     reply = names.shown(question, await self._elsewhere(question), address)
                 return question, reply
             except (dns.exception.DNSException, ValueError) as error:
-                log.debug("a question of %s: %s", address, error)
+                log.debug("an invalid DNS query from %s: %s", address, error)
                 return None
 
     async def _ready(self, question: Message, address: str) -> Names:
