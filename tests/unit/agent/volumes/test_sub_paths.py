@@ -48,7 +48,7 @@ def test_links_are_not_followed(tmp_path: Path) -> None:
 
 @pytest.mark.parametrize("path", ["/etc", "../x", "a/../../x", ".."])
 def test_no_part_is_outside(path: str) -> None:
-    with pytest.raises(ValueError, match="a sub-path"):
+    with pytest.raises(ValueError, match="a subPath is invalid"):
         parts_of(path)
 
 

@@ -240,7 +240,7 @@ async def test_a_taken_port_is_told_at_its_service(scene: Scene) -> None:
     (scene.directory / "home" / "services.entrances").write_text("[80]")
     await scene.home.sync()
     assert scene.said("Service", "first", "EntranceOpen")[:2] == ("True", "PortsOpen")
-    assert "that of Service default/first" in scene.said("Service", "second", "EntranceOpen")[2]
+    assert "used by Service default/first" in scene.said("Service", "second", "EntranceOpen")[2]
 
 
 async def test_a_node_that_hears_from_no_home_node_says_so(scene: Scene) -> None:
