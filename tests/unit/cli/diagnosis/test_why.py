@@ -201,14 +201,14 @@ async def test_why_a_service_leads_nowhere(served: FakeNode, veil: Veil) -> None
 def test_what_this_node_is_not_told_is_said_once() -> None:
     (finding,) = of_workload(withheld(), [])
     assert (finding.reason, finding.cause) == ("Withheld", Cause.WITHHELD)
-    assert "veil rights grant" in explanation(finding.reason).todo
+    assert "veil namespace rights grant" in explanation(finding.reason).todo
 
 
 async def test_waiting_for_what_this_node_is_not_told_says_so(served: FakeNode, veil: Veil) -> None:
     served.store.put(withheld())
     code, _, err = await veil("wait", "wl/hello", "--for=condition=Available", "--timeout=100ms")
     assert code == 2
-    assert "this node is not told whether Workload hello is Available (Withheld: its status is known only to" in err
+    assert "this node cannot see whether Workload hello is Available (Withheld: its status is known only to" in err
     assert "hint: `veil why workload/hello` shows why" in err
 
 
@@ -297,8 +297,8 @@ def test_who_gives_leave_to_ask_few_nodes_is_named() -> None:
     first, *rest = leave_notes({"nodeSelector": {"disk": "ssd"}}, "0xn1", nodes)
     assert first == "n2 is operated by 0xn2"
     assert rest == [
-        "an operator gives leave with VEIL_NODE_LABELS=veil.dev/ask-freely.0xn1=yes, to everybody with veil.dev/ask-freely=yes",
-        "an administrator of the registry gives it for all nodes: veil role grant ASK_FREELY 0xn1",
+        "an operator permits it with VEIL_NODE_LABELS=veil.dev/ask-freely.0xn1=yes, or for all with veil.dev/ask-freely=yes",
+        "an administrator of the registry permits it on all nodes: veil registry role grant ASK_FREELY 0xn1",
     ]
 
 

@@ -46,7 +46,7 @@ def test_nothing_that_is_there_is_changed(tmp_path: Path, capsys: pytest.Capture
     assert run(["node", "init", "--dir", str(tmp_path), "--name", "other", "-o", "json"]) == 0
     said = capsys.readouterr()
     assert json.loads(said.out) == first
-    assert f"{tmp_path / 'node.env'} was there, and is as it was" in said.err
+    assert f"{tmp_path / 'node.env'} already exists and was kept" in said.err
     assert {path.name: path.read_bytes() for path in tmp_path.iterdir()} == before
 
 
@@ -54,7 +54,7 @@ def test_a_folder_of_something_else_is_left_alone(tmp_path: Path, capsys: pytest
     (tmp_path / "notes").touch()
     tmp_path.chmod(0o755)
     assert run(["node", "init", "--dir", str(tmp_path)]) == 1
-    assert "no node's" in capsys.readouterr().err
+    assert "not a node's" in capsys.readouterr().err
     assert (tmp_path.stat().st_mode & 0o777, [path.name for path in tmp_path.iterdir()]) == (0o755, ["notes"])
 
 
@@ -113,7 +113,7 @@ def test_others_are_told_the_address(tmp_path: Path, given: tuple[str, str], add
 @pytest.mark.parametrize(
     ("arguments", "said"),
     [
-        (["--address", "not a name"], "no IP address and no name"),
+        (["--address", "not a name"], "neither an IP address nor a host name"),
         (["--address", "203.0.113.7:4001"], "without a port"),
         (["--address", "0.0.0.0"], "other nodes cannot dial"),
         (["--registry", "{tmp}/absent"], "there is no such file"),

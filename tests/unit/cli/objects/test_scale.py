@@ -22,10 +22,10 @@ async def test_what_has_no_replicas(veil: Veil, words: tuple[str, ...]) -> None:
     assert (await veil("scale", *words, "--replicas", "5")).code == 1
 
 
-async def test_one_replica_begins_anew(veil: Veil, served: FakeNode) -> None:
+async def test_one_replica_restarts(veil: Veil, served: FakeNode) -> None:
     served.store.put(an_instance("hello-1-0"))
     served.store.put(an_instance("done-1-0", "Succeeded"))
-    assert await veil("restart", "hello-1-0") == (0, "instance.veil.dev/hello-1-0 begins anew\n", "")
+    assert await veil("restart", "hello-1-0") == (0, "instance.veil.dev/hello-1-0 is restarting\n", "")
     ended, unknown = await veil("restart", "done-1-0"), await veil("restart", "none-1-0")
     assert (ended.code, "has finished permanently" in ended.err, unknown.code) == (1, True, 1)
     assert [one[0] for one in served.execs.restarted] == ["hello-1-0"]

@@ -93,4 +93,4 @@ async def test_another_node_at_its_address_is_not_taken_for_it(far: Far) -> None
 
 
 def test_no_step_outlasts_what_a_program_is_told() -> None:
-    assert sockets.CONNECT_S == 2.0, "docs/how-to/find-a-workload-by-name.md says two seconds"
+    assert sockets.CONNECT_S == 2.0, "docs/how-to/connect-workloads.md says two seconds"
