@@ -115,7 +115,7 @@ def test_others_are_told_the_address(tmp_path: Path, given: tuple[str, str], add
     [
         (["--address", "not a name"], "neither an IP address nor a host name"),
         (["--address", "203.0.113.7:4001"], "without a port"),
-        (["--address", "0.0.0.0"], "other nodes cannot dial"),
+        (["--address", "0.0.0.0"], "nobody can dial"),
         (["--registry", "{tmp}/absent"], "there is no such file"),
         (["--registry", "{tmp}/wrong"], "no such setting: VEIL_CONTRACT"),
         (["--keystore", "{tmp}/absent"], "no key can be read"),
