@@ -10,7 +10,7 @@ DEFAULT_DIR = Path("~/.veil/dev")
 NODES_MAX = 9
 
 _directory = click.option(
-    "--dir", "directory", type=click.Path(path_type=Path), default=DEFAULT_DIR, show_default=True, help="where the cluster lives"
+    "--dir", "directory", type=click.Path(path_type=Path), default=DEFAULT_DIR, show_default=True, help="the cluster's directory"
 )
 
 
@@ -19,14 +19,23 @@ def dev() -> None:
     """Run a whole cluster on this machine: chain, contract, ceremony, mesh, a containerd for each node."""
 
 
-@dev.command()
-@click.option("--nodes", type=click.IntRange(1, NODES_MAX), default=3, show_default=True)
-@click.option("--runtime", type=click.Choice(["containerd", "process"]), default="containerd", show_default=True)
-@click.option("--capture", is_flag=True, help="record everything that nodes give to each other, as sealed, for an audit")
-@click.option("--replace", is_flag=True, help="take down a cluster that is already there first")
+@dev.command(short_help="start a new cluster on this machine")
+@click.option("--nodes", type=click.IntRange(1, NODES_MAX), default=3, show_default=True, help="how many nodes to start")
+@click.option(
+    "--runtime",
+    type=click.Choice(["containerd", "process"]),
+    default="containerd",
+    show_default=True,
+    help="process needs no root, and isolates nothing",
+)
+@click.option("--capture", is_flag=True, help="record all messages between nodes, to check what they reveal")
+@click.option("--replace", is_flag=True, help="first remove the cluster that is in the directory")
 @_directory
 def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) -> None:
-    """Start a cluster and wait until it is ready."""
+    """Start a cluster and wait until it is ready.
+
+    If ~/.veil/config is missing or belongs to a stopped development cluster, it points to the new cluster afterwards.
+    """
     from veil.dev.down import down as take_down
     from veil.dev.layout import Layout
     from veil.dev.needed import check_machine
@@ -41,10 +50,10 @@ def up(nodes: int, runtime: str, capture: bool, replace: bool, directory: Path) 
     asyncio.run(bring_up(layout, DevPlan(nodes=nodes, runtime=runtime, capture=capture), steps))
 
 
-@dev.command()
+@dev.command(short_help="remove the cluster and all its files")
 @_directory
 def down(directory: Path) -> None:
-    """Remove the cluster without a trace: containers, mounts, processes, files."""
+    """Remove the cluster: its containers, mounts, processes and files."""
     from veil.dev.down import down as take_down
     from veil.dev.layout import Layout
     from veil.dev.steps import Steps
@@ -52,10 +61,10 @@ def down(directory: Path) -> None:
     take_down(Layout(directory.expanduser().resolve()), Steps())
 
 
-@dev.command()
+@dev.command(short_help="stop the cluster and keep its files")
 @_directory
 def stop(directory: Path) -> None:
-    """End everything and keep it: `veil dev start` brings the cluster back."""
+    """Stop nodes, containers and the chain, and keep all files. `veil dev start` brings the cluster back."""
     from veil.dev.layout import Layout
     from veil.dev.steps import Steps
     from veil.dev.stop import stop as stop_cluster
@@ -63,12 +72,22 @@ def stop(directory: Path) -> None:
     asyncio.run(stop_cluster(Layout(directory.expanduser().resolve()), Steps()))
 
 
-@dev.command()
+@dev.command(short_help="start a stopped cluster, or one node")
 @click.argument("node", default="")
-@click.option("-o", "--output", type=click.Choice(["text", "json"]), default="text", show_default=True, help="json: as `status`")
+@click.option(
+    "-o",
+    "--output",
+    type=click.Choice(["text", "json"]),
+    default="text",
+    show_default=True,
+    help="json prints the status afterwards",
+)
 @_directory
 def start(node: str, output: str, directory: Path) -> None:
-    """Bring back what does not run, after `stop`, a kill or a reboot; with NODE only that one and what it needs."""
+    """Start the parts that do not run, after `veil dev stop`, a crash or a reboot.
+
+    With NODE, start only that node and what it needs.
+    """
     from veil.dev.layout import Layout
     from veil.dev.start import start as start_cluster
     from veil.dev.status import status_of
@@ -80,11 +99,11 @@ def start(node: str, output: str, directory: Path) -> None:
         click.echo(json.dumps(status_of(layout), indent=2))
 
 
-@dev.command()
+@dev.command(short_help="show which parts of the cluster run")
 @click.option("-o", "--output", type=click.Choice(["table", "json"]), default="table", show_default=True)
 @_directory
 def status(output: str, directory: Path) -> None:
-    """Show what runs where: pids, sockets, addresses."""
+    """Show which parts run, with their process IDs, sockets and addresses."""
     from veil.dev.layout import Layout
     from veil.dev.status import show, status_of
 
@@ -95,12 +114,12 @@ def status(output: str, directory: Path) -> None:
         show(state)
 
 
-@dev.command()
+@dev.command(short_help="show what each party saw of a workload")
 @click.argument("workload", default="hello")
-@click.option("-n", "--namespace", default="default", show_default=True)
+@click.option("-n", "--namespace", default="default", show_default=True, help="the workload's namespace")
 @_directory
 def report(workload: str, namespace: str, directory: Path) -> None:
-    """Show what happened to a workload: its leaves on chain, and what each party could see."""
+    """Show a workload's placements on the chain, what was sent, and what each party saw."""
     from veil.dev.layout import Layout
     from veil.dev.report import report as make_report
 

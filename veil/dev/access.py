@@ -11,21 +11,30 @@ from veil.errors import ConfigInvalid
 DEFAULT = Path("~/.veil/config")
 
 
-def give_access(layout: Layout, node: Path) -> None:
+def give_access(layout: Layout, node: Path, steps: Steps) -> None:
     """Write the cluster's own kubeconfig, that of the node in directory ``node``.
 
     The user's default one leads to it when there is none, or when it is that of a development cluster that does not run.
+    That changes `veil` in every terminal, so the user is told.
     """
     text = (node / "api" / "kubeconfig").read_text()
     layout.kubeconfig.touch(mode=0o600)
     layout.kubeconfig.write_text(text)
     default = DEFAULT.expanduser()
     other = _cluster_of(default)
+    if default.resolve() == layout.kubeconfig.resolve():
+        return
     if not default.exists() or (other and not _runs(other)):
         default.parent.mkdir(parents=True, exist_ok=True)
         new = default.with_name(f"{default.name}.{os.getpid()}")
         new.symlink_to(layout.kubeconfig)
         new.replace(default)  # at once: another cluster may begin or end in this moment
+        steps.note(f"{DEFAULT} now points to this cluster, so `veil` uses it in every terminal", soft_wrap=True)
+        if other:
+            back = f"veil dev stop --dir {layout.root} && veil dev start --dir {other.root}"
+            steps.note(f"to go back to the stopped cluster in {other.root}: {back}", soft_wrap=True)
+        else:
+            steps.note(f"`veil dev down --dir {layout.root}` removes that link with the cluster", soft_wrap=True)
 
 
 def _cluster_of(default: Path) -> Layout | None:

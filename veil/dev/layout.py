@@ -110,7 +110,7 @@ class Layout:
         except (ValueError, KeyError, TypeError, AttributeError) as error:
             raise ConfigInvalid(
                 f"{self.record} is not the record of a cluster: {error}",
-                hint="it may be another version's: end its processes by hand, then remove the directory",
+                hint="another version of Veil may have written it: end that cluster's processes, then remove the directory",
             ) from error
 
     def existing(self) -> ClusterRecord:

@@ -49,7 +49,7 @@ def start_node(layout: Layout, record: ClusterRecord, name: str) -> None:
     """Start the node's process. Raises Conflict where one that is not the cluster's serves its directory."""
     if _answers(layout.node(name) / "api.sock"):
         raise Conflict(
-            f"{name} runs already, and not as a part of this cluster: somebody started it by hand",
+            f"{name} is already running: it was started by hand, outside of `veil dev`",
             hint=f"end `veil node run --dir {layout.node(name)}`, then try again",
         )
     command = [sys.executable, "-m", "veil", "node", "run", "--dir", str(layout.node(name))]

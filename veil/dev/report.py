@@ -4,6 +4,7 @@ The chain is read by a bare ``eth_getLogs``, not through the node's own view of 
 """
 
 import sys
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Any
 
@@ -32,7 +33,7 @@ ZERO = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
 
 
 async def report(layout: Layout, namespace: str, name: str) -> None:
-    """Print both. Raises NotFound when there is no cluster or no such workload."""
+    """Prints the placement log, what was sent, and who saw it. Raises NotFound when there is no cluster or no such workload."""
     record = layout.existing()
     if not record.nodes:
         raise NotFound(f"no nodes in {layout.root}", hint="start a cluster with `veil dev up --replace`")
@@ -40,9 +41,15 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     async with ApiClient(KubeConfig(server=f"unix://{home / 'api.sock'}")) as api:
         instances = [one for one in (await api.list(INSTANCES, namespace))["items"] if one["spec"]["workload"] == name]
     events = await _events(record)
+    blobs = BlobStore(home / "blobs")
+    epoch = _epoch(events, blobs)
+    envelope, demand = _anchored(namespace, name, events, epoch)
+    winners = [node for one in instances if (node := one.get("status", {}).get("node"))]
+    public = bool(decode(envelope, Envelope).body)
     console = Console(file=unguarded(sys.stdout), highlight=False)
     console.print(_leaves(instances, events))
-    console.print(_parties(namespace, name, events, BlobStore(home / "blobs")))
+    console.print(_parts(envelope, demand, epoch, blobs))
+    console.print(parties(public_template=public, winners=winners, threshold=epoch.threshold, committee=len(epoch.committee)))
 
 
 async def _events(record: ClusterRecord) -> list[tuple[int, ChainEvent]]:
@@ -59,9 +66,7 @@ async def _events(record: ClusterRecord) -> list[tuple[int, ChainEvent]]:
 def _leaves(instances: list[dict[str, Any]], events: list[tuple[int, ChainEvent]]) -> Table:
     """Each instance's leaf beside the append that the chain has at its place."""
     appends = {(event.shard, event.sequence): (block, event) for block, event in events if isinstance(event, PlacementsAppended)}
-    table = Table(title="placement log, read with eth_getLogs", title_justify="left")
-    for column in ("INSTANCE", "SHARD", "SEQ", "BLOCK", "ROOT ON CHAIN", "LEAF (SALTED)", "MATCHES"):
-        table.add_column(column)
+    table = _table("The placement log, read from the chain", "INSTANCE", "SHARD", "SEQ", "BLOCK", "LEAF", "ROOT", "ON CHAIN")
     for instance in instances:
         placed = instance.get("status", {}).get("placement")
         if not placed or "sequence" not in placed:
@@ -70,44 +75,73 @@ def _leaves(instances: list[dict[str, Any]], events: list[tuple[int, ChainEvent]
         block, event = appends.get((placed["shard"], placed["sequence"]), (0, None))
         root = event.root.hex() if event else "none"
         matches = "[green]yes[/green]" if root == placed["root"] else "[red]NO[/red]"
-        row = (str(placed["shard"]), str(placed["sequence"]), str(block), root[:16] + "…", placed["leaf"][:16] + "…")
+        row = (str(placed["shard"]), str(placed["sequence"]), str(block), _short(placed["leaf"]), _short(placed["root"]))
         table.add_row(instance["metadata"]["name"], *row, matches)
     return table
 
 
-def _parties(namespace: str, name: str, events: list[tuple[int, ChainEvent]], blobs: BlobStore) -> Table:
-    """What anybody but the home node was given: ciphertexts and digests."""
+def _anchored(namespace: str, name: str, events: list[tuple[int, ChainEvent]], epoch: KeyEpoch) -> tuple[bytes, bytes]:
+    """Returns the newest envelopes on the chain: the workload's, and that of its demand in ``epoch``."""
     wanted = object_id(namespace, name)
     applied = [event for _, event in events if isinstance(event, ObjectApplied)]
     envelopes = [event for event in applied if event.object_id == wanted and event.kind == KINDS["Workload"]]
     if not envelopes:
-        raise NotFound(f"the chain has no Workload {namespace}/{name}")
-    envelope = decode(envelopes[-1].envelope, Envelope)
-    epoch = _epoch(events, blobs)
+        raise NotFound(f"the chain has no Workload {namespace}/{name}", hint="`veil get workloads -A` lists the workloads")
     demands = [event for event in applied if event.object_id == demand_id(wanted, epoch.epoch)]
     if not demands:
         raise NotFound(f"the chain has no demand of {namespace}/{name} in epoch {epoch.epoch} yet", hint="try again in a moment")
-    demand = decode(demands[-1].envelope, DemandEnvelope)
+    return envelopes[-1].envelope, demands[-1].envelope
+
+
+def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) -> Table:
+    """Lists the form and the size in which each part travelled."""
+    workload = decode(envelope, Envelope)
+    table = _table("What was sent", "PART", "FORM", "SIZE", "SHA-256")
+    table.add_row("name, labels, replicas", "in clear", f"{len(envelope):,} B", "")
+    for what, form, digest in (
+        ("image and command", "in clear", workload.body),
+        ("exact resources", "sealed", workload.resources),
+        ("what a replica needs", "ciphertext", decode(demand, DemandEnvelope).demand),
+    ):
+        if digest:
+            table.add_row(what, form, f"{len(blobs.read(Digest(digest))):,} B", _short(digest.hex()))
+        else:
+            table.add_row(what, "sealed", "", "")
     key = PublicKeyEncryptor(blobs.read(Digest(epoch.public_key)), blobs.read(Digest(epoch.encoding)))
-    table = Table(title="what each party could see", title_justify="left")
-    for column in ("WHAT", "WHO", "SIZE", "DIGEST (SHA-256)"):
-        table.add_column(column)
-
-    def row(what: str, who: str, digest: bytes) -> None:
-        size = f"{len(blobs.read(Digest(digest))):,} B" if digest else "–"
-        table.add_row(what, who, size, f"{digest.hex()[:24]}…" if digest else "–")
-
-    table.add_row("envelope: name, labels, replicas, digests", "everybody (chain)", f"{len(envelopes[-1].envelope)} B", "")
-    row("body: image and command, no figures", "members" if envelope.body else "nobody", envelope.body)
-    row("exact resources, sealed", "home node; a winner, with its offer", envelope.resources)
-    row("demand, FHE ciphertext", "members, encrypted", demand.demand)
-    free = ("free capacity, FHE ciphertext", len(key.telemetry(ZERO, 0.0)))
-    if key.uses_pads:
-        free = ("free capacity, as the difference to a pad", DIFFERENCE_BYTES)
-    table.add_row(free[0], "committee, encrypted", f"{free[1]:,} B", "fresh for each round")
-    bits = max(circuit.candidates for circuit in epoch.circuits if circuit.shape == "choose") + 1
-    table.add_row("the decision", "coordinator", f"{bits} bits", f"decrypted by {epoch.threshold} of {len(epoch.committee)}")
+    free_bytes = DIFFERENCE_BYTES if key.uses_pads else len(key.telemetry(ZERO, 0.0))
+    table.add_row("what a node has free", "ciphertext", f"{free_bytes:,} B", "new in each round")
     return table
+
+
+def parties(*, public_template: bool, winners: Iterable[str], threshold: int, committee: int) -> Table:
+    """Lists what each role saw, as ``veil.access.table`` allows it. Each row adds to that of the members."""
+    template = "image and command"
+    decision = "the decision: which nodes are best or, for several replicas, the order of all that have room"
+    table = _table("What each party saw", "PARTY", "IN CLEAR", "ENCRYPTED OR HASHED", lines=True)
+    table.add_row("readers of the chain", "name, labels, selectors, policy, number of replicas", "hashes of the rest")
+    table.add_row(
+        "all members",
+        "the same; " + (f"{template}; " if public_template else "") + "which nodes won lately",
+        "what a replica needs" + ("" if public_template else f"; {template}"),
+    )
+    table.add_row(f"the committee ({threshold} of {committee} decrypt)", decision, "what each node has free")
+    table.add_row("the coordinator and its stand-ins", "the decision; where each replica runs", "the exact resources")
+    table.add_row("nodes with an offer", "the exact resources", "")
+    table.add_row(f"winners: {', '.join(sorted(set(winners))) or 'none yet'}", "everything of the replicas that they run", "")
+    table.add_row("home nodes, viewers", "the whole workload, with its logs", "")
+    table.caption = (
+        "No party saw what another node has free. A node can have several roles: each node of a new development cluster "
+        f"is in the committee, and {threshold} of them together could decrypt every figure."
+    )
+    return table
+
+
+def _table(title: str, *columns: str, lines: bool = False) -> Table:
+    return Table(*columns, title=title, title_style="bold", title_justify="left", caption_justify="left", show_lines=lines)
+
+
+def _short(digest: str) -> str:
+    return f"{digest[:10]}…"
 
 
 def _epoch(events: list[tuple[int, ChainEvent]], blobs: BlobStore) -> KeyEpoch:

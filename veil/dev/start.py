@@ -32,7 +32,7 @@ async def start(layout: Layout, steps: Steps, name: str = "") -> None:
         with steps.step(f"{node.name} ready"):
             await wait_ready(record, node, but=NEEDS_OTHERS if lonely else ())
     if nodes[0] is record.nodes[0]:
-        give_access(layout, layout.node(nodes[0].name))
+        give_access(layout, layout.node(nodes[0].name), steps)
     if not name:
         say_how_to_go_on(layout, steps)
 
@@ -50,8 +50,8 @@ async def _start(layout: Layout, record: ClusterRecord, nodes: list[NodeRecord],
 def _chosen(layout: Layout, record: ClusterRecord, name: str) -> list[NodeRecord]:
     if not record.nodes or not layout.kubeconfig.exists():
         raise ConfigInvalid(
-            f"the cluster in {layout.root} was never completed: its `veil dev up` did not end well",
-            hint="begin anew with `veil dev up --replace`",
+            f"the cluster in {layout.root} was never completed: its `veil dev up` failed or was interrupted",
+            hint="start over with `veil dev up --replace`",
         )
     nodes = [node for node in record.nodes if name in ("", node.name)]
     if not nodes:
@@ -81,7 +81,7 @@ async def _check_registry(layout: Layout, record: ClusterRecord) -> None:
     if code == "0x":
         raise ConfigInvalid(
             f"the chain came back without the registry {record.contract}: its state in {layout.chain} is lost",
-            hint="put a backup of that directory there, or begin anew with `veil dev up --replace`",
+            hint="put a backup of that directory there, or start over with `veil dev up --replace`",
         )
 
 

@@ -94,7 +94,7 @@ async def up(layout: Layout, plan: DevPlan, steps: Steps) -> None:
             await wait_ready(record, node)
     with steps.step("namespace default, home node node-1"):
         await _namespace(record, members)
-    give_access(layout, members[0].directory)
+    give_access(layout, members[0].directory, steps)
     say_how_to_go_on(layout, steps)
 
 

@@ -24,7 +24,7 @@ def cluster(directory: Path, *running: ProcessRecord) -> Layout:
     (directory / "node" / "api" / "kubeconfig").write_text(directory.name)
     layout = Layout(directory)
     layout.save(ClusterRecord(runtime="process", processes=list(running)))
-    access.give_access(layout, directory / "node")
+    access.give_access(layout, directory / "node", Steps())
     return layout
 
 
@@ -34,6 +34,20 @@ def test_it_is_that_of_the_newest_cluster_until_that_one_ends(tmp_path: Path, de
     assert default.read_text() == "second"
     access.end_access(second)
     assert not default.is_symlink()
+
+
+def test_the_user_is_told_when_it_changes_and_how_to_go_back(
+    tmp_path: Path, default: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    first = cluster(tmp_path / "first")
+    assert f"{default} now points to this cluster" in capsys.readouterr().err
+    second = cluster(tmp_path / "second")
+    assert f"veil dev stop --dir {second.root} && veil dev start --dir {first.root}\n" in capsys.readouterr().err
+    access.give_access(first, first.root / "node", Steps())
+    assert default.read_text() == "first"
+    assert "now points to" in capsys.readouterr().err
+    access.give_access(first, first.root / "node", Steps())
+    assert not capsys.readouterr().err
 
 
 def test_it_stays_that_of_a_cluster_that_runs(tmp_path: Path, default: Path, capsys: pytest.CaptureFixture[str]) -> None:

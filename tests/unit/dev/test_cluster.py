@@ -220,14 +220,14 @@ def test_only_a_missing_or_a_clusters_kubeconfig_is_replaced(
     (member.directory / "api").mkdir()
     (member.directory / "api" / "kubeconfig").write_text("kind: Config")
     default = tmp_path / ".veil" / "config"
-    give_access(layout, member.directory)
+    give_access(layout, member.directory, Steps())
     assert default.resolve() == layout.kubeconfig.resolve()
     assert layout.kubeconfig.stat().st_mode & 0o777 == 0o600
     own = tmp_path / "dotfiles"
     own.write_text("mine")
     default.unlink()
     default.symlink_to(own)
-    give_access(layout, member.directory)
+    give_access(layout, member.directory, Steps())
     assert default.resolve() == own
     other = Layout(tmp_path / "other")
     other.root.mkdir()
@@ -235,7 +235,7 @@ def test_only_a_missing_or_a_clusters_kubeconfig_is_replaced(
     other.kubeconfig.write_text("")
     default.unlink()
     default.symlink_to(other.kubeconfig)
-    give_access(layout, member.directory)
+    give_access(layout, member.directory, Steps())
     assert default.resolve() == layout.kubeconfig.resolve()
 
 
