@@ -1,4 +1,4 @@
-"""A cluster on a chain with blocks of 12 s, with a state channel: as docs/how-to/stay-on-ethereum.md turns it on and off."""
+"""A cluster on a chain with blocks of 12 s, with a state channel: as docs/concepts/choose-a-chain.md turns it on and off."""
 
 import asyncio
 import json

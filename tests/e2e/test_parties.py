@@ -1,4 +1,4 @@
-"""README's "What is hidden from whom", and what parties learn besides: each is played with everything that the party is given.
+"""The manual's "What is hidden from whom", and what parties learn besides: each is played with everything that it is given.
 
 tests/unit/access has the same for every single question.
 
@@ -152,8 +152,8 @@ PLAYERS: dict[str, Callable[[Cluster], None]] = {
 
 
 def parties() -> set[str]:
-    """Those of the README's table, and those that the manual says more of."""
-    table = (ROOT / "README.md").read_text().split("## What is hidden from whom")[1].split("\n| ")[1]
+    """Those of the table in privacy.md, and those that readers.md says more of."""
+    table = (ROOT / "docs/concepts/privacy.md").read_text().split("## What is hidden from whom")[1].split("\n| ")[1]
     besides = (ROOT / "docs/reference/readers.md").read_text().split("## What parties learn besides")[1].split("\n## ")[0]
     rows = [line.split("|")[1] for line in besides.splitlines() if line.startswith("| ")][1:]
     return {one.strip().partition(",")[0] for one in (*table.split("|"), *rows)} - {""}

@@ -31,7 +31,9 @@ def test_the_tutorial(cluster: Cluster, reader: Reader) -> None:
 async def _tutorial(reader: Reader) -> None:
     page = "tutorial.md"
     await reader.follow(page, "1. Start")
-    assert "node-2" in await reader.follow(page, "2. Run a workload")
+    said = await reader.follow(page, "2. Run a workload")
+    assert "node-2" in said
+    assert "instance.veil.dev/spread-" in said, "kubectl lists the instances"
     await reader.follow(page, "3. Ask why", only=0)
     async with asyncio.timeout(60):
         while "none-fits" not in await reader.follow(page, "3. Ask why", only=1):
@@ -39,5 +41,4 @@ async def _tutorial(reader: Reader) -> None:
     await reader.follow(page, "3. Ask why", only=2)
     await reader.follow(page, "4. Change it")
     assert "node/node-2 drained" in await reader.follow(page, "5. Take a node")
-    assert "spread" in await reader.follow(page, "6. Use kubectl")
     await reader.follow(page, "7. Clean up")

@@ -25,7 +25,7 @@ The machine's processes and their shared memory:
   - tests/integration/runtime/test_containerd_isolation.py::test_what_it_shares_of_the_machine
 The machine's network and ports:
   - tests/unit/agent/machine/test_consent.py::test_strangers_have_what_the_operator_gives
-Others on its network:
+Network destinations:
   - tests/integration/agent/test_isolation.py::test_an_instance_reaches_its_namespace_and_the_internet_and_nothing_else
 Devices:
   - tests/integration/runtime/test_containerd_isolation.py::test_devices_that_are_given
@@ -55,22 +55,22 @@ Open files:
   - tests/integration/runtime/test_containerd_isolation.py::test_where_the_daemon_may_open_very_many_files_containers_may_not
 Core dumps:
   - tests/integration/runtime/test_containerd_isolation.py::test_the_memory_killer_takes_containers_first
-Time to end:
+Time to stop:
   - tests/unit/agent/test_grace.py::test_a_deleted_instance_runs_on_no_longer_than_the_operator_allows
   - tests/integration/agent/test_evicted_at_once.py::test_a_program_that_ignores_its_signal_ends_when_it_is_evicted
-How many there are:
+Number of instances:
   - tests/unit/agent/machine/test_capacity.py::test_no_more_promises_than_instances_may_be_here
 When the machine's memory runs out:
   - tests/integration/runtime/test_containerd_isolation.py::test_the_memory_killer_takes_containers_first
   - tests/unit/runtime/containerd/test_spec.py::test_who_stays_within_its_memory_is_ended_after_who_was_given_none
-"Memory, load and processors, as files tell them (`/proc/meminfo`, `/proc/loadavg`, `/proc/cpuinfo`, `/proc/stat`)":
+"Memory, load and processors in files (`/proc/meminfo`, `/proc/loadavg`, `/proc/cpuinfo`, `/proc/stat`)":
   - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
   - tests/unit/runtime/containerd/isolation/test_proc_files.py
 "What others wait for (`/proc/pressure`)":
   - tests/integration/runtime/test_containerd_disclosure.py::test_memory_load_and_processors_are_its_own
-What system calls tell:
+System calls that describe the machine:
   - tests/integration/runtime/test_containerd_disclosure.py::test_a_container_learns_the_size_of_the_machine
-What other files tell:
+Other files that describe it:
   - tests/integration/runtime/test_containerd_disclosure.py::test_a_container_sees_how_long_the_machine_has_rested
-How fast it reads and writes:
+Disk and network speed:
   - tests/unit/runtime/containerd/test_spec.py::test_nothing_limits_how_fast_it_reads_and_writes
