@@ -18,7 +18,7 @@ FOLDER = Path(__file__).parent
 def pages() -> dict[str, str]:
     """Returns each page by its path from this folder."""
     tables = {
-        "../../README.md": {"What is hidden from whom": _readers()},
+        "../concepts/privacy.md": {"What is hidden from whom": _readers()},
         "readers.md": {"Who reads what": _readers(), "By request": _requests()},
         "conditions.md": _reasons(),
         "settings.md": {"Settings of a node": _settings(NodeSettings), "What others may cost": _settings(MeshLimits)},
@@ -32,7 +32,8 @@ def _with_tables(name: str, tables: dict[str, list[list[str]]]) -> str:
     for heading, rows in tables.items():
         table = "".join(f"| {' | '.join(row)} |\n" for row in (rows[0], ["---"] * len(rows[0]), *rows[1:]))
         before, title, below = text.partition(f"# {heading}\n")
-        text = before + title + re.sub(r"(?m)(^\|.*\n)+", lambda _, table=table: table, below, count=1)
+        above, rest = re.split(r"(?m)(?:^\|.*\n)+", below, maxsplit=1)  # fails if the heading or its table is gone
+        text = before + title + above + table + rest
     return text
 
 
