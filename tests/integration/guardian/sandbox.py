@@ -4,6 +4,7 @@ It is started in namespaces of its own (network, mounts, processes), so that wha
 there was made here. Its argument is an empty folder, with a short path because of sockets.
 """
 
+import glob
 import os
 import signal
 import subprocess
@@ -53,8 +54,8 @@ class Machine:
             "mounts": {str(point) for point, _ in mounts() if point not in self._of_others},
             "control groups": {str(path) for path in self._own_cgroups()},
             "processes": set(_processes()),
-            "files": {str(path) for pattern in FILES for path in self._place.glob(pattern)},
-            "containers' files": {str(path) for place in KEPT for path in place.glob("*/*")},
+            "files": {path for pattern in FILES for path in _listed(self._place, pattern)},
+            "containers' files": {path for place in KEPT for path in _listed(place, "*/*")},
         }
 
     def _own_cgroups(self) -> set[Path]:
@@ -112,7 +113,7 @@ def _start(temporary: Path, *command: str) -> "subprocess.Popen[bytes]":
     """Returns once it has made everything."""
     temporary.mkdir()
     started = subprocess.Popen(command, cwd=ROOT, env={**os.environ, "TMPDIR": str(temporary)})
-    _until(lambda: [*temporary.glob(READY), *temporary.glob(f"*/{READY}")], f"{temporary.name} has made everything")
+    _until(lambda: _listed(temporary, READY) + _listed(temporary, f"*/{READY}"), f"{temporary.name} has made everything")
     return started
 
 
@@ -151,6 +152,11 @@ def _processes() -> list[str]:
         if state and state[0] != "Z" and int(entry.name) != os.getpid() and command != WAITING:
             found.append(f"{entry.name}, begun at {state[19]}")
     return found
+
+
+def _listed(place: Path, pattern: str) -> list[str]:
+    """Unlike ``Path.glob`` of Python 3.11, this passes over a folder that a guardian removes meanwhile."""
+    return glob.glob(f"{glob.escape(str(place))}/{pattern}", include_hidden=True)
 
 
 def _read(path: Path) -> str:
