@@ -18,7 +18,7 @@ ADVICE = {
     r"(?:be|is|are) rid of": "say 'remove'",
     r"any more|as ever|was tried": "describe today's version alone",
 }
-_PATTERNS = {re.compile(rf"\b(?:{words})\b".replace(" ", r"\s+"), re.I): advice for words, advice in ADVICE.items()}
+_PATTERNS = {re.compile(rf"(?<![\w-])(?:{words})\b".replace(" ", r"\s+"), re.I): advice for words, advice in ADVICE.items()}
 _SUFFIXES = {".md", ".py", ".json", ".yaml"}
 
 

@@ -1,0 +1,72 @@
+"""Links between pages lead somewhere, the index has every page, and pages that programs name are there."""
+
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+ROOT = Path(__file__).parents[3]
+DOCS = ROOT / "docs"
+PAGES = sorted([*ROOT.glob("*.md"), *DOCS.rglob("*.md"), ROOT / "controllers" / "README.md", ROOT / "tests" / "README.md"])
+
+POINTERS = {
+    "how-to/back-up-a-node.md",
+    "how-to/publish-a-port.md",
+    "how-to/pull-from-a-private-registry.md",
+    "how-to/rotate-keys.md",
+    "how-to/run-a-node-as-a-service.md",
+    "reference/kustomization.md",
+}
+"""Released programs name these pages in their hints. Each has one link to the page that has its subject."""
+
+
+def prose(page: Path) -> str:
+    return re.sub(r"^```.*?^```", "", page.read_text(), flags=re.S | re.M)
+
+
+def anchors(page: Path) -> set[str]:
+    """Returns the names that GitHub gives to the page's headings."""
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)", prose(page), re.M)}
+
+
+def links(page: Path) -> Iterator[tuple[Path, str]]:
+    """Yields the file and the anchor of each link inside the repository."""
+    for target in re.findall(r'(?:\]\(|src=")(?!\w+:)([^)"\s]+)', re.sub(r"`[^`\n]*`", "", prose(page))):
+        name, _, anchor = target.partition("#")
+        yield (page.parent / name).resolve() if name else page, anchor
+
+
+def broken(page: Path) -> list[str]:
+    return [
+        f"{path.name}#{anchor}" for path, anchor in links(page) if not path.exists() or (anchor and anchor not in anchors(path))
+    ]
+
+
+def test_every_link_leads_somewhere() -> None:
+    assert not {str(page.relative_to(ROOT)): found for page in PAGES if (found := broken(page))}
+
+
+def test_a_missing_page_and_a_missing_heading_are_found(tmp_path: Path) -> None:
+    page = tmp_path / "page.md"
+    page.write_text("# Run `veil`, twice\n[a](#run-veil-twice) [b](#run) [c](gone.md) [d](https://example.org)\n")
+    assert broken(page) == ["page.md#run", "gone.md#"]
+
+
+def test_the_index_has_every_page_but_the_pointers() -> None:
+    listed = {path for path, _ in links(DOCS / "README.md")}
+    assert {str(page.relative_to(DOCS)) for page in DOCS.rglob("*.md") if page not in listed} == {"README.md", *POINTERS}
+
+
+@pytest.mark.parametrize("name", sorted(POINTERS))
+def test_a_pointer_has_one_link_and_no_page_leads_to_it(name: str) -> None:
+    assert len(list(links(DOCS / name))) == 1
+    assert not [page for page in PAGES if DOCS / name in {path for path, _ in links(page)}]
+
+
+def test_the_source_names_todays_pages() -> None:
+    sources = [path for folder in ("veil", "controllers", "bench") for path in (ROOT / folder).rglob("*.py")]
+    sources += [*ROOT.glob("schemas/*.json"), *ROOT.glob("manifests/**/*.yaml"), *ROOT.glob("packaging/**/*.service")]
+    named = {name for path in sources for name in re.findall(r"\bdocs/([a-z/-]+\.md)", path.read_text())}
+    assert len(named) >= 10
+    assert not {name for name in named if name in POINTERS or not (DOCS / name).exists()}
