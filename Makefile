@@ -116,6 +116,24 @@ test-docker: setup .setup/dockerd ## the docker runtime against a dockerd of its
 	@if command -v dockerd >/dev/null; then mkdir -p $@; else cd .setup && rm -f docker.io_*.deb && apt-get download -qq docker.io && \
 		dpkg -x docker.io_*.deb dockerd.new && rm docker.io_*.deb && mv dockerd.new dockerd; fi
 
+# Built by Go, from the module proxy. These flags leave out what takes the compiler longest; no test measures their speed.
+GO_INSTALL = @command -v go >/dev/null || { echo "Go is not installed, and it builds $@: see https://go.dev/doc/install" >&2; exit 1; }; \
+	GOBIN="$(CURDIR)/$(@D)" go install -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
+GETH := .setup/geth/bin/geth
+CONTAINERD := .setup/containerd/bin
+
+$(GETH): | .setup
+	@echo "==> geth in $(@D)"
+	$(GO_INSTALL) github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
+
+$(CONTAINERD)/%: | .setup
+	@echo "==> $* in $(@D)"
+	$(GO_INSTALL) github.com/containerd/containerd/v2/cmd/$*@v2.4.2
+
+.PHONY: test-containerd
+test-containerd: setup $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2 ## the runtime's whole suite with containerd 2.4 (Go builds it first; root)
+	@VEIL_TEST_CONTAINERD="$(CURDIR)/$(CONTAINERD)" $(PYTEST) tests/integration/runtime
+
 .PHONY: test-gvisor
 test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVisor in runc's place (fetches Debian's runsc, 6 MB; root)
 	@VEIL_TEST_GVISOR=1 $(PYTEST) tests/integration/runtime -k gvisor
