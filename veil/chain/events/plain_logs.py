@@ -1,0 +1,58 @@
+"""Reads the logs of a contract in ranges of blocks as large as the endpoint grants.
+
+Nothing proves these logs. The registry's own are read ahead and checked (:mod:`veil.chain.events.ranges`).
+"""
+
+from collections.abc import AsyncIterator
+
+from veil.chain.endpoints import refusals
+from veil.chain.endpoints.endpoint import reach
+from veil.chain.endpoints.failover import Endpoints
+from veil.chain.endpoints.rpc import LogEntry, RpcRefused
+from veil.chain.events import logs
+from veil.chain.events.logs import RawLog
+from veil.chain.events.ranges import RANGE_MAX_BLOCKS
+from veil.types import Address
+
+
+class PlainLogs:
+    """Reads the logs of ``contract``, or only those whose first topic is ``topic``. It remembers the size that was granted.
+
+    Raises ChainUnavailable, and HeadMismatch for a malformed log.
+    """
+
+    def __init__(self, endpoints: Endpoints, contract: Address, topic: bytes = b"") -> None:
+        self._endpoints = endpoints
+        self._filter = {"address": contract} | ({"topics": ["0x" + topic.hex()]} if topic else {})
+        self._blocks = RANGE_MAX_BLOCKS
+
+    async def newest_block(self) -> int:
+        """Returns the number of the chain's newest block."""
+        return int(await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
+
+    async def between(self, first: int, last: int) -> list[RawLog]:
+        """Returns the logs of the blocks ``first`` to ``last``, oldest first."""
+        return [log async for log in self.backwards(first, last)][::-1]
+
+    async def backwards(self, first: int, last: int) -> AsyncIterator[RawLog]:
+        """Yields the logs of the blocks ``first`` to ``last``, newest first. A range is read only when the caller gets to it."""
+        while first <= last:
+            start = max(first, last - self._blocks + 1)
+            found = await self._range(start, last)
+            if found is not None:
+                for log in reversed(found):
+                    yield log
+                last = start - 1
+
+    async def _range(self, first: int, last: int) -> list[RawLog] | None:
+        """Returns None if the range was too large; the next one is smaller."""
+        where = {**self._filter, "fromBlock": hex(first), "toBlock": hex(last)}
+        try:
+            entries = await reach(self._endpoints, lambda rpc: rpc.call(list[LogEntry], "eth_getLogs", where))
+        except RpcRefused as error:
+            if first == last:
+                raise
+            asked = last - first + 1
+            self._blocks = refusals.blocks_granted(error.said, asked) or asked // 2
+            return None
+        return [logs.parse(entry) for entry in entries]
