@@ -1,8 +1,8 @@
 """One root on the chain every ten minutes: where every ledger ends. Any member sends it, and the others look at it.
 
 It keeps home nodes from showing an old state to somebody who was away: a ledger that ended later under an anchor is asked for
-until it is found. An anchor whose data nobody has, or that is not what it says, is passed over, and the next one covers what it
-should have.
+until it is found. Any member can anchor junk, or an old state. So an anchor never replaces those before it: a node reads all that
+are new to it, up to LOOKED_AT_MAX, and anchors again when the newest one is not where the ledgers end.
 """
 
 import asyncio
@@ -30,6 +30,9 @@ log = logging.getLogger(__name__)
 PERIOD_S = 600.0
 TURN_S = 30.0
 """How much later than the member before it each one sends, should that one not."""
+
+LOOKED_AT_MAX = 16
+"""How many of the newest anchors a node reads at once: 80 minutes of the junk that the contract's spacing lets through."""
 
 COPIES = 2
 """Other members that get an anchor's data before the anchor."""
@@ -81,32 +84,42 @@ class Anchoring:
     # others' anchors
 
     async def _look(self, last: int) -> None:
-        """The newest one tells all; those before it nothing more."""
-        newest = await self._contract.newest() if last else None
-        if newest is not None:
-            try:
-                self._covered = await self._heads_under(newest)
-            except (Unavailable, Refused, Untrusted) as error:
-                log.warning("anchor %d is skipped: %s", newest.number, error.message)
-        if self._last >= 0:
+        """Reads the anchors that are new here. Only one that can be read puts off this node's turn."""
+        unseen = self._last + 1 if self._last < last else 1  # a reorg can take anchors back
+        anchors = await self._contract.between(max(unseen, last - LOOKED_AT_MAX + 1, 1), last) if last else []
+        covered = await asyncio.gather(*map(self._heads_under, anchors))
+        await self._catch_up([head for heads in covered for head in heads])
+        if covered:
+            self._covered = covered[0]
+        if self._last >= 0 and (any(covered) or not anchors):
             self._since_s = self._clock.monotonic_s()
         self._last = last
 
     async def _heads_under(self, anchor: Anchor) -> tuple[LedgerHead, ...]:
-        """Those of its heads that are ledgers' here. What is ahead is read first, from whoever has it. Raises Untrusted."""
-        data = decode(await self._mesh.get(anchor.data), AnchorData)
-        leaves = _leaves(data)
-        if data.number != anchor.number or root_of(leaves) != anchor.root or len(leaves) != anchor.count:
-            raise Untrusted("its data does not match its root")
-        for head in data.heads:
+        """Returns where an anchor says that the ledgers end; nothing if it cannot be read."""
+        try:
+            data = decode(await self._mesh.get(anchor.data), AnchorData)
+            leaves = _leaves(data)
+            if data.number != anchor.number or root_of(leaves) != anchor.root or len(leaves) != anchor.count:
+                raise Untrusted("its data does not match its root")
+        except (Unavailable, Refused, Untrusted) as error:
+            log.warning("anchor %d is skipped: %s", anchor.number, error.message)
+            return ()
+        return data.heads
+
+    async def _catch_up(self, heads: list[LedgerHead]) -> None:
+        """Reads the ledgers that end later than here. It asks each member at most once for each namespace that exists."""
+        furthest = {head.namespace: head for head in sorted(heads, key=lambda head: head.number)}
+        for head in furthest.values():
+            if not self._members.generation(head.namespace):
+                continue
             for peer in self._members.alive():
                 if not self._catching_up.is_ahead(head):
                     break
                 if peer != self._members.own:
                     await self._catching_up.read(peer, head.namespace)
             if self._catching_up.is_ahead(head):
-                log.warning("anchor %d names an update of 0x%s that no member has", anchor.number, head.namespace.hex())
-        return data.heads
+                log.warning("an anchor names an update of 0x%s that no member has", head.namespace.hex())
 
     # this node's
 

@@ -11,8 +11,8 @@ from eth_hash.auto import keccak
 from veil.chain import artifacts
 from veil.chain.client import RegistryChain
 from veil.chain.contract import Contract, calldata
-from veil.chain.endpoints.endpoint import reach
-from veil.chain.endpoints.rpc import LogEntry, Rpc
+from veil.chain.events.logs import RawLog
+from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.released_code import is_made_by
 from veil.channel.forks import UpdateReceipt
 from veil.errors import ChainUnavailable, ConfigInvalid, Refused, Untrusted
@@ -22,12 +22,12 @@ from veil.wire.codec import digest
 ARTIFACT = "VeilChannel"
 
 LOOKED_BACK_BLOCKS = 1_000
-"""How far the newest anchor is looked for: over three hours of Ethereum. Many endpoints give no logs of longer ranges."""
+"""How far back anchors are looked for: over three hours of Ethereum, and 100 requests where an endpoint grants ten blocks."""
 
 SPACING_S = 300
 """All members together can take one number without a use for it in this time: half of what is between two anchors."""
 
-ANCHORED = "0x" + keccak(b"Anchored(uint64,address,bytes32,uint32,bytes32)").hex()
+ANCHORED = keccak(b"Anchored(uint64,address,bytes32,uint32,bytes32)")
 
 
 @dataclass(frozen=True, slots=True)
@@ -76,8 +76,8 @@ class AnchorContract(Protocol):
         """The newest anchor's number, 0 for none."""
         ...
 
-    async def newest(self) -> Anchor | None:
-        """None when there was none lately."""
+    async def between(self, first: int, last: int) -> list[Anchor]:
+        """Returns the anchors with the numbers ``first`` to ``last`` that were made lately, newest first."""
         ...
 
     async def anchor(self, anchor: Anchor) -> None:
@@ -96,19 +96,20 @@ class ChannelContract:
         self._chain = chain
         self._address = address
         self._contract = Contract(chain.endpoints, address, ARTIFACT)
+        self._anchored = PlainLogs(chain.endpoints, address, ANCHORED)
 
     async def last(self) -> int:
         return int((await self._contract.read("head"))[0])
 
-    async def newest(self) -> Anchor | None:
-        async def read(rpc: Rpc) -> list[LogEntry]:
-            newest = int(await rpc.call(str, "eth_blockNumber"), 16)
-            first = max(0, newest - LOOKED_BACK_BLOCKS)
-            where = {"address": self._address, "topics": [ANCHORED], "fromBlock": hex(first), "toBlock": hex(newest)}
-            return await rpc.call(list[LogEntry], "eth_getLogs", where)
-
-        found = [_anchor(entry) for entry in await reach(self._chain.endpoints, read)]
-        return max(found, key=lambda anchor: anchor.number, default=None)
+    async def between(self, first: int, last: int) -> list[Anchor]:
+        block, found = await self._anchored.newest_block(), dict[int, Anchor]()
+        async for log in self._anchored.backwards(max(0, block - LOOKED_BACK_BLOCKS), block):
+            anchor = _anchor(log)
+            if first <= anchor.number <= last:
+                found.setdefault(anchor.number, anchor)
+            if anchor.number <= first:
+                break
+        return list(found.values())
 
     async def anchor(self, anchor: Anchor) -> None:
         await self._send("anchor", anchor.number, anchor.root, anchor.count, anchor.data)
@@ -121,9 +122,9 @@ class ChannelContract:
         await self._chain.sender.send(self._address, calldata(function, *args, artifact=ARTIFACT))
 
 
-def _anchor(entry: LogEntry) -> Anchor:
-    root, count, data = abi_decode(["bytes32", "uint32", "bytes32"], bytes.fromhex(entry.data[2:]))
-    return Anchor(int(entry.topics[1], 16), Digest(root), count, Digest(data))
+def _anchor(log: RawLog) -> Anchor:
+    root, count, data = abi_decode(["bytes32", "uint32", "bytes32"], log.data)
+    return Anchor(int.from_bytes(log.topics[1], "big"), Digest(root), count, Digest(data))
 
 
 def _words(receipt: UpdateReceipt) -> Sequence[object]:

@@ -4,6 +4,7 @@ from typing import Any
 
 import pytest
 
+from tests.integration.chain.clients import PROFILES, answering
 from tests.integration.chain.conformance.setting import join
 from veil.channel.contract import Anchor, ChannelContract, channel_creation, check_channel
 from veil.channel.forks import UpdateReceipt
@@ -32,15 +33,26 @@ async def test_anchors_are_in_order_and_are_found_again(deployed: Any, address: 
     await join(deployed, 1)
     await join(deployed, 2)
     one, two = [ChannelContract(await deployed.client(index), address) for index in (1, 2)]
-    assert (await one.last(), await one.newest()) == (0, None)
+    assert (await one.last(), await one.between(1, 1)) == (0, [])
     first = Anchor(1, Digest(b"r" * 32), 3, Digest(b"d" * 32))
     await one.anchor(first)
-    assert (await two.last(), await two.newest()) == (1, first)
+    assert (await two.last(), await two.between(1, 1)) == (1, [first])
     with pytest.raises(Conflict):
         await two.anchor(first)
     second = Anchor(2, Digest(b"s" * 32), 4, Digest(b"e" * 32))
     await two.anchor(second)
-    assert await one.newest() == second
+    assert [await one.between(*numbers) for numbers in ((1, 2), (1, 1), (2, 2))] == [[second, first], [first], [second]]
+
+
+@pytest.mark.parametrize("name", ["infura", "alchemy"])
+async def test_members_find_an_anchor_whatever_range_their_provider_grants(deployed: Any, address: Address, name: str) -> None:
+    await join(deployed, 1)
+    anchor = Anchor(1, Digest(b"r" * 32), 3, Digest(b"d" * 32))
+    await ChannelContract(await deployed.client(1), address).anchor(anchor)
+    await deployed.mine(25)
+    async with answering(next(one for one in PROFILES if one.name == name), deployed.chain.rpc_url) as endpoint:
+        reader = await deployed.client(2, rpc_url=endpoint.url)
+        assert await ChannelContract(reader, address).between(1, 1) == [anchor]
 
 
 async def test_a_channel_is_known_by_its_code(deployed: Any, address: Address) -> None:

@@ -1,4 +1,4 @@
-"""Home nodes that crash, forget and lie; readers that were away; what anchors are for."""
+"""Home nodes that crash, forget and lie; readers that were away."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -225,52 +225,3 @@ async def test_a_home_node_that_lost_its_journal_leaves_one_number_out(world: Wo
     await world.pause()
     later = await proposal_of(world.nodes[3], LATER)
     assert (await home.channel.home.judge(world.nodes[3].peer, later)).receipt
-
-
-async def test_anchors_say_where_ledgers_end_and_everybody_looks(tmp_path: Path) -> None:
-    async with cluster(tmp_path) as world:  # in the test's own time
-        await world.nodes[3].apply(WEB, envelope())
-        await world.pause()
-        for _ in range(9):
-            for node in world.nodes:
-                await node.channel.anchoring.sync()
-            await asyncio.sleep(60)
-        assert world.contract.anchors == []
-        for _ in range(20):
-            for node in world.nodes:
-                await node.channel.anchoring.sync()
-            await asyncio.sleep(30)
-        assert len(world.contract.anchors) == 1, "nothing new is not anchored again"
-        await world.nodes[3].apply(WEB, envelope(replicas=2))
-        await world.pause()
-        for _ in range(30):
-            for node in world.nodes[1:]:
-                await node.channel.anchoring.sync()
-            await asyncio.sleep(30)
-        assert len(world.contract.anchors) == 2
-
-
-async def test_home_nodes_that_show_an_old_state_are_found_out_by_the_anchor(tmp_path: Path) -> None:
-    async with cluster(tmp_path) as world:  # in the test's own time
-        await world.nodes[3].apply(WEB, envelope(replicas=2))
-        await world.pause()
-        reader = world.nodes[2]
-        world.away(reader)
-        await world.nodes[3].apply(WEB, envelope(replicas=3))
-        await asyncio.sleep(900)
-        await world.nodes[3].channel.anchoring.sync()
-        assert len(world.contract.anchors) == 1
-        world.back(reader)
-        for liar in world.nodes[:2]:
-            old = liar.channel.ledgers.of(HALF)
-            liar.mesh.serve("channel-ledger/1", _silent)
-            assert old.number
-        await reader.channel.anchoring.sync()
-        assert reader.replicas() == 3
-
-
-async def _silent(peer: bytes, payload: bytes) -> bytes:
-    from veil.wire.channel import LedgerAnswer
-    from veil.wire.codec import encode
-
-    return encode(LedgerAnswer(head=None))

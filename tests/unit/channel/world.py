@@ -51,8 +51,8 @@ class FakeContract:
     async def last(self) -> int:
         return len(self.anchors)
 
-    async def newest(self) -> Anchor | None:
-        return self.anchors[-1] if self.anchors else None
+    async def between(self, first: int, last: int) -> list[Anchor]:
+        return [anchor for anchor in reversed(self.anchors) if first <= anchor.number <= last]
 
     async def anchor(self, anchor: Anchor) -> None:
         if anchor.number != len(self.anchors) + 1:
