@@ -13,6 +13,7 @@ const CODE_MAX_BYTES = 24576
 const ARTIFACTS = {
   VeilRegistry: 'src/VeilRegistry.sol',
   VeilRegistryExtension: 'src/VeilRegistryExtension.sol',
+  VeilRegistryStakes: 'src/VeilRegistryStakes.sol',
   ERC1967Proxy: '@openzeppelin/contracts/proxy/ERC1967/ERC1967Proxy.sol',
   TimelockController: '@openzeppelin/contracts/governance/TimelockController.sol',
   VeilGovernor: 'src/VeilGovernor.sol',
@@ -52,15 +53,16 @@ const result = JSON.parse(solc.compile(JSON.stringify(input), { import: resolve 
 for (const problem of result.errors || []) console.error(problem.formattedMessage)
 if ((result.errors || []).some((problem) => problem.severity === 'error' || problem.sourceLocation?.file?.startsWith('src/'))) process.exit(1)
 
-// What a registry answers to: its own functions and, behind its fallback, those of its extension.
+// What a registry answers to: its own functions and, behind its fallback, those of its extensions.
+const EXTENSIONS = ['VeilRegistryExtension', 'VeilRegistryStakes']
 function reachable(abi) {
   const key = (item) => `${item.type} ${item.name} ${(item.inputs || []).map((part) => part.type)}`
-  const known = new Set(abi.map(key))
-  return [...abi, ...result.contracts['src/VeilRegistryExtension.sol'].VeilRegistryExtension.abi.filter((item) => !known.has(key(item)))]
+  const all = [...abi, ...EXTENSIONS.flatMap((name) => result.contracts[ARTIFACTS[name]][name].abi)]
+  return all.filter((item, index) => all.findIndex((other) => key(other) === key(item)) === index)
 }
 
 // What the sources say of each function, for docs/reference/contract.md.
-const DESCRIBED = { VeilRegistry: ['VeilRegistryExtension', 'VeilRegistry'], VeilChannel: ['VeilChannel'] }
+const DESCRIBED = { VeilRegistry: [...EXTENSIONS, 'VeilRegistry'], VeilChannel: ['VeilChannel'] }
 function natspec(names) {
   const said = {}
   for (const part of names.map((name) => result.contracts[`src/${name}.sol`][name])) {

@@ -19,14 +19,15 @@ _LIMIT = re.compile(r"    uint\d+ public constant (\w+) = ([\w ]+);")
 
 INTRODUCTION = """# The registry's contract
 
-The registry is one proxy (ERC-1967, UUPS) in front of two contracts, VeilRegistry and VeilRegistryExtension, because a contract's
-code is limited to 24,576 bytes. Callers see one address with all functions. `make contracts` writes this page from the sources.
+The registry is one proxy (ERC-1967, UUPS) in front of three contracts, VeilRegistry, VeilRegistryExtension and VeilRegistryStakes,
+because a contract's code is limited to 24,576 bytes. Callers see one address with all functions.
+`make contracts` writes this page from the sources.
 
 - Every event of the registry has four topics: its signature, `rv`, and two more. `head()` is a hash chain over all of them
   (`contracts/src/HeadChain.sol` has the formula). OpenZeppelin's own events (roles, pause, upgrades) are outside that chain, so the
   registry repeats them as `RoleChanged`, `RoleAdminSet`, `PauseChanged` and `CodeChanged`.
 - While the registry is paused, every function that changes something reverts with `EnforcedPause`, except those for roles, pause
-  and upgrades. Reading still works.
+  and upgrades. Reading still works. A guardian's pause also allows leaving, disputes, slashing and withdrawals.
 - Amounts are in wei, periods and dates in seconds. A `peerID` is a raw Ed25519 public key, a `namespace` the upper 16 bytes of its
   objects' ids.
 - What each operation costs: [gas.md](gas.md).

@@ -25,19 +25,24 @@ abstract contract Access is Namespaces {
         _record(AccessChanged.selector, bytes32(namespace), _topic(account), abi.encode(rights));
     }
 
-    /// @notice The owner gives a namespace to another account. An administrator can too, to recover a namespace after a
-    /// wrong address or a lost key.
+    /// @notice The owner offers a namespace to another account, which accepts with the same call. Naming the present owner
+    /// withdraws the offer. An administrator can offer it too, or take it itself, to recover a namespace after a lost or
+    /// stolen key.
     function setNamespaceOwner(bytes16 namespace, address owner) external whenNotPaused {
         if (owner == address(0)) revert ZeroValue("owner");
-        _hand(namespace, owner, 0);
+        _name(namespace, owner, 0, owner == msg.sender);
     }
 
-    /// @notice The owner gives a namespace to all holders of `role`. The owner's address is then roleAddress(role).
+    /// @notice Like setNamespaceOwner, for all holders of `role`. Any holder accepts, so an owner that holds the role needs
+    /// one call. The owner's address is then roleAddress(role).
     function setNamespaceOwnerRole(bytes16 namespace, bytes32 role) external whenNotPaused {
         if (role == 0) revert ZeroValue("role");
-        address owner = roleAddress(role);
-        objectsStorage().ownerRoles[owner] = role;
-        _hand(namespace, owner, role);
+        _name(namespace, roleAddress(role), role, hasRole(role, msg.sender));
+    }
+
+    /// @notice The account, or the address of the role, that may take a namespace over; 0 for none.
+    function offeredOwner(bytes16 namespace) external view returns (address) {
+        return objectsStorage().offers[namespace];
     }
 
     /// @notice The owner sets the nodes that receive a namespace's status and sealed parts. The contract stores the list's
@@ -96,11 +101,29 @@ abstract contract Access is Namespaces {
         return objectsStorage().restricted;
     }
 
-    /// @dev The rights and the home nodes that the last owner chose end with it.
-    function _hand(bytes16 namespace, address owner, bytes32 role) private {
-        Record storage ns = hasRole(DEFAULT_ADMIN_ROLE, msg.sender) ? _namespace(namespace) : _requireOwner(namespace);
+    /// @dev Nodes grant things to a namespace by its owner, so an owner has to agree. That holds for an empty namespace too: the
+    /// contract does not see the objects of a channel.
+    /// @param agrees whether the caller speaks for `owner`
+    function _name(bytes16 namespace, address owner, bytes32 role, bool agrees) private {
+        Record storage ns = _namespace(namespace);
+        bool accepts = agrees && objectsStorage().offers[namespace] == owner;
+        if (!accepts && !hasRole(DEFAULT_ADMIN_ROLE, msg.sender)) _requireOwner(namespace);
+        if (owner == ns.owner) {
+            if (!_endNamespaceOffer(namespace)) _hand(namespace, ns, owner, role);
+        } else if (agrees) {
+            _endNamespaceOffer(namespace);
+            _hand(namespace, ns, owner, role);
+        } else {
+            _offerNamespace(namespace, owner, role);
+        }
+    }
+
+    /// @dev The rights and the home nodes that the last owner chose end with it. The event names a role even if the caller gave
+    /// only its address, so that readers and the contract agree on the owner.
+    function _hand(bytes16 namespace, Record storage ns, address owner, bytes32 role) private {
+        if (role != 0) objectsStorage().ownerRoles[owner] = role;
         ns.owner = owner;
-        _record(NamespaceOwnerChanged.selector, bytes32(namespace), _topic(owner), abi.encode(role));
+        _record(NamespaceOwnerChanged.selector, bytes32(namespace), _topic(owner), abi.encode(objectsStorage().ownerRoles[owner]));
         _endTenure(namespace);
         if (objectsStorage().homePeers[namespace] == 0) return;
         objectsStorage().homePeers[namespace] = 0;

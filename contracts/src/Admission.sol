@@ -2,15 +2,15 @@
 pragma solidity ^0.8.24;
 
 import {Membership} from "./Membership.sol";
-import {Nodes} from "./Nodes.sol";
 import {Node, NodeStatus, nodesStorage, placementsStorage, stakesStorage} from "./Storage.sol";
 
-/// @title Who becomes a member, who speaks for a node, and who is paid for it
+/// @title How a node becomes a member, and how it leaves
 abstract contract Admission is Membership {
     event NodeLabelsChanged(uint64 indexed rv, bytes32 indexed peerID, address indexed by, bytes32 digest);
-    event PayeeChanged(uint64 indexed rv, bytes32 indexed peerID, address indexed payee, address by);
+    event OrganisationChanged(uint64 indexed rv, address indexed operator, address indexed organisation);
 
     error NotProven(bytes32 peerID);
+    error NotConfirmed(bytes32 peerID, address operator);
     error AnotherOperator(bytes32 peerID, address operator);
 
     /// @notice Make a Pending node Active. It needs at least the minimum stake. The caller must have verified its proof.
@@ -29,11 +29,46 @@ abstract contract Admission is Membership {
     function _approve(bytes32 peerID, Node storage n) private {
         if (n.status != NodeStatus.Pending) revert WrongNodeStatus(peerID, n.status);
         if (!n.proven) revert NotProven(peerID);
+        if (nodesStorage().unconfirmed[peerID]) revert NotConfirmed(peerID, n.operator);
+        _enrol(n.operator, n.operator);
         placementsStorage().since[peerID] = placementsStorage().next;
         _setStatus(peerID, n, NodeStatus.Active);
     }
 
-    /// @notice Remove a node at once, such as a squatter or a node whose operator is gone. A member with a stake or an open
+    /// @notice Whether a Pending node was registered by an administrator and still needs its operator's proveNode or
+    /// publishNodeInfo.
+    function awaitsOperator(bytes32 peerID) external view returns (bool) {
+        return nodesStorage().unconfirmed[peerID];
+    }
+
+    /// @notice Replace a squatter's Pending registration by one for `operator`, in one step, so that the squatter cannot
+    /// register again in between. The squatter gets its stake back. `operator` then calls proveNode.
+    function reassignNode(bytes32 peerID, address operator) external whenNotPaused onlyRole(NODE_ADMIN) {
+        Node storage n = nodesStorage().nodes[peerID];
+        if (n.status == NodeStatus.Pending) _setStatus(peerID, n, NodeStatus.Gone);
+        else if (n.status != NodeStatus.None) revert WrongNodeStatus(peerID, n.status);
+        _register(peerID, operator, "");
+    }
+
+    /// @notice Cordon, uncordon, leave or withdraw. The operator or an administrator may call this. Only approval makes a
+    /// Pending node Active. Leaving starts the unbonding period; Gone requires that it is over and no dispute is open. The
+    /// payee may set Leaving and Gone too, and a guardian's pause stops neither.
+    function setNodeStatus(bytes32 peerID, NodeStatus status) external whenNotHalted {
+        bool leaves = status == NodeStatus.Leaving || status == NodeStatus.Gone;
+        if (!leaves) _requireNotPaused();
+        Node storage n = _known(peerID);
+        if (!leaves || msg.sender != stakesStorage().payees[peerID]) _requireOperatorOrAdmin(peerID, n);
+        NodeStatus old = n.status;
+        bool allowed = false;
+        if (status == NodeStatus.Cordoned) allowed = old == NodeStatus.Active;
+        else if (status == NodeStatus.Active) allowed = old == NodeStatus.Cordoned;
+        else if (status == NodeStatus.Leaving) allowed = _isMember(old);
+        else if (status == NodeStatus.Gone) allowed = old == NodeStatus.Leaving || old == NodeStatus.Pending;
+        if (!allowed) revert WrongNodeStatus(peerID, old);
+        _setStatus(peerID, n, status);
+    }
+
+    /// @notice Remove a node at once, such as a node whose operator is gone. A member with a stake or an open
     /// dispute becomes Leaving: the stake still belongs to its operator and can still be slashed.
     function removeNode(bytes32 peerID) external whenNotPaused onlyRole(NODE_ADMIN) {
         Node storage n = _known(peerID);
@@ -53,60 +88,16 @@ abstract contract Admission is Membership {
         return nodesStorage().labels[peerID];
     }
 
-    /// @notice Set the account that gets a node's stake back instead of the operator, whose key is stored on the node. The
-    /// operator sets the first payee; after that only the payee can change it. Set it before you stake.
-    function setPayee(bytes32 peerID, address payee) external whenNotPaused {
-        _requireKeeper(peerID, _known(peerID));
-        if (payee == address(0)) revert ZeroValue("payee");
-        stakesStorage().payees[peerID] = payee;
-        _record(PayeeChanged.selector, peerID, _topic(payee), abi.encode(msg.sender));
+    /// @dev Call this before `operator` gets a member. With its first one it joins `organisation`. Only an approval names a new
+    /// organisation, so handing nodes between accounts never makes more of them.
+    function _enrol(address operator, address organisation) internal {
+        if (_isOperator(operator) || _organisation(operator) == organisation) return;
+        nodesStorage().organisations[operator] = organisation;
+        _record(OrganisationChanged.selector, _topic(operator), _topic(organisation), "");
     }
 
-    /// @notice The account that gets a node's stake back, 0 for its operator.
-    function payeeOf(bytes32 peerID) external view returns (address) {
-        return stakesStorage().payees[peerID];
-    }
-
-    /// @notice Change a node's operator, for example after a key was replaced or stolen. The node keeps its status. The
-    /// payee calls this if there is one, otherwise the operator. The node's info must then be published again, and its
-    /// labels vouched for again.
-    /// @param proof the peer key's Ed25519 signature (64 bytes) that this operator may speak for it
-    function setOperator(bytes32 peerID, address operator, bytes calldata proof) external whenNotPaused {
-        Node storage n = _known(peerID);
-        _requireKeeper(peerID, n);
-        if (operator == address(0)) revert ZeroValue("operator");
-        if (proof.length != PROOF_BYTES) revert WrongProofLength(proof.length);
-        NodeStatus status = n.status;
-        if (status == NodeStatus.Pending) revert WrongNodeStatus(peerID, status);
-        (uint32 unbond,) = _periods();
-        nodesStorage().answers[peerID][n.operator] = uint64(block.timestamp) + unbond;
-        if (!_isOperator(operator)) nodesStorage().tookOver[operator] = uint64(block.timestamp);
-        if (_isMember(status)) {
-            _count(n.operator, false);
-            _count(operator, true);
-        }
-        n.operator = operator;
-        n.down = false;
-        // As a registration with the status that it has: readers of every release follow that.
-        _record(Nodes.NodeRegistered.selector, peerID, _topic(operator), abi.encode(proof));
-        _record(NodeStatusChanged.selector, peerID, _topic(operator), abi.encode(status));
-        if (nodesStorage().labels[peerID] != 0) _label(peerID, 0);
-    }
-
-    /// @notice Until when a node's stake is liable for what `operator` signed, in seconds: without end for its current
-    /// operator, one unbonding period after the change for a former operator, 0 for all other accounts.
-    function answersUntil(bytes32 peerID, address operator) external view returns (uint64) {
-        if (_known(peerID).operator == operator) return type(uint64).max;
-        return nodesStorage().answers[peerID][operator];
-    }
-
-    function _label(bytes32 peerID, bytes32 digest) private {
+    function _label(bytes32 peerID, bytes32 digest) internal {
         nodesStorage().labels[peerID] = digest;
         _record(NodeLabelsChanged.selector, peerID, _topic(msg.sender), abi.encode(digest));
-    }
-
-    function _requireKeeper(bytes32 peerID, Node storage n) private view {
-        address payee = stakesStorage().payees[peerID];
-        if (msg.sender != (payee == address(0) ? n.operator : payee)) revert NotOperator(peerID, msg.sender);
     }
 }

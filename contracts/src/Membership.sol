@@ -15,7 +15,7 @@ import {
     stakesStorage
 } from "./Storage.sol";
 
-/// @title What the registry and its extension share: roles, pauses, limits, and what becomes of a node and its stake
+/// @title What the registry and its extensions share: roles, pauses, limits, and what becomes of a node and its stake
 abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpgradeable {
     /// @notice A proof of possession: an Ed25519 signature.
     uint256 public constant PROOF_BYTES = 64;
@@ -24,17 +24,22 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
     /// @notice May set the policy, the allowed images, the terms of stakes and the limits.
     bytes32 public constant POLICY_ADMIN = keccak256("POLICY_ADMIN");
 
+    event NodeRegistered(uint64 indexed rv, bytes32 indexed peerID, address indexed operator, bytes proof);
     event NodeStatusChanged(uint64 indexed rv, bytes32 indexed peerID, address indexed operator, NodeStatus status);
+    /// @dev `operator` 0: the offer has ended.
+    event OperatorOffered(uint64 indexed rv, bytes32 indexed peerID, address indexed operator, address by, bytes proof);
     /// @dev `operator` is who may withdraw it: the node's operator, or the payee that was named for it.
     event StakeReleased(uint64 indexed rv, bytes32 indexed peerID, address indexed operator, uint128 amount);
 
     error UnknownNode(bytes32 peerID);
+    error NodeExists(bytes32 peerID);
     error WrongNodeStatus(bytes32 peerID, NodeStatus status);
     error NotOperator(bytes32 peerID, address account);
     error NotMember(address account);
     error WrongProofLength(uint256 length);
     error StakeTooLow(bytes32 peerID, uint128 amount, uint128 minStake);
     error StillBonded(bytes32 peerID, uint64 unbondAt, uint32 disputes);
+    error PlainEther();
     /// @dev `field`: the argument's name, in ASCII.
     error ZeroValue(bytes32 field);
     error TooMuch(bytes32 field, uint256 given, uint256 limit);
@@ -45,11 +50,32 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
         _;
     }
 
+    /// @dev For leaving and for holding a leaver to account. A guardian's pause stops neither, so it has no date to hold back.
+    modifier whenNotHalted() {
+        _requireNotHalted();
+        _;
+    }
+
     /// @notice Whether writes are stopped. A guardian's pause ends by itself at pauseEnd().
     function paused() public view override returns (bool) {
         if (!super.paused()) return false;
         uint64 end = pauseStorage().end;
         return end == 0 || block.timestamp < end;
+    }
+
+    /// @dev Whether an administrator has paused the registry.
+    function _halted() internal view returns (bool) {
+        return super.paused() && pauseStorage().end == 0;
+    }
+
+    function _requireNotHalted() internal view {
+        if (_halted()) revert EnforcedPause();
+    }
+
+    /// @dev An organisation is known by the account that an administrator approved.
+    function _organisation(address account) internal view returns (address) {
+        address organisation = nodesStorage().organisations[account];
+        return organisation == address(0) ? account : organisation;
     }
 
     function _isOperator(address account) internal view returns (bool) {
@@ -88,19 +114,49 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
         return b.unbondAt > held ? b.unbondAt : held;
     }
 
-    /// @dev One member more or less of `operator`.
+    /// @dev One member more or less of `operator`, and so of its organisation. An account changes its organisation only while it
+    /// operates no member.
     function _count(address operator, bool more) internal {
         NodesStorage storage s = nodesStorage();
-        uint32 own = s.membersOf[operator];
+        address organisation = _organisation(operator);
+        uint32 own = s.handedOn[organisation];
+        if (_organisation(organisation) == organisation) own += s.membersOf[organisation];
         if (more) {
-            s.membersOf[operator] = own + 1;
+            s.membersOf[operator] += 1;
             s.members += 1;
+            if (operator != organisation) s.handedOn[organisation] += 1;
             if (own != 0) s.further += 1;
         } else {
-            s.membersOf[operator] = own - 1;
+            s.membersOf[operator] -= 1;
             s.members -= 1;
+            if (operator != organisation) s.handedOn[organisation] -= 1;
             if (own != 1 && s.further != 0) s.further -= 1;
         }
+    }
+
+    function _register(bytes32 peerID, address operator, bytes memory proof) internal {
+        if (operator == address(0)) revert ZeroValue("operator");
+        if (peerID == 0) revert ZeroValue("peerID");
+        if (msg.sender != operator) {
+            if (!hasRole(NODE_ADMIN, msg.sender)) revert NotOperator(peerID, msg.sender);
+            nodesStorage().unconfirmed[peerID] = true;
+        }
+        Node storage n = nodesStorage().nodes[peerID];
+        if (n.status != NodeStatus.None) revert NodeExists(peerID);
+        n.operator = operator;
+        n.status = NodeStatus.Pending;
+        n.proven = proof.length != 0;
+        _record(NodeRegistered.selector, peerID, _topic(operator), abi.encode(proof));
+    }
+
+    function _endOperatorOffer(bytes32 peerID) internal returns (bool wasOpen) {
+        wasOpen = nodesStorage().offers[peerID] != address(0);
+        if (wasOpen) _offerOperator(peerID, address(0), "");
+    }
+
+    function _offerOperator(bytes32 peerID, address operator, bytes memory proof) internal {
+        nodesStorage().offers[peerID] = operator;
+        _record(OperatorOffered.selector, peerID, _topic(operator), abi.encode(msg.sender, proof));
     }
 
     /// @dev The only place that changes a status once there is one: what it means for membership and stake happens here.
@@ -112,17 +168,20 @@ abstract contract Membership is HeadChain, AccessControlUpgradeable, PausableUpg
         bool becomes = _isMember(status);
         if (becomes != was) _count(operator, becomes);
         if (status == NodeStatus.Gone) {
+            _endOperatorOffer(peerID);
             _release(peerID, operator, old);
             n.operator = address(0);
             n.status = NodeStatus.None;
             n.proven = false;
             n.down = false;
             s.labels[peerID] = 0;
+            s.unconfirmed[peerID] = false;
         } else {
             StakesStorage storage t = stakesStorage();
             if (status == NodeStatus.Leaving) {
-                (uint32 unbond,) = _periods();
+                (uint32 unbond, uint32 resolve) = _periods();
                 t.bonds[peerID].unbondAt = uint64(block.timestamp) + unbond;
+                t.resolveBy[peerID] = uint64(block.timestamp) + unbond + resolve;
             } else if (status == NodeStatus.Active) {
                 uint128 amount = t.bonds[peerID].amount;
                 if (amount < t.terms.minStake) revert StakeTooLow(peerID, amount, t.terms.minStake);

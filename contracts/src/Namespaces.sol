@@ -18,6 +18,8 @@ abstract contract Namespaces is Membership {
     uint8 public constant RIGHT_REQUEST = 4;
 
     event RightsEnded(uint64 indexed rv, bytes16 indexed namespace, address indexed by, uint64 tenure);
+    /// @dev `owner` 0: the offer has ended.
+    event NamespaceOffered(uint64 indexed rv, bytes16 indexed namespace, address indexed owner, bytes32 role, address by);
 
     error NamespaceMissing(bytes16 namespace);
     error NotWriter(bytes16 namespace, address account);
@@ -57,6 +59,16 @@ abstract contract Namespaces is Membership {
         uint64 tenure = s.tenures[namespace];
         if (tenure != 0) owner = address(bytes20(keccak256(abi.encode("veil.tenure", owner, tenure))));
         return s.rights[namespace][owner];
+    }
+
+    function _offerNamespace(bytes16 namespace, address owner, bytes32 role) internal {
+        objectsStorage().offers[namespace] = owner;
+        _record(NamespaceOffered.selector, bytes32(namespace), _topic(owner), abi.encode(role, msg.sender));
+    }
+
+    function _endNamespaceOffer(bytes16 namespace) internal returns (bool wasOpen) {
+        wasOpen = objectsStorage().offers[namespace] != address(0);
+        if (wasOpen) _offerNamespace(namespace, address(0), 0);
     }
 
     /// @dev Nothing that was given in `namespace` counts any more, whoever owns it next.

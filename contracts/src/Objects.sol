@@ -185,6 +185,7 @@ abstract contract Objects is Namespaces {
     function _purge(uint8 kind, bytes32 id, Record storage r) private {
         if (kind == KIND_NAMESPACE) {
             delete objectsStorage().homePeers[bytes16(id)];
+            _endNamespaceOffer(bytes16(id));
             _endTenure(bytes16(id));
         } else {
             _namespace(bytes16(id)).objects -= 1;

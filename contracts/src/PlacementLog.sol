@@ -50,11 +50,13 @@ abstract contract PlacementLog is Membership {
         _record(PlacementsAppended.selector, bytes32(uint256(shard)), _topic(msg.sender), data);
     }
 
-    /// @dev Nobody else appends in a member's turn. TURNS_BIT while there are more to come.
+    /// @dev No other organisation appends in a member's turn. TURNS_BIT while there are more to come.
     function _turns(PlacementsStorage storage s, uint8 shard) private view returns (uint64) {
         uint64 turn = uint64(block.timestamp) / TURN_LENGTH_S;
         address holder = s.turns[shard][turn];
-        if (holder != msg.sender && _isOperator(holder)) revert AnothersTurn(shard, holder, (turn + 1) * TURN_LENGTH_S);
+        if (holder != msg.sender && _isOperator(holder) && _organisation(holder) != _organisation(msg.sender)) {
+            revert AnothersTurn(shard, holder, (turn + 1) * TURN_LENGTH_S);
+        }
         return turn < s.lastTurn[shard] ? TURNS_BIT : 0;
     }
 

@@ -13,6 +13,9 @@ abstract contract Stakes is Membership {
     /// ciphertexts.
     bytes32 public constant ARBITER = keccak256("ARBITER");
     uint32 public constant PERIOD_MAX_S = 365 days;
+    /// @notice The least time before longer periods apply. Without it, terms with no unbonding period could be followed by any others
+    /// at once.
+    uint32 public constant TERMS_NOTICE_S = 7 days;
 
     event NodeStaked(uint64 indexed rv, bytes32 indexed peerID, address indexed by, uint128 amount, uint128 total);
     event NodeSlashed(
@@ -35,7 +38,7 @@ abstract contract Stakes is Membership {
         if (msg.value == 0) revert ZeroValue("value");
         StakesStorage storage s = stakesStorage();
         bool known = msg.sender == n.operator || msg.sender == s.payees[peerID];
-        if (!known && msg.value < s.terms.disputeBond) revert BondTooLow(msg.value, s.terms.disputeBond);
+        if (!known) _requireBond();
         Bond storage b = s.bonds[peerID];
         if (msg.value > type(uint128).max - b.amount) revert TooMuch("value", msg.value, type(uint128).max - b.amount);
         uint128 total = b.amount + uint128(msg.value);
@@ -46,7 +49,7 @@ abstract contract Stakes is Membership {
     /// @notice Move part or all of a node's stake to the pool. A node that falls below the minimum stake is cordoned. If it
     /// needs a stake and has none left, it becomes Leaving.
     /// @param reason the digest of the evidence, which the mesh keeps
-    function slash(bytes32 peerID, uint128 amount, bytes32 reason) external whenNotPaused onlyRole(ARBITER) {
+    function slash(bytes32 peerID, uint128 amount, bytes32 reason) external whenNotHalted onlyRole(ARBITER) {
         if (amount == 0) revert ZeroValue("amount");
         _slash(peerID, amount, reason);
     }
@@ -62,7 +65,7 @@ abstract contract Stakes is Membership {
     }
 
     /// @notice Send the caller's whole credit to `to`.
-    function withdraw(address payable to) external whenNotPaused {
+    function withdraw(address payable to) external whenNotHalted {
         if (to == address(0)) revert ZeroValue("to");
         StakesStorage storage s = stakesStorage();
         uint256 amount = s.credits[msg.sender];
@@ -72,14 +75,19 @@ abstract contract Stakes is Membership {
         Address.sendValue(to, amount);
     }
 
-    /// @notice Set the terms for stakes and disputes. If terms already exist, the new periods apply only after the current
-    /// unbonding period, so every operator can leave under the old ones. A node that is leaving keeps its date.
+    /// @notice Set the terms for stakes and disputes. If terms already exist, the new periods and a higher bond apply only
+    /// after the current unbonding period, so every operator can leave under the old ones. If a period gets longer, they
+    /// wait at least seven days. A node that is leaving keeps its dates.
     function setStakeTerms(StakeTerms calldata terms) external whenNotPaused onlyRole(POLICY_ADMIN) {
         if (terms.unbondPeriod > PERIOD_MAX_S) revert TooMuch("unbondPeriod", terms.unbondPeriod, PERIOD_MAX_S);
         if (terms.resolvePeriod > PERIOD_MAX_S) revert TooMuch("resolvePeriod", terms.resolvePeriod, PERIOD_MAX_S);
         StakesStorage storage s = stakesStorage();
         (s.unbondBefore, s.resolveBefore) = _periods();
-        s.termsFrom = address(this).balance > 0 ? uint64(block.timestamp) + s.unbondBefore : 0;
+        s.bondBefore = disputeBond();
+        bool longer = terms.unbondPeriod > s.unbondBefore || terms.resolvePeriod > s.resolveBefore;
+        uint32 wait = longer && s.unbondBefore < TERMS_NOTICE_S ? TERMS_NOTICE_S : s.unbondBefore;
+        s.termsFrom = address(this).balance > 0 ? uint64(block.timestamp) + wait : 0;
+        s.bondFrom = s.termsFrom;
         s.terms = terms;
         _record(StakeTermsChanged.selector, _topic(msg.sender), bytes32(uint256(terms.minStake)), abi.encode(terms));
     }
@@ -112,10 +120,22 @@ abstract contract Stakes is Membership {
         if (block.timestamp >= termsFrom) termsFrom = 0;
     }
 
+    /// @notice The bond that a dispute needs now, in wei. It is below that of stakeTerms() while a rise is waiting.
+    function disputeBond() public view returns (uint128) {
+        StakesStorage storage s = stakesStorage();
+        uint128 bond = s.terms.disputeBond;
+        return block.timestamp < s.bondFrom && s.bondBefore < bond ? s.bondBefore : bond;
+    }
+
     /// @notice When a guardian's pause ends (0 for a pause without an end), and until when stakes stay bonded and disputes
-    /// do not lapse after it.
+    /// do not lapse after an administrator's pause.
     function pauseEnd() external view returns (uint64 end, uint64 heldUntil) {
         return (pauseStorage().end, pauseStorage().heldUntil);
+    }
+
+    function _requireBond() internal view {
+        uint128 bond = disputeBond();
+        if (msg.value < bond) revert BondTooLow(msg.value, bond);
     }
 
     function _slash(bytes32 peerID, uint128 amount, bytes32 reason) internal {

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.24;
 
-// What the registry stores, all of it, in ERC-7201 namespaces: the registry and its extension read and write the same. A field
+// What the registry stores, all of it, in ERC-7201 namespaces: the registry and its extensions read and write the same. A field
 // may be added at the end of a struct that is no value of a mapping, and nothing else may change (`make test-contracts`
 // compares with storage-layout.json). keccak256(abi.encode(uint256(keccak256("veil.NAME")) - 1)) & ~bytes32(uint256(0xff))
 bytes32 constant HEAD_SLOT = 0xbdc66f2a2d186c6f57439af8dade3557e7e3e0c2ef26cb5b87592dc20d11c800;
@@ -53,9 +53,11 @@ struct Node {
     uint64 floor;
 }
 
-/// @dev `further`: members beyond the first of their operator, as far as they came since this is counted, so that `members` less
-/// these is never less than there are operators. `answers`: until when a node answers for what a former operator signed; `tookOver`:
-/// when an account that operated no member became a node's operator in place of another. Both in seconds.
+/// @dev `further`: members beyond the first of their organisation, as far as they came since this is counted, so that `members` less
+/// these is never less than there are organisations. `answers`: until when a node answers for what a former operator signed; `tookOver`:
+/// when an account last became a node's operator in place of another. Both in seconds. `offers`: the account that may take a node over.
+/// `organisations`: 0 for an account that is its own. `handedOn`: an organisation's members that other accounts than the organisation's
+/// own address operate. `unconfirmed`: an administrator registered the node, and its operator has not agreed yet.
 struct NodesStorage {
     mapping(bytes32 peerID => Node) nodes;
     mapping(address operator => uint32) membersOf;
@@ -65,6 +67,10 @@ struct NodesStorage {
     uint32 further;
     mapping(bytes32 peerID => mapping(address operator => uint64)) answers;
     mapping(address operator => uint64) tookOver;
+    mapping(bytes32 peerID => address operator) offers;
+    mapping(address operator => address organisation) organisations;
+    mapping(address organisation => uint32) handedOn;
+    mapping(bytes32 peerID => bool) unconfirmed;
 }
 
 /// @dev One slot, of a node. `unbondAt`: from when its stake may go, in seconds; counts while it is Leaving. `disputes`: the
@@ -85,7 +91,8 @@ struct StakeTerms {
 
 /// @dev `credits`: what each account may withdraw. `pool`: what was forfeited. Until `termsFrom`, in seconds, the periods of `terms`
 /// are not yet those that count, which are `unbondBefore` and `resolveBefore`. `payees`: who gets a node's stake back, 0 for its
-/// operator.
+/// operator. Until `bondFrom` a dispute costs at most `bondBefore`. `resolveBy`: a Leaving node's `unbondAt` plus the resolve period
+/// under which it left; 0 if older code made it Leaving.
 struct StakesStorage {
     mapping(bytes32 peerID => Bond) bonds;
     mapping(address account => uint256) credits;
@@ -95,6 +102,9 @@ struct StakesStorage {
     uint32 unbondBefore;
     uint32 resolveBefore;
     mapping(bytes32 peerID => address) payees;
+    uint128 bondBefore;
+    uint64 bondFrom;
+    mapping(bytes32 peerID => uint64) resolveBy;
 }
 
 /// @dev Two slots; owner 0 means that the object does not exist, its generation still counts. `objects`: live objects
@@ -110,6 +120,7 @@ struct Record {
 
 /// @dev Rights are kept under the owner who gave them and the number of its tenure (Namespaces.sol): a namespace that is created
 /// anew or handed on has none. A role that owns namespaces is known by an address that is a hash of it, which no account has.
+/// `offers`: the owner that may take a namespace over.
 struct ObjectsStorage {
     mapping(uint8 kind => mapping(bytes32 id => Record)) records;
     mapping(bytes16 namespace => mapping(address owner => mapping(address account => uint8))) rights;
@@ -118,6 +129,7 @@ struct ObjectsStorage {
     mapping(bytes16 namespace => uint32) decisionLimits;
     bool restricted;
     mapping(bytes16 namespace => uint64) tenures;
+    mapping(bytes16 namespace => address owner) offers;
 }
 
 uint8 constant SHARD_COUNT = 16;
@@ -128,15 +140,15 @@ uint64 constant TURNS_BIT = 1 << 63;
 uint64 constant TURN_LENGTH_S = 120;
 
 /// @dev `next`: the sequence that each shard's log takes next. Never 0, so that no append pays for a fresh slot here. `since`: what
-/// `next` was when a node became a member. `turns`: whose each stretch of TURN_LENGTH_S is; `turnOf`: an account's last one; `lastTurn`:
-/// the last one of a shard that somebody has.
+/// `next` was when a node became a member. `turns`: whose each stretch of TURN_LENGTH_S is; `turnOf`: an organisation's last one;
+/// `lastTurn`: the last one of a shard that somebody has.
 struct PlacementsStorage {
     uint64[SHARD_COUNT] next;
     mapping(uint8 shard => mapping(uint64 seq => bytes32 root)) roots;
     mapping(bytes32 assignmentHash => address by) anchors;
     mapping(bytes32 peerID => uint64[SHARD_COUNT]) since;
     mapping(uint8 shard => mapping(uint64 turn => address by)) turns;
-    mapping(uint8 shard => mapping(address account => uint64 turn)) turnOf;
+    mapping(uint8 shard => mapping(address organisation => uint64 turn)) turnOf;
     mapping(uint8 shard => uint64 turn) lastTurn;
 }
 
@@ -188,10 +200,12 @@ struct EpochsStorage {
 }
 
 /// @dev In seconds. `end`: when a guardian's pause ends by itself, 0 for one without an end. `heldUntil`: no stake is free and no
-/// dispute lapses before, so that arbiters have the time that a pause took.
+/// dispute lapses before, so that arbiters have the time that an administrator's pause took. `since`: when that pause
+/// began, 0 if older code began it.
 struct PauseStorage {
     uint64 end;
     uint64 heldUntil;
+    uint64 since;
 }
 
 function headStorage() pure returns (Head storage s) {

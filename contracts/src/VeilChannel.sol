@@ -4,9 +4,10 @@ pragma solidity ^0.8.24;
 import {PausableUpgradeable} from "@openzeppelin/contracts-upgradeable/utils/PausableUpgradeable.sol";
 import {EIP712} from "@openzeppelin/contracts/utils/cryptography/EIP712.sol";
 import {Membership} from "./Membership.sol";
+import {Operators} from "./Operators.sol";
 import {Signatures} from "./Signatures.sol";
+import {Stakes} from "./Stakes.sol";
 import {VeilRegistry} from "./VeilRegistry.sol";
-import {VeilRegistryExtension} from "./VeilRegistryExtension.sol";
 
 /// @dev What a home node's operator signs: that `update` is the only one with this number in this namespace for which it ever signs.
 /// It names no node: an operator of several home nodes has one of them sign.
@@ -31,7 +32,6 @@ contract VeilChannel is EIP712("Veil channel", "1") {
     bytes24 private acc;
     /// @notice From when an account may anchor again, in seconds.
     mapping(address operator => uint64) public freeAt;
-    mapping(bytes32 receipt => bool) private judged;
 
     event Anchored(uint64 indexed number, address indexed by, bytes32 root, uint32 count, bytes32 data);
     event Forked(bytes32 indexed peerID, address indexed operator, bytes32 evidence);
@@ -40,6 +40,7 @@ contract VeilChannel is EIP712("Veil channel", "1") {
     error StaleAnchor(uint64 expected, uint64 actual);
     error TooSoon(address account, uint64 freeAt);
     error NoFork();
+    /// @dev Only channels with older code give it. It is declared so that clients can decode it.
     error AlreadyJudged(bytes32 peerID);
     error NothingAtStake(bytes32 peerID);
 
@@ -64,7 +65,7 @@ contract VeilChannel is EIP712("Veil channel", "1") {
         if (own == 0) revert Membership.NotMember(msg.sender);
         uint64 pause = uint64(uint256(SPACING_S) * all / own);
         uint64 free = freeAt[msg.sender];
-        // Who hands its node to another account has not waited.
+        // An account waits after each node that it takes over, so a node counts for one account at a time.
         uint64 tookOver = REGISTRY.tookOverAt(msg.sender);
         if (tookOver != 0 && tookOver + pause > free) free = tookOver + pause;
         if (block.timestamp < free) revert TooSoon(msg.sender, free);
@@ -78,7 +79,8 @@ contract VeilChannel is EIP712("Veil channel", "1") {
     /// @notice Slash a node's whole stake for two contradicting receipts of its operator. Any account may call this. The
     /// stake goes into the registry's pool, because a reward would also pay a cheater that accuses itself. A stolen key can
     /// cause this too; administrators can then repay the stake from the pool. A former operator stays liable for one
-    /// unbonding period. An operator with several nodes is liable with each of them. A contract (ERC-1271) can revoke its
+    /// unbonding period. An operator with several nodes is liable with each of them. The same receipts count against every
+    /// later stake too, so an operator whose key was stolen takes another account. A contract (ERC-1271) can revoke its
     /// signature, so its receipts are only as reliable as its code.
     /// @param signatureA an account's 65 bytes, or a contract's address and what its isValidSignature takes
     function fork(
@@ -91,23 +93,15 @@ contract VeilChannel is EIP712("Veil channel", "1") {
         if (a.namespace != b.namespace || a.number != b.number || a.update == b.update) revert NoFork();
         address operator = Signatures.signerOf(digest(a), signatureA);
         if (Signatures.signerOf(digest(b), signatureB) != operator) revert NoFork();
-        VeilRegistryExtension registry = VeilRegistryExtension(address(REGISTRY));
-        if (block.timestamp >= registry.answersUntil(peerID, operator)) revert Membership.NotOperator(peerID, operator);
+        if (block.timestamp >= Operators(address(REGISTRY)).answersUntil(peerID, operator)) {
+            revert Membership.NotOperator(peerID, operator);
+        }
+        Stakes registry = Stakes(address(REGISTRY));
         uint128 stake = registry.stakeOf(peerID).amount;
         if (stake == 0) revert NothingAtStake(peerID);
-        _judge(peerID, a, b);
         bytes32 evidence = keccak256(abi.encode(a, b));
         emit Forked(peerID, operator, evidence);
         registry.slash(peerID, stake, evidence);
-    }
-
-    /// @dev Each receipt is new once. Were it the number that counts, a liar could have itself judged for it while it has little to lose.
-    function _judge(bytes32 peerID, Receipt calldata a, Receipt calldata b) private {
-        bytes32 first = keccak256(abi.encode(peerID, a));
-        bytes32 second = keccak256(abi.encode(peerID, b));
-        if (judged[first] && judged[second]) revert AlreadyJudged(peerID);
-        judged[first] = true;
-        judged[second] = true;
     }
 
     /// @notice What an operator signs: the EIP-712 message Receipt(bytes16 namespace,uint64 number,bytes32 update) in the domain of "Veil

@@ -13,7 +13,8 @@ import {VeilVotes} from "./VeilVotes.sol";
 
 /// @notice Schedules in the registry's timelock what the organisations of VeilVotes decide. Any organisation with a vote can
 /// propose, and voting lasts seven days. A proposal passes if it has more votes for than against, and more than half of the
-/// organisations voted for it or abstained.
+/// organisations voted for it or abstained. It expires if it is not scheduled within 30 days of the vote, or not executed within
+/// 30 days of the delay's end.
 contract VeilGovernor is
     GovernorSettings,
     GovernorCountingSimple,
@@ -21,6 +22,9 @@ contract VeilGovernor is
     GovernorVotesQuorumFraction,
     GovernorTimelockControl
 {
+    /// @notice Any account may schedule and execute an accepted proposal, so it must not stay usable for years.
+    uint256 public constant EXPIRY_S = 30 days;
+
     constructor(VeilVotes votes, TimelockController timelock)
         Governor("VeilGovernor")
         GovernorSettings(0, 7 days, 1)
@@ -39,14 +43,18 @@ contract VeilGovernor is
         return super.quorum(timepoint) + 1;
     }
 
+    /// @notice OpenZeppelin's state, or Expired for an accepted proposal that was left for EXPIRY_S.
+    function state(uint256 proposalId) public view override(Governor, GovernorTimelockControl) returns (ProposalState) {
+        ProposalState found = super.state(proposalId);
+        if (found != ProposalState.Succeeded && found != ProposalState.Queued) return found;
+        uint256 due = found == ProposalState.Queued ? proposalEta(proposalId) : proposalDeadline(proposalId);
+        return clock() > due + EXPIRY_S ? ProposalState.Expired : found;
+    }
+
     // What follows only says which of OpenZeppelin's parts answers where two could.
 
     function proposalThreshold() public view override(Governor, GovernorSettings) returns (uint256) {
         return super.proposalThreshold();
-    }
-
-    function state(uint256 proposalId) public view override(Governor, GovernorTimelockControl) returns (ProposalState) {
-        return super.state(proposalId);
     }
 
     function proposalNeedsQueuing(uint256 proposalId)

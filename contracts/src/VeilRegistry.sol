@@ -11,9 +11,9 @@ import {PauseStorage, StakeTerms, pauseStorage, placementsStorage, stakesStorage
 
 /// @title Veil's registry: what strangers who run a cluster together agree on
 /// @notice Objects, membership, the placement log and policy, behind a UUPS proxy. Every write is O(1), and every event is
-/// in the hash chain of head(). One contract's code is limited to 24,576 bytes: what it does not know itself (admission,
-/// stakes, disputes, key epochs, images, rights in namespaces, turns) it has done by its extension, in its own storage. The extension's
-/// address is part of this code, so that both are replaced in one upgrade.
+/// in the hash chain of head(). One contract's code is limited to 24,576 bytes: it passes the calls that it does not know
+/// to VeilRegistryExtension, which passes on to VeilRegistryStakes. All three use the proxy's storage. Each has the next one's address
+/// in its code, so that one upgrade replaces all.
 contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgradeable {
     /// @notice May pause once, for PAUSE_MAX_S, and nothing else.
     bytes32 public constant GUARDIAN = keccak256("GUARDIAN");
@@ -27,8 +27,6 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
     event RoleAdminSet(uint64 indexed rv, bytes32 indexed role, bytes32 indexed adminRole, address by);
     event PauseChanged(uint64 indexed rv, bool indexed paused, address indexed by);
     event CodeChanged(uint64 indexed rv, address indexed implementation, address indexed by);
-
-    error PlainEther();
 
     /// @custom:oz-upgrades-unsafe-allow state-variable-immutable
     address private immutable EXTENSION;
@@ -62,32 +60,34 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
         stakesStorage().terms = StakeTerms(0, DISPUTE_BOND, UNBOND_PERIOD_S, RESOLVE_PERIOD_S);
     }
 
-    /// @notice Stop all writes. A guardian can pause once: the pause ends after PAUSE_MAX_S, and the guardian loses the role
-    /// until it is granted again. If the caller also holds DEFAULT_ADMIN_ROLE, the pause lasts until unpause().
-    function pause() external onlyRole(GUARDIAN) {
-        _pause();
+    /// @notice Stop writes. A guardian can pause once: the pause ends after PAUSE_MAX_S, and the guardian loses the role
+    /// until it is granted again. Leaving, disputes, slashing and withdrawals go on. If the caller also holds
+    /// DEFAULT_ADMIN_ROLE, the pause stops those too, lasts until unpause(), and may replace a guardian's.
+    function pause() external onlyRole(GUARDIAN) whenNotHalted {
         PauseStorage storage p = pauseStorage();
-        if (hasRole(DEFAULT_ADMIN_ROLE, msg.sender)) {
-            p.end = 0;
+        if (!hasRole(DEFAULT_ADMIN_ROLE, msg.sender)) {
+            _pause();
+            p.end = uint64(block.timestamp) + PAUSE_MAX_S;
+            _revokeRole(GUARDIAN, msg.sender);
             return;
         }
-        p.end = uint64(block.timestamp) + PAUSE_MAX_S;
-        _hold(p.end);
-        _revokeRole(GUARDIAN, msg.sender);
+        if (paused()) _pauseChanged(1);
+        else _pause();
+        p.end = 0;
+        // A pause that begins while the last one still holds dates back continues it.
+        if (p.since == 0 || block.timestamp >= p.heldUntil) p.since = uint64(block.timestamp);
     }
 
-    /// @notice Allow writes again.
+    /// @notice Allow writes again. After an administrator's pause, arbiters get one resolve period before any stake is free.
     function unpause() external onlyRole(DEFAULT_ADMIN_ROLE) {
         PauseStorage storage p = pauseStorage();
-        if (!paused()) p.end = 0; // it ended by itself, and can be ended all the same
-        else _hold(uint64(block.timestamp));
+        if (_halted()) {
+            (, uint32 resolve) = _periods();
+            p.heldUntil = uint64(block.timestamp) + resolve;
+        } else if (!paused()) {
+            p.end = 0; // it ended by itself, and can be ended all the same
+        }
         _unpause();
-    }
-
-    /// @dev Arbiters could not decide until `end`, and get the time that they have.
-    function _hold(uint64 end) private {
-        (, uint32 resolve) = _periods();
-        pauseStorage().heldUntil = end + resolve;
     }
 
     /// @notice Let the holders of `adminRole` grant and revoke `role`, so that a team that owns namespaces can manage its
@@ -96,7 +96,7 @@ contract VeilRegistry is Nodes, Objects, PlacementLog, Policy, Proxy, UUPSUpgrad
         _setRoleAdmin(role, adminRole);
     }
 
-    /// @notice The address of the contract that holds the remaining functions.
+    /// @notice The address of the contract that gets the calls which VeilRegistry does not know.
     function extension() external view returns (address) {
         return EXTENSION;
     }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.24;
 
-import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
+import {VeilRegistryStakes} from "../src/VeilRegistryStakes.sol";
 import {NodeStatus} from "../src/Storage.sol";
 import {Fixture, VM} from "./Fixture.sol";
 
@@ -29,9 +29,9 @@ contract Multisig {
 
 /// @dev Takes a lapsed dispute up again in the same transaction, so that nobody gets in between.
 contract Renewer {
-    VeilRegistryExtension private immutable REGISTRY;
+    VeilRegistryStakes private immutable REGISTRY;
 
-    constructor(VeilRegistryExtension registry) payable {
+    constructor(VeilRegistryStakes registry) payable {
         REGISTRY = registry;
     }
 
@@ -71,7 +71,7 @@ abstract contract Accounts is Fixture {
     function staked(bytes32 peer, address operator, uint256 amount) internal {
         join(peer, operator);
         VM.prank(operator);
-        extension.stake{value: amount}(peer);
+        stakes.stake{value: amount}(peer);
     }
 
     function tried(address as_, bytes memory call) internal returns (bool) {
@@ -88,10 +88,36 @@ abstract contract Accounts is Fixture {
     }
 
     function disputes(address by, uint64 seq, bytes32 accused) internal returns (bool) {
-        return tried(by, 0.01 ether, abi.encodeCall(extension.disputeAppend, (0, seq, accused, "evidence")));
+        return tried(by, 0.01 ether, abi.encodeCall(stakes.disputeAppend, (0, seq, accused, "evidence")));
+    }
+
+    /// @dev `by` offers the node, and `to` accepts.
+    function hands(address by, bytes32 peer, address to) internal returns (bool) {
+        bytes memory call = abi.encodeCall(extension.setOperator, (peer, to, new bytes(64)));
+        return tried(by, call) && (by == to || tried(to, call));
+    }
+
+    /// @dev `by` offers the namespace, and `to` accepts.
+    function gives(address by, address to) internal returns (bool) {
+        bytes memory call = abi.encodeCall(extension.setNamespaceOwner, (SPACE, to));
+        return tried(by, call) && tried(to, call);
+    }
+
+    /// @dev An account that is nothing but a guardian pauses.
+    function guard() internal {
+        bytes32 role = registry.GUARDIAN();
+        VM.prank(ADMIN);
+        registry.grantRole(role, STRANGER);
+        VM.prank(STRANGER);
+        registry.pause();
+    }
+
+    /// @dev The id of the dispute that `disputes` opens.
+    function disputeOf(uint64 seq, bytes32 accused) internal view returns (bytes32) {
+        return stakes.disputeId(keccak256(abi.encode(uint8(0), seq)), accused);
     }
 
     function becomes(address by, bytes32 peer, NodeStatus status) internal returns (bool) {
-        return tried(by, abi.encodeCall(registry.setNodeStatus, (peer, status)));
+        return tried(by, abi.encodeCall(extension.setNodeStatus, (peer, status)));
     }
 }

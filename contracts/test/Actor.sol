@@ -90,7 +90,7 @@ contract Actor is Watched {
     function setStatus(uint256 who, uint256 which, uint8 status) external {
         bool byOwner = who % 4 != 0;
         address from = byOwner ? registry.getNode(peer(which)).operator : account(who);
-        _do(from, 0, abi.encodeCall(registry.setNodeStatus, (peer(which), NodeStatus(status % 6))));
+        _do(from, 0, abi.encodeCall(extension.setNodeStatus, (peer(which), NodeStatus(status % 6))));
     }
 
     function removeNode(uint256 which) external {
@@ -100,28 +100,28 @@ contract Actor is Watched {
     function stake(uint256 who, uint256 which, uint64 amount) external {
         address from = account(who);
         VM.deal(from, amount);
-        if (_do(from, amount, abi.encodeCall(extension.stake, (peer(which))))) received += amount;
+        if (_do(from, amount, abi.encodeCall(stakes.stake, (peer(which))))) received += amount;
     }
 
     function slash(uint256 which, uint64 amount) external {
-        _do(admin, 0, abi.encodeCall(extension.slash, (peer(which), amount, "reason")));
+        _do(admin, 0, abi.encodeCall(stakes.slash, (peer(which), amount, "reason")));
     }
 
     function payPool(uint256 whom, uint64 amount) external {
-        uint256 pool = extension.slashedPool();
-        _do(admin, 0, abi.encodeCall(extension.payPool, (account(whom), pool == 0 ? 0 : amount % (pool + 1))));
+        uint256 pool = stakes.slashedPool();
+        _do(admin, 0, abi.encodeCall(stakes.payPool, (account(whom), pool == 0 ? 0 : amount % (pool + 1))));
     }
 
     function withdraw(uint256 who) external {
         address to = address(0xFFFF);
         uint256 before = to.balance;
-        _do(account(who), 0, abi.encodeCall(extension.withdraw, (payable(to))));
+        _do(account(who), 0, abi.encodeCall(stakes.withdraw, (payable(to))));
         returned += to.balance - before;
     }
 
     function setTerms(uint64 minStake, uint32 period) external {
         StakeTerms memory terms = StakeTerms(minStake % 1000, 10, period % 1000, period % 100);
-        _do(admin, 0, abi.encodeCall(extension.setStakeTerms, (terms)));
+        _do(admin, 0, abi.encodeCall(stakes.setStakeTerms, (terms)));
     }
 
     function append(uint256 who, uint8 shard, bool stale) external {
@@ -169,22 +169,22 @@ contract Actor is Watched {
         _do(account(who), 0, abi.encodeCall(registry.anchorDeployment, (subject)));
         address from = account(who);
         VM.deal(from, bond);
-        bytes memory call = abi.encodeCall(extension.disputeDeployment, (subject, peer(which), "evidence"));
+        bytes memory call = abi.encodeCall(stakes.disputeDeployment, (subject, peer(which), "evidence"));
         if (_do(from, bond, call)) {
             received += bond;
-            disputes.push(extension.disputeId(subject, peer(which)));
+            disputes.push(stakes.disputeId(subject, peer(which)));
         }
     }
 
     function resolve(uint256 which, bool upheld, uint64 cut) external {
         if (disputes.length == 0) return;
         bytes32 id = disputes[which % disputes.length];
-        _do(admin, 0, abi.encodeCall(extension.resolveDispute, (id, upheld, cut, "reasons")));
+        _do(admin, 0, abi.encodeCall(stakes.resolveDispute, (id, upheld, cut, "reasons")));
     }
 
     function lapse(uint256 which) external {
         if (disputes.length == 0) return;
-        _do(account(which), 0, abi.encodeCall(extension.lapseDispute, (disputes[which % disputes.length])));
+        _do(account(which), 0, abi.encodeCall(stakes.lapseDispute, (disputes[which % disputes.length])));
     }
 
     function publishEpoch() external {
@@ -234,12 +234,12 @@ contract Actor is Watched {
     /// @dev A node leaves, and the registry is paused until its date has passed: separate calls seldom meet.
     function leaveOverAPause(uint256 which) external {
         address operator = registry.getNode(peer(which)).operator;
-        if (!_do(operator, 0, abi.encodeCall(registry.setNodeStatus, (peer(which), NodeStatus.Leaving))) || registry.paused()) return;
+        if (!_do(operator, 0, abi.encodeCall(extension.setNodeStatus, (peer(which), NodeStatus.Leaving))) || registry.paused()) return;
         _free(abi.encodeCall(registry.pause, ()));
-        VM.warp(extension.stakeOf(peer(which)).unbondAt + 1);
+        VM.warp(stakes.stakeOf(peer(which)).unbondAt + 1);
         _free(abi.encodeCall(registry.unpause, ()));
         guarded = 0;
-        _do(operator, 0, abi.encodeCall(registry.setNodeStatus, (peer(which), NodeStatus.Gone)));
+        _do(operator, 0, abi.encodeCall(extension.setNodeStatus, (peer(which), NodeStatus.Gone)));
     }
 
     /// @dev A guardian that was just made one pauses; it can do so once.

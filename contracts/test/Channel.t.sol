@@ -20,7 +20,7 @@ contract ChannelTest is Accounts {
     function setUp() public override {
         super.setUp();
         channel = new VeilChannel(registry, SPACING_S);
-        bytes32 arbiter = extension.ARBITER();
+        bytes32 arbiter = stakes.ARBITER();
         VM.prank(ADMIN);
         registry.grantRole(arbiter, address(channel));
         VM.deal(VM.addr(HOME), 10 ether);
@@ -63,7 +63,7 @@ contract ChannelTest is Accounts {
         (Receipt memory a, Receipt memory b) = (_receipt(number, one), _receipt(number, other));
         if (turned) (a, b) = (b, a);
         _fork(PEER, HOME, a, b);
-        require(extension.stakeOf(PEER).amount == 0 && extension.slashedPool() == 10 ether, "the stake is gone");
+        require(stakes.stakeOf(PEER).amount == 0 && stakes.slashedPool() == 10 ether, "the stake is gone");
     }
 
     function testFuzz_an_honest_home_node_keeps_its_stake(uint64 number, uint64 next, bytes32 one, bytes32 other) public {
@@ -90,7 +90,7 @@ contract ChannelTest is Accounts {
         bytes memory byA = _signed(HOME, another.digest(a));
         bytes memory byB = _signed(HOME, another.digest(b));
         (bool done,) = address(channel).call(abi.encodeCall(channel.fork, (PEER, a, byA, b, byB)));
-        require(!done && extension.stakeOf(PEER).amount == 10 ether, "signed for another contract");
+        require(!done && stakes.stakeOf(PEER).amount == 10 ether, "signed for another contract");
     }
 
     function test_a_fork_is_judged_once_and_each_new_lie_again() public {
@@ -98,10 +98,10 @@ contract ChannelTest is Accounts {
         _fork(PEER, HOME, a, b);
         _refused(VeilChannel.NothingAtStake.selector, PEER, HOME, a, c);
         VM.deal(address(this), 1 ether);
-        extension.stake{value: 1 ether}(PEER);
+        stakes.stake{value: 1 ether}(PEER);
         _refused(VeilChannel.AlreadyJudged.selector, PEER, HOME, b, a);
         _fork(PEER, HOME, c, a); // else who was judged for a number could lie under it for ever
-        require(extension.stakeOf(PEER).amount == 0, "another lie");
+        require(stakes.stakeOf(PEER).amount == 0, "another lie");
     }
 
     function test_who_gave_its_node_away_answers_for_an_unbonding_period() public {
@@ -113,7 +113,7 @@ contract ChannelTest is Accounts {
         _refused(Membership.NotOperator.selector, PEER, HOME, a, b);
         VM.warp(before + 7 days - 1);
         _fork(PEER, HOME, a, b);
-        require(extension.stakeOf(PEER).amount == 0, "the former operator's lie");
+        require(stakes.stakeOf(PEER).amount == 0, "the former operator's lie");
     }
 
     function test_who_leaves_answers_while_its_stake_is_there() public {
@@ -121,7 +121,7 @@ contract ChannelTest is Accounts {
         VM.warp(block.timestamp + 7 days - 1);
         require(!becomes(VM.addr(HOME), PEER, NodeStatus.Gone), "not yet free");
         _fork(PEER, HOME, _receipt(7, "up"), _receipt(7, "down"));
-        require(extension.stakeOf(PEER).amount == 0, "the stake is gone");
+        require(stakes.stakeOf(PEER).amount == 0, "the stake is gone");
     }
 
     /// @dev The cheapest node does not stand in for the others.
@@ -131,7 +131,7 @@ contract ChannelTest is Accounts {
         (Receipt memory a, Receipt memory b) = (_receipt(7, "up"), _receipt(7, "down"));
         _fork("cheap", HOME, a, b);
         _fork(PEER, HOME, a, b);
-        require(extension.slashedPool() == 10 ether + 1, "both");
+        require(stakes.slashedPool() == 10 ether + 1, "both");
     }
 
     function test_a_contract_signs_as_an_account_does() public {
@@ -144,7 +144,7 @@ contract ChannelTest is Accounts {
         VM.expectPartialRevert(Signatures.WrongSignature.selector);
         channel.fork("safe", a, byB, b, byB);
         channel.fork("safe", a, byA, b, byB);
-        require(extension.stakeOf("safe").amount == 0, "the stake is gone");
+        require(stakes.stakeOf("safe").amount == 0, "the stake is gone");
     }
 
     function test_without_its_role_or_while_paused_it_takes_nothing() public {
@@ -153,13 +153,13 @@ contract ChannelTest is Accounts {
         registry.pause();
         _refused(PausableUpgradeable.EnforcedPause.selector, PEER, HOME, a, b);
         require(!_anchors(VM.addr(HOME)), "paused");
-        bytes32 arbiter = extension.ARBITER();
+        bytes32 arbiter = stakes.ARBITER();
         VM.startPrank(ADMIN);
         registry.unpause();
         registry.revokeRole(arbiter, address(channel));
         VM.stopPrank();
         _refused(IAccessControl.AccessControlUnauthorizedAccount.selector, PEER, HOME, a, b);
-        require(extension.stakeOf(PEER).amount == 10 ether, "untouched");
+        require(stakes.stakeOf(PEER).amount == 10 ether, "untouched");
     }
 
     // anchors

@@ -3,6 +3,7 @@ pragma solidity ^0.8.24;
 
 import {VeilRegistry} from "../src/VeilRegistry.sol";
 import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
+import {VeilRegistryStakes} from "../src/VeilRegistryStakes.sol";
 import {NodeStatus} from "../src/Storage.sol";
 import {Receipt, VeilChannel} from "../src/VeilChannel.sol";
 import {VM} from "./Fixture.sol";
@@ -13,6 +14,7 @@ contract ChannelActor {
     uint256 public constant NODES = 3;
     VeilRegistry private immutable registry;
     VeilRegistryExtension private immutable extension;
+    VeilRegistryStakes private immutable stakes;
     VeilChannel private immutable channel;
     address private immutable admin;
 
@@ -30,7 +32,8 @@ contract ChannelActor {
 
     constructor(VeilRegistry registry_, VeilChannel channel_, address admin_) {
         (registry, channel, admin) = (registry_, channel_, admin_);
-        extension = VeilRegistryExtension(address(registry_));
+        extension = VeilRegistryExtension(payable(address(registry_)));
+        stakes = VeilRegistryStakes(address(registry_));
     }
 
     function peer(uint256 node) public pure returns (bytes32) {
@@ -57,7 +60,7 @@ contract ChannelActor {
         if (signer == 0) (one, two) = (keccak256(abi.encode(number % 4)), keccak256(abi.encode(other % 4)));
         (Receipt memory a, Receipt memory b) = (Receipt("space", number % 4, one), Receipt("space", other % 4, two));
         (bytes memory byA, bytes memory byB) = (_signed(signer, a), _signed(signer, b));
-        uint256 amount = extension.stakeOf(peer(accused)).amount;
+        uint256 amount = stakes.stakeOf(peer(accused)).amount;
         (bool done,) = address(channel).call(abi.encodeCall(channel.fork, (peer(accused), a, byA, b, byB)));
         if (!done) return;
         taken += amount;
@@ -66,15 +69,18 @@ contract ChannelActor {
 
     function stake(uint256 node, uint64 amount) external {
         VM.deal(address(this), amount);
-        (bool done,) = address(registry).call{value: amount}(abi.encodeCall(extension.stake, (peer(node))));
+        (bool done,) = address(registry).call{value: amount}(abi.encodeCall(stakes.stake, (peer(node))));
         if (!done) VM.deal(address(this), 0);
     }
 
     /// @dev To an account that is new.
     function hand(uint256 node) external {
         if (registry.getNode(peer(node)).status == NodeStatus.None) return;
+        address next = VM.addr(0xC0DE + ++made);
         VM.prank(operator(node));
-        extension.setOperator(peer(node), VM.addr(0xC0DE + ++made), new bytes(64));
+        extension.setOperator(peer(node), next, new bytes(64));
+        VM.prank(next);
+        extension.setOperator(peer(node), next, new bytes(64));
         keys[node % NODES] = 0xC0DE + made;
     }
 

@@ -21,12 +21,12 @@ contract ChannelInvariantTest is Fixture {
         deploy(ADMIN);
         channel = new VeilChannel(registry, SPACING_S);
         actor = new ChannelActor(registry, channel, ADMIN);
-        bytes32 arbiter = extension.ARBITER();
+        bytes32 arbiter = stakes.ARBITER();
         VM.prank(ADMIN);
         registry.grantRole(arbiter, address(channel));
         for (uint256 i = 0; i < actor.NODES(); ++i) join(actor.peer(i), actor.operator(i));
         VM.deal(address(this), 1 ether);
-        extension.stake{value: 1 ether}(actor.peer(0));
+        stakes.stake{value: 1 ether}(actor.peer(0));
         targets.push(address(actor));
     }
 
@@ -43,7 +43,7 @@ contract ChannelInvariantTest is Fixture {
 
     function invariant_only_lies_cost_a_stake() public view {
         require(!actor.wrong(), "only lies cost a stake");
-        require(extension.stakeOf(actor.peer(0)).amount >= 1 ether, "the honest keep theirs");
-        require(extension.slashedPool() == actor.taken(), "what is taken is in the pool");
+        require(stakes.stakeOf(actor.peer(0)).amount >= 1 ether, "the honest keep theirs");
+        require(stakes.slashedPool() == actor.taken(), "what is taken is in the pool");
     }
 }

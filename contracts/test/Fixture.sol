@@ -4,6 +4,7 @@ pragma solidity ^0.8.24;
 import {ERC1967Proxy} from "@openzeppelin/contracts/proxy/ERC1967/ERC1967Proxy.sol";
 import {VeilRegistry} from "../src/VeilRegistry.sol";
 import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
+import {VeilRegistryStakes} from "../src/VeilRegistryStakes.sol";
 import {EpochParts} from "../src/Storage.sol";
 
 /// @dev forge's cheat codes, those that are used here.
@@ -33,22 +34,32 @@ interface Vm {
 
 Vm constant VM = Vm(address(uint160(uint256(keccak256("hevm cheat code")))));
 
-/// @dev A registry behind its proxy; the two names are one address, because one contract has both halves.
+/// @dev A registry behind its proxy; the three names are one address.
 abstract contract Fixture {
     // forge finds tests by this.
     bool public IS_TEST = true;
 
     VeilRegistry internal registry;
     VeilRegistryExtension internal extension;
+    VeilRegistryStakes internal stakes;
     address internal constant ADMIN = address(0xAD);
     bytes16 internal constant SPACE = bytes16(uint128(0x5));
     bytes32 internal constant SPACE_ID = bytes32(SPACE);
 
     function deploy(address admin) internal {
-        VeilRegistry code = new VeilRegistry(address(new VeilRegistryExtension()));
         bytes memory call = abi.encodeCall(VeilRegistry.initialize, (admin));
-        registry = VeilRegistry(payable(address(new ERC1967Proxy(address(code), call))));
-        extension = VeilRegistryExtension(address(registry));
+        registry = VeilRegistry(payable(address(new ERC1967Proxy(newCode(), call))));
+        extension = VeilRegistryExtension(payable(address(registry)));
+        stakes = VeilRegistryStakes(address(registry));
+    }
+
+    /// @dev All three contracts, as an upgrade takes them.
+    function newCode() internal returns (address) {
+        return address(new VeilRegistry(newExtension()));
+    }
+
+    function newExtension() internal returns (address) {
+        return address(new VeilRegistryExtension(address(new VeilRegistryStakes())));
     }
 
     function idOf(uint256 name) internal pure returns (bytes32) {

@@ -5,7 +5,6 @@ import {IAccessControl} from "@openzeppelin/contracts/access/IAccessControl.sol"
 import {TimelockController} from "@openzeppelin/contracts/governance/TimelockController.sol";
 import {PausableUpgradeable} from "@openzeppelin/contracts-upgradeable/utils/PausableUpgradeable.sol";
 import {VeilRegistry} from "../src/VeilRegistry.sol";
-import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
 import {Fixture, VM, Vm} from "./Fixture.sol";
 
 contract LaterRegistry is VeilRegistry {
@@ -30,7 +29,7 @@ contract GovernanceTest is Fixture {
         proposers[0] = PROPOSER;
         timelock = new TimelockController(DELAY_S, proposers, new address[](1), address(0));
         bytes32[5] memory roles =
-            [registry.NODE_ADMIN(), registry.POLICY_ADMIN(), extension.KEY_ADMIN(), extension.ARBITER(), bytes32(0)];
+            [registry.NODE_ADMIN(), registry.POLICY_ADMIN(), extension.KEY_ADMIN(), stakes.ARBITER(), bytes32(0)];
         registry.grantRole(registry.GUARDIAN(), GUARDIAN);
         registry.renounceRole(registry.GUARDIAN(), address(this));
         for (uint256 i = 0; i < roles.length; ++i) {
@@ -52,12 +51,12 @@ contract GovernanceTest is Fixture {
         VM.prank(GUARDIAN);
         registry.applyObject(1, SPACE_ID, 0, "space", 0);
         (uint64 rv, bytes24 acc) = registry.head();
-        VeilRegistryExtension other = new VeilRegistryExtension();
-        LaterRegistry code = new LaterRegistry(address(other));
+        address other = newExtension();
+        LaterRegistry code = new LaterRegistry(other);
         VM.expectPartialRevert(IAccessControl.AccessControlUnauthorizedAccount.selector);
         registry.upgradeToAndCall(address(code), "");
         _through(abi.encodeCall(registry.upgradeToAndCall, (address(code), "")));
-        assert(LaterRegistry(payable(address(registry))).release() == 2 && registry.extension() == address(other));
+        assert(LaterRegistry(payable(address(registry))).release() == 2 && registry.extension() == other);
         (uint64 rvAfter, bytes24 accAfter) = registry.head();
         assert(rvAfter == rv + 1 && accAfter != acc);
         assert(registry.getObject(1, SPACE_ID).digest == keccak256("space"));
@@ -87,9 +86,9 @@ contract GovernanceTest is Fixture {
         VM.expectPartialRevert(missing);
         registry.setClusterPolicy("policy");
         VM.expectPartialRevert(missing);
-        extension.slash("peer", 1, "");
+        stakes.slash("peer", 1, "");
         VM.expectPartialRevert(missing);
-        extension.payPool(GUARDIAN, 0);
+        stakes.payPool(GUARDIAN, 0);
         VM.stopPrank();
     }
 
@@ -145,7 +144,7 @@ contract GovernanceTest is Fixture {
         registry.setRoleAdmin(team, keccak256("LEAD"));
         registry.pause();
         registry.unpause();
-        address code = address(new LaterRegistry(address(new VeilRegistryExtension())));
+        address code = address(new LaterRegistry(newExtension()));
         registry.upgradeToAndCall(code, "");
         Vm.Log[] memory logs = VM.getRecordedLogs();
         bytes32 by = bytes32(uint256(uint160(address(this))));

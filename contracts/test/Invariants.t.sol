@@ -43,10 +43,10 @@ contract InvariantTest is Fixture {
 
     /// @dev Every wei that came in is some node's stake, somebody's credit, an open dispute's bond or in the pool.
     function _stakes_are_conserved() private view {
-        uint256 owed = extension.slashedPool();
-        for (uint256 i = 0; i < actor.PEERS(); ++i) owed += extension.stakeOf(actor.peer(i)).amount;
-        for (uint256 i = 0; i < actor.ACCOUNTS(); ++i) owed += extension.creditOf(actor.account(i));
-        require(extension.creditOf(ADMIN) == 0, "stakes are conserved");
+        uint256 owed = stakes.slashedPool();
+        for (uint256 i = 0; i < actor.PEERS(); ++i) owed += stakes.stakeOf(actor.peer(i)).amount;
+        for (uint256 i = 0; i < actor.ACCOUNTS(); ++i) owed += stakes.creditOf(actor.account(i));
+        require(stakes.creditOf(ADMIN) == 0, "stakes are conserved");
         owed += _openBonds();
         require(address(registry).balance == owed, "stakes are conserved");
         require(actor.received() - actor.returned() == owed, "stakes are conserved");
@@ -55,8 +55,8 @@ contract InvariantTest is Fixture {
     function _openBonds() private view returns (uint256 sum) {
         for (uint256 note = 1; note <= 3; ++note) {
             for (uint256 i = 0; i < actor.PEERS(); ++i) {
-                bytes32 id = extension.disputeId(bytes32(note), actor.peer(i));
-                if (extension.getDispute(id).status == DisputeStatus.Open) sum += extension.getDispute(id).bond;
+                bytes32 id = stakes.disputeId(bytes32(note), actor.peer(i));
+                if (stakes.getDispute(id).status == DisputeStatus.Open) sum += stakes.getDispute(id).bond;
             }
         }
     }
@@ -66,10 +66,10 @@ contract InvariantTest is Fixture {
         for (uint256 i = 0; i < actor.PEERS(); ++i) {
             uint256 open = 0;
             for (uint256 note = 1; note <= 3; ++note) {
-                bytes32 id = extension.disputeId(bytes32(note), actor.peer(i));
-                if (extension.getDispute(id).status == DisputeStatus.Open) open += 1;
+                bytes32 id = stakes.disputeId(bytes32(note), actor.peer(i));
+                if (stakes.getDispute(id).status == DisputeStatus.Open) open += 1;
             }
-            require(extension.stakeOf(actor.peer(i)).disputes == open, "open disputes are counted");
+            require(stakes.stakeOf(actor.peer(i)).disputes == open, "open disputes are counted");
             if (open != 0) require(registry.getNode(actor.peer(i)).status != NodeStatus.None, "open disputes are counted");
         }
     }

@@ -13,12 +13,12 @@ contract LiabilityTest is Accounts {
         staked(BAD_PEER, LIAR, 1 ether);
         require(appends(LIAR, 0, 1), "the lie");
         VM.prank(LIAR);
-        bytes32 id = extension.disputeAppend{value: 0.01 ether}(0, 1, BAD_PEER, "junk");
+        bytes32 id = stakes.disputeAppend{value: 0.01 ether}(0, 1, BAD_PEER, "junk");
         VM.prank(ADMIN);
-        extension.resolveDispute(id, false, 0, "that is junk");
+        stakes.resolveDispute(id, false, 0, "that is junk");
         require(disputes(HONEST, 1, BAD_PEER), "the proof is taken");
         VM.prank(ADMIN);
-        extension.resolveDispute(id, true, 1 ether, "it lied");
+        stakes.resolveDispute(id, true, 1 ether, "it lied");
         require(!disputes(HONEST, 1, BAD_PEER), "what is upheld is final");
     }
 
@@ -27,9 +27,9 @@ contract LiabilityTest is Accounts {
         staked(PEER, HONEST, 10 ether);
         require(appends(HONEST, 0, 1), "an append");
         VM.prank(HONEST);
-        registry.setNodeStatus(PEER, NodeStatus.Leaving);
+        extension.setNodeStatus(PEER, NodeStatus.Leaving);
         VM.deal(address(this), 0.01 ether);
-        Renewer griefer = new Renewer{value: 0.01 ether}(extension);
+        Renewer griefer = new Renewer{value: 0.01 ether}(stakes);
         bytes32 id = griefer.open(PEER);
         uint256 renewed = 0;
         for (uint256 day = 0; day < 10; ++day) {
@@ -38,9 +38,9 @@ contract LiabilityTest is Accounts {
             if (done) renewed += 1;
         }
         require(renewed == 2, "while the stake is liable");
-        extension.lapseDispute(id);
+        stakes.lapseDispute(id);
         require(becomes(HONEST, PEER, NodeStatus.Gone), "7 days and a resolve period later it may go");
-        require(extension.creditOf(HONEST) == 10 ether, "with its stake");
+        require(stakes.creditOf(HONEST) == 10 ether, "with its stake");
     }
 
     function test_a_newcomer_is_not_accused_of_what_was_before_it() public {
@@ -51,7 +51,7 @@ contract LiabilityTest is Accounts {
         staked(PEER, HONEST, 1 ether);
         require(!disputes(LIAR, 1, PEER), "it was not there");
         bytes32[] memory proof = new bytes32[](0);
-        bytes memory leaf = abi.encodeCall(extension.disputePlacement, (0, 1, "root", proof, PEER, "evidence"));
+        bytes memory leaf = abi.encodeCall(stakes.disputePlacement, (0, 1, "root", proof, PEER, "evidence"));
         require(!tried(LIAR, 0.01 ether, leaf), "nor for a leaf");
         require(disputes(HONEST, 1, BAD_PEER), "who was there is accused");
         require(appends(HONEST, 0, 2) && disputes(LIAR, 2, PEER), "and it, of what came since");
@@ -75,20 +75,20 @@ contract LiabilityTest is Accounts {
         staked(PEER, HONEST, 1 ether);
         require(appends(LIAR, 0, 1), "the lie");
         VM.prank(LIAR);
-        registry.setNodeStatus(BAD_PEER, NodeStatus.Leaving);
+        extension.setNodeStatus(BAD_PEER, NodeStatus.Leaving);
         require(disputes(HONEST, 1, BAD_PEER), "the proof");
-        bytes32 id = extension.disputeId(keccak256(abi.encode(uint8(0), uint64(1))), BAD_PEER);
+        bytes32 id = stakes.disputeId(keccak256(abi.encode(uint8(0), uint64(1))), BAD_PEER);
         VM.startPrank(ADMIN);
         registry.pause();
         VM.warp(block.timestamp + 7 days);
         registry.unpause();
         VM.stopPrank();
-        require(!tried(LIAR, abi.encodeCall(extension.lapseDispute, (id))), "no dispute lapses");
+        require(!tried(LIAR, abi.encodeCall(stakes.lapseDispute, (id))), "no dispute lapses");
         require(!becomes(LIAR, BAD_PEER, NodeStatus.Gone), "and no stake is free");
         require(disputes(HONEST, 1, PEER), "others can be accused");
         VM.prank(ADMIN);
-        extension.resolveDispute(id, true, 10 ether, "it lied");
-        require(extension.slashedPool() == 10 ether, "the arbiter has its time");
+        stakes.resolveDispute(id, true, 10 ether, "it lied");
+        require(stakes.slashedPool() == 10 ether, "the arbiter has its time");
     }
 
     function test_a_stake_is_free_once_the_time_of_a_pause_was_made_up_for() public {
@@ -109,7 +109,7 @@ contract LiabilityTest is Accounts {
 
     function test_a_wei_of_a_stranger_does_not_hold_a_node() public {
         join(PEER, HONEST);
-        require(!tried(STRANGER, 1, abi.encodeCall(extension.stake, (PEER))), "too little of a stranger");
+        require(!tried(STRANGER, 1, abi.encodeCall(stakes.stake, (PEER))), "too little of a stranger");
         require(becomes(HONEST, PEER, NodeStatus.Leaving) && becomes(HONEST, PEER, NodeStatus.Gone), "it leaves at once");
     }
 
@@ -119,16 +119,16 @@ contract LiabilityTest is Accounts {
         VM.prank(HONEST);
         extension.setPayee(PEER, OWNER);
         VM.prank(OWNER);
-        extension.stake{value: 32 ether}(PEER); // the organisation's cold account pays
+        stakes.stake{value: 32 ether}(PEER); // the organisation's cold account pays
         // Somebody reads the operator's key from the machine:
         require(!tried(HONEST, abi.encodeCall(extension.setPayee, (PEER, LIAR))), "the payee is the payee's");
         require(!tried(HONEST, abi.encodeCall(extension.setOperator, (PEER, LIAR, new bytes(64)))), "so is the operator");
         require(becomes(HONEST, PEER, NodeStatus.Leaving), "it can leave");
         VM.warp(block.timestamp + 7 days);
         require(becomes(HONEST, PEER, NodeStatus.Gone), "and go");
-        require(!tried(HONEST, abi.encodeCall(extension.withdraw, (payable(LIAR)))), "with nothing");
+        require(!tried(HONEST, abi.encodeCall(stakes.withdraw, (payable(LIAR)))), "with nothing");
         VM.prank(OWNER);
-        extension.withdraw(payable(OWNER));
+        stakes.withdraw(payable(OWNER));
         require(OWNER.balance == 100 ether, "the organisation has its stake");
         require(extension.payeeOf(PEER) == address(0), "the next registration begins anew");
     }
@@ -139,32 +139,32 @@ contract LiabilityTest is Accounts {
         staked(BAD_PEER, LIAR, 10 ether);
         require(appends(LIAR, 0, 1), "the lie");
         VM.prank(ADMIN);
-        extension.setStakeTerms(StakeTerms(0, 0.01 ether, 365 days, 3 days));
+        stakes.setStakeTerms(StakeTerms(0, 0.01 ether, 365 days, 3 days));
         require(becomes(HONEST, PEER, NodeStatus.Leaving), "who disagrees leaves");
-        require(extension.stakeOf(PEER).unbondAt == block.timestamp + 7 days, "under the old terms");
+        require(stakes.stakeOf(PEER).unbondAt == block.timestamp + 7 days, "under the old terms");
         VM.warp(block.timestamp + 1 days);
         VM.prank(ADMIN);
-        extension.setStakeTerms(StakeTerms(0, 0.01 ether, 0, 0));
-        (uint32 unbond, uint32 resolve, uint64 from) = extension.stakePeriods();
+        stakes.setStakeTerms(StakeTerms(0, 0.01 ether, 0, 0));
+        (uint32 unbond, uint32 resolve, uint64 from) = stakes.stakePeriods();
         require(unbond == 7 days && resolve == 3 days && from == block.timestamp + 7 days, "still the old ones");
         require(becomes(LIAR, BAD_PEER, NodeStatus.Leaving) && !becomes(LIAR, BAD_PEER, NodeStatus.Gone), "no liar is freed");
         VM.warp(from);
-        (unbond, resolve, from) = extension.stakePeriods();
+        (unbond, resolve, from) = stakes.stakePeriods();
         require(unbond == 0 && resolve == 0 && from == 0, "the new ones");
     }
 
     function test_who_lost_its_stake_does_not_append() public {
         VM.prank(ADMIN);
-        extension.setStakeTerms(StakeTerms(1 ether, 0.01 ether, 7 days, 3 days));
+        stakes.setStakeTerms(StakeTerms(1 ether, 0.01 ether, 7 days, 3 days));
         VM.startPrank(LIAR);
         registry.registerNodeWithProof(BAD_PEER, LIAR, new bytes(64));
-        extension.stake{value: 2 ether}(BAD_PEER);
+        stakes.stake{value: 2 ether}(BAD_PEER);
         VM.stopPrank();
         VM.startPrank(ADMIN);
         extension.approveNode(BAD_PEER);
-        extension.slash(BAD_PEER, 1.5 ether, "it was careless");
+        stakes.slash(BAD_PEER, 1.5 ether, "it was careless");
         require(registry.getNode(BAD_PEER).status == NodeStatus.Cordoned, "too little is left");
-        extension.slash(BAD_PEER, 1 ether, "it lied");
+        stakes.slash(BAD_PEER, 1 ether, "it lied");
         VM.stopPrank();
         require(!appends(LIAR, 0, 1), "it is no member");
     }
@@ -172,10 +172,10 @@ contract LiabilityTest is Accounts {
     function test_disputes_end_in_one_way_each() public {
         staked(PEER, HONEST, 1 ether);
         require(appends(HONEST, 0, 1) && disputes(LIAR, 1, PEER), "a dispute");
-        bytes32 id = extension.disputeId(keccak256(abi.encode(uint8(0), uint64(1))), PEER);
+        bytes32 id = stakes.disputeId(keccak256(abi.encode(uint8(0), uint64(1))), PEER);
         VM.warp(block.timestamp + 3 days + 1);
-        extension.lapseDispute(id);
-        require(extension.getDispute(id).status == DisputeStatus.Lapsed, "it lapsed");
-        require(!tried(ADMIN, abi.encodeCall(extension.resolveDispute, (id, true, 1 ether, "late"))), "nobody decides it then");
+        stakes.lapseDispute(id);
+        require(stakes.getDispute(id).status == DisputeStatus.Lapsed, "it lapsed");
+        require(!tried(ADMIN, abi.encodeCall(stakes.resolveDispute, (id, true, 1 ether, "late"))), "nobody decides it then");
     }
 }

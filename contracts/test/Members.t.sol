@@ -176,7 +176,7 @@ contract MembersTest is Accounts {
         extension.setOperator(PEER, STRANGER, new bytes(64));
         require(registry.getNode(PEER).operator == STRANGER && registry.getNode(PEER).status == NodeStatus.Active, "a member");
         (uint32 all, uint32 own) = registry.memberCount(STRANGER);
-        require(all == 2 && own == 1 && extension.stakeOf(PEER).amount == 1 ether, "with its stake");
+        require(all == 2 && own == 1 && stakes.stakeOf(PEER).amount == 1 ether, "with its stake");
         require(appends(STRANGER, 0, 1) && appends(HONEST, 0, 2), "each by its own node");
         require(becomes(HONEST, "second", NodeStatus.Leaving) && !appends(HONEST, 0, 3), "and by no other");
     }
@@ -196,14 +196,14 @@ contract MembersTest is Accounts {
         safe.act(address(registry), abi.encodeCall(extension.setAccess, (space, STRANGER, 5)));
         safe.act(address(registry), abi.encodeCall(registry.registerNodeWithProof, (PEER, address(safe), new bytes(64))));
         VM.prank(STRANGER);
-        extension.stake{value: 1 ether}(PEER);
+        stakes.stake{value: 1 ether}(PEER);
         VM.prank(ADMIN);
         extension.approveNode(PEER);
         safe.act(address(registry), abi.encodeCall(registry.appendPlacements, (0, 1, "root", 1, "data")));
-        safe.act(address(registry), abi.encodeCall(registry.setNodeStatus, (PEER, NodeStatus.Leaving)));
+        safe.act(address(registry), abi.encodeCall(extension.setNodeStatus, (PEER, NodeStatus.Leaving)));
         VM.warp(block.timestamp + 7 days);
-        safe.act(address(registry), abi.encodeCall(registry.setNodeStatus, (PEER, NodeStatus.Gone)));
-        safe.act(address(registry), abi.encodeCall(extension.withdraw, (payable(address(safe)))));
+        safe.act(address(registry), abi.encodeCall(extension.setNodeStatus, (PEER, NodeStatus.Gone)));
+        safe.act(address(registry), abi.encodeCall(stakes.withdraw, (payable(address(safe)))));
         require(address(safe).balance == 1 ether, "paid");
     }
 }

@@ -231,20 +231,20 @@ contract RegistryTest is Fixture {
         VM.assume(amount != 0 && amount < 1e29);
         join(PEER, OTHER);
         VM.startPrank(OTHER);
-        extension.stake{value: amount}(PEER);
-        registry.setNodeStatus(PEER, NodeStatus.Leaving);
+        stakes.stake{value: amount}(PEER);
+        extension.setNodeStatus(PEER, NodeStatus.Leaving);
         VM.warp(block.timestamp + wait);
         if (wait < 7 days) {
             VM.expectPartialRevert(Membership.StillBonded.selector);
-            registry.setNodeStatus(PEER, NodeStatus.Gone);
+            extension.setNodeStatus(PEER, NodeStatus.Gone);
         } else {
-            registry.setNodeStatus(PEER, NodeStatus.Gone);
-            assert(extension.creditOf(OTHER) == amount);
+            extension.setNodeStatus(PEER, NodeStatus.Gone);
+            assert(stakes.creditOf(OTHER) == amount);
             uint256 before = address(0x99).balance;
-            extension.withdraw(payable(address(0x99)));
+            stakes.withdraw(payable(address(0x99)));
             assert(address(0x99).balance == before + amount);
             VM.expectRevert(abi.encodeWithSelector(Stakes.NothingToWithdraw.selector, OTHER));
-            extension.withdraw(payable(address(0x99)));
+            stakes.withdraw(payable(address(0x99)));
         }
         VM.stopPrank();
     }
@@ -252,10 +252,10 @@ contract RegistryTest is Fixture {
     function testFuzz_the_minimum_stake_is_needed_to_be_active(uint128 needed, uint128 given) public {
         VM.assume(given != 0 && given < 1e29);
         VM.prank(ADMIN);
-        extension.setStakeTerms(StakeTerms(needed, 0, 1, 1));
+        stakes.setStakeTerms(StakeTerms(needed, 0, 1, 1));
         VM.startPrank(OTHER);
         registry.registerNodeWithProof(PEER, OTHER, new bytes(64));
-        extension.stake{value: given}(PEER);
+        stakes.stake{value: given}(PEER);
         VM.stopPrank();
         VM.prank(ADMIN);
         if (given < needed) VM.expectRevert(abi.encodeWithSelector(Membership.StakeTooLow.selector, PEER, given, needed));
@@ -266,24 +266,24 @@ contract RegistryTest is Fixture {
         VM.assume(amount != 0 && amount < 1e29 && cut != 0);
         join(PEER, OTHER);
         VM.prank(OTHER);
-        extension.stake{value: amount}(PEER);
+        stakes.stake{value: amount}(PEER);
         VM.startPrank(ADMIN);
-        extension.setStakeTerms(StakeTerms(amount, 0, 1, 1));
-        extension.slash(PEER, cut, "reason");
+        stakes.setStakeTerms(StakeTerms(amount, 0, 1, 1));
+        stakes.slash(PEER, cut, "reason");
         uint128 taken = cut < amount ? cut : amount;
-        assert(extension.slashedPool() == taken && extension.stakeOf(PEER).amount == amount - taken);
+        assert(stakes.slashedPool() == taken && stakes.stakeOf(PEER).amount == amount - taken);
         assert(registry.getNode(PEER).status == (taken == amount ? NodeStatus.Leaving : NodeStatus.Cordoned));
         VM.expectRevert(abi.encodeWithSelector(Stakes.PoolTooSmall.selector, uint256(taken) + 1, taken));
-        extension.payPool(OWNER, uint256(taken) + 1);
-        extension.payPool(OWNER, taken);
-        assert(extension.slashedPool() == 0 && extension.creditOf(OWNER) == taken);
+        stakes.payPool(OWNER, uint256(taken) + 1);
+        stakes.payPool(OWNER, taken);
+        assert(stakes.slashedPool() == 0 && stakes.creditOf(OWNER) == taken);
         VM.stopPrank();
     }
 
     function test_an_administrator_cannot_take_a_stake() public {
         join(PEER, OTHER);
         VM.prank(OTHER);
-        extension.stake{value: 5}(PEER);
+        stakes.stake{value: 5}(PEER);
         VM.startPrank(ADMIN);
         extension.removeNode(PEER);
         assert(registry.getNode(PEER).status == NodeStatus.Leaving);
@@ -292,7 +292,7 @@ contract RegistryTest is Fixture {
         VM.warp(block.timestamp + 7 days);
         extension.removeNode(PEER);
         VM.stopPrank();
-        assert(extension.creditOf(OTHER) == 5);
+        assert(stakes.creditOf(OTHER) == 5);
     }
 
     function test_plain_ether_is_refused() public {
@@ -397,15 +397,15 @@ contract RegistryTest is Fixture {
         VM.startPrank(OTHER);
         registry.appendPlacements(3, 1, root, 2, "data");
         VM.expectRevert(abi.encodeWithSelector(Disputes.NotInLog.selector, 3, 1, other));
-        extension.disputePlacement{value: 0.01 ether}(3, 1, other, proof, PEER, "evidence");
+        stakes.disputePlacement{value: 0.01 ether}(3, 1, other, proof, PEER, "evidence");
         VM.expectRevert(abi.encodeWithSelector(Disputes.NotInLog.selector, 3, 2, leaf));
-        extension.disputePlacement{value: 0.01 ether}(3, 2, leaf, proof, PEER, "evidence");
+        stakes.disputePlacement{value: 0.01 ether}(3, 2, leaf, proof, PEER, "evidence");
         VM.expectRevert(abi.encodeWithSelector(Stakes.BondTooLow.selector, 1, 0.01 ether));
-        extension.disputePlacement{value: 1}(3, 1, leaf, proof, PEER, "evidence");
-        bytes32 id = extension.disputePlacement{value: 0.01 ether}(3, 1, leaf, proof, PEER, "evidence");
-        assert(id == extension.disputeId(keccak256(abi.encode(uint8(3), uint64(1), leaf)), PEER));
+        stakes.disputePlacement{value: 1}(3, 1, leaf, proof, PEER, "evidence");
+        bytes32 id = stakes.disputePlacement{value: 0.01 ether}(3, 1, leaf, proof, PEER, "evidence");
+        assert(id == stakes.disputeId(keccak256(abi.encode(uint8(3), uint64(1), leaf)), PEER));
         VM.expectRevert(abi.encodeWithSelector(Disputes.WrongDisputeStatus.selector, id, DisputeStatus.Open));
-        extension.disputePlacement{value: 0.01 ether}(3, 1, leaf, proof, PEER, "evidence");
+        stakes.disputePlacement{value: 0.01 ether}(3, 1, leaf, proof, PEER, "evidence");
         VM.stopPrank();
     }
 
@@ -416,59 +416,59 @@ contract RegistryTest is Fixture {
         VM.startPrank(OTHER);
         registry.appendPlacements(shard, 1, root, 2, "data");
         VM.expectRevert(abi.encodeWithSelector(Disputes.NotAppended.selector, shard, other));
-        extension.disputeAppend{value: 0.01 ether}(shard, other, PEER, "evidence");
+        stakes.disputeAppend{value: 0.01 ether}(shard, other, PEER, "evidence");
         VM.expectRevert(abi.encodeWithSelector(Stakes.BondTooLow.selector, 1, 0.01 ether));
-        extension.disputeAppend{value: 1}(shard, 1, PEER, "evidence");
+        stakes.disputeAppend{value: 1}(shard, 1, PEER, "evidence");
         VM.expectRevert(abi.encodeWithSelector(Membership.ZeroValue.selector, bytes32("evidence")));
-        extension.disputeAppend{value: 0.01 ether}(shard, 1, PEER, 0);
-        bytes32 id = extension.disputeAppend{value: 0.01 ether}(shard, 1, PEER, "evidence");
-        assert(id == extension.disputeId(keccak256(abi.encode(shard, uint64(1))), PEER));
-        assert(id != extension.disputeId(keccak256(abi.encode(shard, uint64(1), leaf)), PEER));
+        stakes.disputeAppend{value: 0.01 ether}(shard, 1, PEER, 0);
+        bytes32 id = stakes.disputeAppend{value: 0.01 ether}(shard, 1, PEER, "evidence");
+        assert(id == stakes.disputeId(keccak256(abi.encode(shard, uint64(1))), PEER));
+        assert(id != stakes.disputeId(keccak256(abi.encode(shard, uint64(1), leaf)), PEER));
         VM.stopPrank();
         VM.prank(ADMIN);
-        extension.resolveDispute(id, true, 0, "reasons");
-        assert(extension.creditOf(OTHER) == 0.01 ether && extension.stakeOf(PEER).disputes == 0);
+        stakes.resolveDispute(id, true, 0, "reasons");
+        assert(stakes.creditOf(OTHER) == 0.01 ether && stakes.stakeOf(PEER).disputes == 0);
         VM.prank(OTHER);
         VM.expectRevert(abi.encodeWithSelector(Disputes.WrongDisputeStatus.selector, id, DisputeStatus.Upheld));
-        extension.disputeAppend{value: 0.01 ether}(shard, 1, PEER, "evidence");
+        stakes.disputeAppend{value: 0.01 ether}(shard, 1, PEER, "evidence");
     }
 
     function testFuzz_a_dispute_is_decided_or_lapses(uint128 bond, uint128 stake, uint128 cut, bool upheld, uint32 wait) public {
         VM.assume(bond >= 0.01 ether && bond < 1e29 && stake != 0 && stake < 1e29);
         join(PEER, OTHER);
         VM.prank(OTHER);
-        extension.stake{value: stake}(PEER);
+        stakes.stake{value: stake}(PEER);
         VM.prank(OTHER);
         registry.anchorDeployment("note");
         VM.deal(OWNER, bond);
         VM.prank(OWNER);
-        bytes32 id = extension.disputeDeployment{value: bond}("note", PEER, "evidence");
+        bytes32 id = stakes.disputeDeployment{value: bond}("note", PEER, "evidence");
         VM.prank(OTHER);
-        registry.setNodeStatus(PEER, NodeStatus.Leaving);
+        extension.setNodeStatus(PEER, NodeStatus.Leaving);
         VM.warp(block.timestamp + 365 days);
         VM.prank(OTHER);
         VM.expectPartialRevert(Membership.StillBonded.selector);
-        registry.setNodeStatus(PEER, NodeStatus.Gone);
+        extension.setNodeStatus(PEER, NodeStatus.Gone);
         VM.warp(block.timestamp - 365 days + wait);
         if (wait > 3 days && cut % 2 == 0) {
-            extension.lapseDispute(id);
-            assert(extension.creditOf(OWNER) == bond && extension.getDispute(id).status == DisputeStatus.Lapsed);
+            stakes.lapseDispute(id);
+            assert(stakes.creditOf(OWNER) == bond && stakes.getDispute(id).status == DisputeStatus.Lapsed);
         } else {
             if (wait <= 3 days) {
                 VM.expectPartialRevert(Disputes.NotLapsed.selector);
-                extension.lapseDispute(id);
+                stakes.lapseDispute(id);
             }
             VM.prank(ADMIN);
-            extension.resolveDispute(id, upheld, cut, "reasons");
+            stakes.resolveDispute(id, upheld, cut, "reasons");
             uint128 taken = upheld ? (cut < stake ? cut : stake) : 0;
-            assert(extension.stakeOf(PEER).amount == stake - taken);
-            assert(extension.slashedPool() == uint256(taken) + (upheld ? 0 : bond));
-            assert(extension.creditOf(OWNER) == (upheld ? bond : 0));
+            assert(stakes.stakeOf(PEER).amount == stake - taken);
+            assert(stakes.slashedPool() == uint256(taken) + (upheld ? 0 : bond));
+            assert(stakes.creditOf(OWNER) == (upheld ? bond : 0));
             VM.prank(ADMIN);
             VM.expectPartialRevert(Disputes.WrongDisputeStatus.selector);
-            extension.resolveDispute(id, upheld, cut, "again");
+            stakes.resolveDispute(id, upheld, cut, "again");
         }
-        assert(extension.stakeOf(PEER).disputes == 0);
+        assert(stakes.stakeOf(PEER).disputes == 0);
     }
 
     // key epochs and images

@@ -5,6 +5,7 @@ import {IAccessControl} from "@openzeppelin/contracts/access/IAccessControl.sol"
 import {PausableUpgradeable} from "@openzeppelin/contracts-upgradeable/utils/PausableUpgradeable.sol";
 import {VeilRegistry} from "../src/VeilRegistry.sol";
 import {VeilRegistryExtension} from "../src/VeilRegistryExtension.sol";
+import {VeilRegistryStakes} from "../src/VeilRegistryStakes.sol";
 import {Bond, NodeStatus} from "../src/Storage.sol";
 import {VM, Vm} from "./Fixture.sol";
 
@@ -13,6 +14,7 @@ import {VM, Vm} from "./Fixture.sol";
 abstract contract Watched {
     VeilRegistry internal immutable registry;
     VeilRegistryExtension internal immutable extension;
+    VeilRegistryStakes internal immutable stakes;
     address internal immutable admin;
 
     uint256 public constant ACCOUNTS = 4;
@@ -33,7 +35,7 @@ abstract contract Watched {
     mapping(bytes32 id => uint48) public generationOf;
     bool public wentBack;
 
-    /// @dev Writes that succeeded while paused.
+    /// @dev Writes that succeeded though a pause stops them.
     uint256 public slipped;
     /// @dev A stake that went while it was liable.
     bool public freed;
@@ -43,7 +45,8 @@ abstract contract Watched {
     /// @dev Logs are recorded from before the registry was there: its chain begins with the roles of its administrator.
     constructor(VeilRegistry registry_, address admin_) {
         registry = registry_;
-        extension = VeilRegistryExtension(address(registry_));
+        extension = VeilRegistryExtension(payable(address(registry_)));
+        stakes = VeilRegistryStakes(address(registry_));
         admin = admin_;
         _watch();
     }
@@ -69,7 +72,7 @@ abstract contract Watched {
     }
 
     function _do(address from, uint256 value, bytes memory call) internal returns (bool done) {
-        bool paused = registry.paused();
+        bool paused = _stopped(call);
         bool[PEERS] memory liable = _liable();
         VM.prank(from);
         (done,) = address(registry).call{value: value}(call);
@@ -81,12 +84,24 @@ abstract contract Watched {
         _watch();
     }
 
+    /// @dev Whether a pause has to refuse `call`: an administrator's refuses all, a guardian's all but leaving and what holds a leaver
+    /// to account.
+    function _stopped(bytes memory call) private view returns (bool) {
+        if (!registry.paused()) return false;
+        (uint64 end,) = stakes.pauseEnd();
+        if (end == 0) return true;
+        bytes4 name = bytes4(call);
+        if (name == extension.setNodeStatus.selector) return uint8(call[call.length - 1]) < uint8(NodeStatus.Leaving);
+        return name != stakes.slash.selector && name != stakes.withdraw.selector && name != stakes.disputeDeployment.selector
+            && name != stakes.addEvidence.selector && name != stakes.resolveDispute.selector && name != stakes.lapseDispute.selector;
+    }
+
     /// @dev Whose stake has to stay: members', the accused's, and of those that leave until the date that they were given and the time
     /// of a pause was made up for.
     function _liable() private view returns (bool[PEERS] memory found) {
-        (, uint64 heldUntil) = extension.pauseEnd();
+        (, uint64 heldUntil) = stakes.pauseEnd();
         for (uint256 i = 0; i < PEERS; ++i) {
-            Bond memory b = extension.stakeOf(peer(i));
+            Bond memory b = stakes.stakeOf(peer(i));
             NodeStatus status = registry.getNode(peer(i)).status;
             bool leaves = status == NodeStatus.Leaving && block.timestamp >= b.unbondAt && block.timestamp >= heldUntil;
             found[i] = b.disputes != 0 || (b.amount != 0 && status != NodeStatus.Pending && !leaves);
