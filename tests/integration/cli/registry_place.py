@@ -53,6 +53,12 @@ class Place:
         assert got == code, err
         assert said in err, err
 
+    async def account(self) -> Address:
+        """A new account that has ether."""
+        address = LocalSigner.generate().address
+        await self.chain.fund(address)
+        return address
+
     def admin_signer(self) -> Signer:
         return open_signer(self.admin, passphrase_file=self.root / "passphrase")
 

@@ -12,7 +12,6 @@ from veil.chain.endpoints.rpc import Rpc
 from veil.chain.governance.deploy import deploy_registry, sending, timelock_creation
 from veil.chain.governance.timelock import NONE
 from veil.chain.records import role_id
-from veil.chain.transactions.signer import LocalSigner
 from veil.config import load_settings, write_settings
 
 pytestmark = pytest.mark.chain
@@ -20,7 +19,7 @@ pytestmark = pytest.mark.chain
 
 async def test_a_role_is_given_taken_and_given_again(place: Place) -> None:
     """A timelock does nothing twice under the same name."""
-    who = LocalSigner.generate().address
+    who = await place.account()
     for verb, held in (("grant", True), ("revoke", False), ("grant", True), ("revoke", False)):
         change = ("role", verb, "NODE_ADMIN", who)
         assert (await place.as_admin(*change))["state"] == "Scheduled"
@@ -45,7 +44,7 @@ async def test_a_pause_is_ended_by_the_timelock(place: Place) -> None:
 
 
 async def test_what_is_scheduled_is_seen_done_and_cancelled(place: Place) -> None:
-    who = LocalSigner.generate().address
+    who = await place.account()
     assert await place.node("cluster", "scheduled") == []
     given = await place.as_admin("role", "grant", "NODE_ADMIN", who)
     upgrade = await place.as_admin("cluster", "upgrade", "--migrate", f"grantRole(REQUESTER, {who})")
@@ -71,7 +70,7 @@ async def test_what_is_scheduled_is_seen_done_and_cancelled(place: Place) -> Non
 
 async def test_what_others_scheduled_is_seen_whole(place: Place) -> None:
     """Several calls at once, with a salt of their own, and what is no call at all: anybody with another program can do that."""
-    who = LocalSigner.generate().address
+    who = await place.account()
     registry, timelock = load_settings(place.home).contract, (await place.node("cluster", "status"))["timelock"]
     grant = calldata("grantRole", role_id("REQUESTER"), who)
     rest = (NONE, b"a salt".ljust(32), DELAY_S)
@@ -98,7 +97,7 @@ async def test_a_deployment_can_be_judged_by_who_did_not_make_it(place: Place) -
 
 async def test_a_timelock_may_be_older_than_its_registry(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
     """Who deploys could have something waiting in it before anybody looks."""
-    admin, who = place.admin_signer(), LocalSigner.generate().address
+    admin, who = place.admin_signer(), await place.account()
     async with sending([place.chain.rpc_url], admin) as sender:
         timelock = (await sender.send(None, timelock_creation(DELAY_S, [admin.address]))).contract
         call = calldata("schedule", who, 0, b"", NONE, NONE, DELAY_S, artifact="TimelockController")
@@ -122,15 +121,32 @@ async def test_an_operator_hears_of_what_is_coming(place: Place) -> None:
         return [one for one in json.loads(out)["checks"] if one["check"] == "scheduled"]
 
     assert [one["state"] for one in await checked()] == ["ok"]
-    given = await place.as_admin("role", "grant", "NODE_ADMIN", who := LocalSigner.generate().address)
+    given = await place.as_admin("role", "grant", "NODE_ADMIN", who := await place.account())
     (one,) = await checked()
     assert (one["state"], one["message"]) == ("warn", f"from {given['readyAt']} on: {who} gets the role NODE_ADMIN")
     assert "veil node leave" in one["todo"]
 
 
+async def test_a_delay_that_is_too_short_is_reported_and_raised(place: Place) -> None:
+    async def warnings() -> list[dict[str, Any]]:
+        _, out, _ = await place.veil("doctor", "--dir", str(place.home), "-o", "json")
+        return [one for one in json.loads(out)["checks"] if one["check"] == "registry"]
+
+    (one,) = await warnings()
+    assert (one["state"], "cannot leave before it" in one["message"]) == ("warn", True)
+    mend = one["todo"].split("`")[1].split()[1:]
+    await place.refused(1, "PROPOSER_ROLE", *mend)
+    await place.refused(1, "--force", "registry", "set-delay", str(13 * 24 * 3600), "--keystore", str(place.admin))
+    assert (await place.as_admin(*mend))["state"] == "Scheduled"
+    await place.wait(DELAY_S + 1)
+    assert (await place.as_admin(*mend, "--execute"))["state"] == "Done"
+    assert (await place.node("registry", "status"))["delaySeconds"] == 14 * 24 * 3600
+    assert await warnings() == []
+
+
 async def test_an_endpoint_cannot_hide_what_is_scheduled(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
     """One leaves out the timelock's events, another searches 5 blocks at a time."""
-    given = await place.as_admin("role", "grant", "NODE_ADMIN", LocalSigner.generate().address)
+    given = await place.as_admin("role", "grant", "NODE_ADMIN", await place.account())
 
     def hides(method: str, params: list[Any], answer: Answer) -> Answer:
         hidden = method == "eth_getLogs" and params[0]["address"] == given["timelock"]

@@ -12,13 +12,13 @@ from tests.integration.cli.multisig import Multisig, compiled
 from tests.organisations.reader import Reader
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.rpc import Rpc
+from veil.chain.governance.time_to_leave import DELAY_S
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Refused
 from veil.types import Address
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(600)]
 PAGE = "how-to/govern-together.md"
-TEN_DAYS_S = 10 * 24 * 3600
 
 
 @pytest.mark.turn("governance")
@@ -34,7 +34,7 @@ async def test_three_organisations_govern_a_registry(tmp_path: Path) -> None:
 async def _govern(chain: DevChain, root: Path) -> None:
     owners = [LocalSigner.generate() for _ in range(3)]
     payer, guardian = LocalSigner.generate(), LocalSigner.generate()
-    for account in (payer, guardian):
+    for account in (payer, guardian, owners[0]):
         await chain.fund(account.address)
     made = compiled(root)
     safe = await Multisig.deploy(chain.rpc_url, made, owners, payer)
@@ -86,7 +86,7 @@ async def _govern(chain: DevChain, root: Path) -> None:
     assert (await third.follow(PAGE, "See what is coming")) == ""
     await safe.make(second.home / "upgrade.json", *owners[:2])
     await _wait(chain)
-    await second.follow(PAGE, "Ten days later")
+    await second.follow(PAGE, "Two weeks later")
     await safe.make(second.home / "upgraded.json", *owners)
     assert re.search(rf"implementation: +{code}\n", (await third.types("veil registry status")).out)
 
@@ -110,12 +110,12 @@ async def _decide(chain: DevChain, root: Path) -> None:
     payer, voters = LocalSigner.generate(), [LocalSigner.generate() for _ in range(11)]
     few = dict.fromkeys(("SAFE", "ARBITER", "GUARDIAN"), voters[0].address)
     readers = [Reader(root / f"organisation-{number}", Path(sys.executable).parent) for number in range(6)]
-    await chain.fund(payer.address)
+    for account in (payer, *voters):
+        await chain.fund(account.address)
     for reader, voter in zip(readers, voters, strict=False):
         reader.home.mkdir()
         reader.knows(RPC=chain.rpc_url, VOTERS=",".join(one.address for one in voters), ACCOUNT=voters[1].address, **few)
         reader.knows(VEIL_DIR=str(reader.home), VEIL_NODE_NAME="admin")
-        await chain.fund(voter.address)
         voter.save(reader.home / "voter.key")
         payer.save(reader.home / "payer.key")
     first = readers[0]
@@ -147,7 +147,7 @@ async def _coming(reader: Reader) -> str:
     return str(does)
 
 
-async def _wait(chain: DevChain, seconds: int = TEN_DAYS_S) -> None:
+async def _wait(chain: DevChain, seconds: int = DELAY_S) -> None:
     rpc = Rpc(chain.rpc_url)
     await rpc.find(object, "evm_increaseTime", seconds)
     await rpc.find(object, "evm_mine")

@@ -68,8 +68,7 @@ async def test_a_node_goes_on_with_another_operator_s_key(place: Place) -> None:
 
 
 async def test_a_multisig_that_is_paid_names_the_operator(place: Place) -> None:
-    safe, following = LocalSigner.generate().address, LocalSigner.generate().address
-    await place.chain.fund(safe)
+    safe, following = await place.account(), await place.account()
     await place.node("node", "register")
     await place.as_admin("node", "approve", place.peer)
     await place.node("node", "payee", safe)
@@ -86,7 +85,7 @@ async def test_a_multisig_that_is_paid_names_the_operator(place: Place) -> None:
 
 async def test_a_journal_that_was_lost_does_not_get_the_key_share_back(place: Place) -> None:
     """The registry forgets which journal has it when the operator changes."""
-    following, journal = LocalSigner.generate().address, Journal(place.home / "journal.db")
+    following, journal = await place.account(), Journal(place.home / "journal.db")
     await place.node("node", "register")
     await place.as_admin("node", "approve", place.peer)
     identity = Identity.load(place.home / "peer.key")

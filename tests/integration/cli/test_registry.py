@@ -1,6 +1,7 @@
 """Running a registry with `veil`, on a real anvil: deploy, register, approve, stake, images, upgrade, leave."""
 
 import json
+import re
 from collections.abc import Iterator
 from typing import Any
 
@@ -8,7 +9,7 @@ import click
 import pytest
 
 from tests.integration.cli.registry_place import DELAY_S, Place, make
-from veil.chain.governance.deploy import UNBOND_PERIOD_S
+from veil.chain.governance.time_to_leave import RESOLVE_PERIOD_S, UNBOND_PERIOD_S
 from veil.chain.governance.unsigned import checksum
 from veil.chain.records import role_address, role_id
 from veil.chain.transactions.signer import LocalSigner
@@ -103,7 +104,7 @@ async def test_an_upgrade_waits_for_the_timelock(place: Place) -> None:
 
 
 async def test_who_pays_for_a_deployment_keeps_nothing_if_others_are_named(place: Place) -> None:
-    admin, arbiter, guardian, first, second = (LocalSigner.generate().address for _ in range(5))
+    admin, arbiter, guardian, first, second = [await place.account() for _ in range(5)]
     arguments = ["cluster", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin), "--admin", admin]
     arguments += ["--arbiter", arbiter, "--guardian", guardian]
     done = await place.told(*arguments, "--proposer", first, "--proposer", second)
@@ -144,17 +145,62 @@ async def test_who_disagrees_with_an_upgrade_can_leave_before_it(place: Place) -
     settings = {"VEIL_NODE_NAME": "node-1", "VEIL_CHAIN_RPC": place.chain.rpc_url}
     write_settings(place.home, settings | {"VEIL_CONTRACT_ADDRESS": json.loads(out)["registry"]})
     found = await place.node("cluster", "status")
-    assert found["delaySeconds"] > found["unbondPeriodSeconds"] == UNBOND_PERIOD_S
-    terms = ("policy", "stake-terms", "--unbond-period-s", str(found["delaySeconds"]))
-    assert "cannot leave before it" in (await place.veil(*terms, "--dir", str(place.home), "--keystore", str(place.admin))).err
+    periods = found["delaySeconds"], found["unbondPeriodSeconds"], found["resolvePeriodSeconds"]
+    assert periods == (14 * DAY_S, UNBOND_PERIOD_S, RESOLVE_PERIOD_S)
+    terms, admin = ("policy", "stake-terms"), ("--keystore", str(place.admin))
+    await place.refused(1, "cannot leave before it", *terms, "--unbond-period-s", str(8 * DAY_S), *admin)
+    await place.refused(1, f"set-delay {15 * DAY_S}", *terms, "--resolve-period-s", str(4 * DAY_S), *admin)
+    assert (await place.as_admin(*terms, "--unbond-period-s", str(8 * DAY_S - 1)))["resolvePeriodSeconds"] == RESOLVE_PERIOD_S
+    code, _, err = await place.veil(*terms, "--resolve-period-s", str(4 * DAY_S), "--force", "--dir", str(place.home), *admin)
+    assert (code, "cannot leave before it" in err) == (0, True)
     assert "cannot leave before it" in (await place.veil("cluster", "status", "--dir", str(place.home))).err
-    assert "cannot leave before it" in (await place.veil(*deploy, "--delay-s", str(DAY_S))).err
+    assert "cannot leave before it" in (await place.veil(*deploy, "--delay-s", str(10 * DAY_S))).err
+
+
+async def test_an_account_of_which_the_chain_knows_nothing_gets_nothing(place: Place) -> None:
+    """It may be mistyped, or a multisig of another chain."""
+    nobody, admin = LocalSigner.generate().address, ("--keystore", str(place.admin))
+    said = f"no code, no transaction and no ether at {nobody}"
+    deploy = ("registry", "deploy", "--rpc", place.chain.rpc_url, *admin)
+    for option in ("--admin", "--arbiter", "--guardian", "--proposer", "--governor"):
+        code, _, err = await place.veil(*deploy, option, nobody)
+        assert (code, said in err, "--allow-unused" in err) == (1, True, True), option
+    await place.told(*deploy, "--admin", nobody, "--allow-unused")
+    await place.node("node", "register")
+    await place.refused(1, said, "registry", "propose", "--reason", "why", "--admit", nobody)
+    for command in (
+        ("registry", "role", "grant", "NODE_ADMIN", nobody, *admin),
+        ("registry", "pay-pool", nobody, "1", *admin),
+        ("node", "set-payee", nobody),
+    ):
+        await place.refused(1, said, *command)
+        await place.node(*command, "--allow-unused")
+    contract = (await place.node("registry", "status"))["timelock"]
+    assert (await place.as_admin("registry", "role", "grant", "NODE_ADMIN", contract))["state"] == "Scheduled"
+    assert (await place.as_admin("registry", "role", "revoke", "NODE_ADMIN", nobody))["state"] == "Scheduled"
+
+
+async def test_stakes_disputes_and_votes_are_unseen_until_they_are_used(place: Place) -> None:
+    await place.as_admin(*(longer := ("registry", "set-delay", str(14 * DAY_S))))
+    await place.wait(DELAY_S + 1)
+    await place.as_admin(*longer, "--execute")
+
+    async def shown(*command: str) -> str:
+        _, out, err = await place.veil(*command, "--dir", str(place.home))
+        assert out
+        return (out + err).replace(str(place.root), "")
+
+    approve = ("node", "approve", place.peer, "--keystore", str(place.admin))
+    for command in (("node", "register"), approve, ("registry", "status"), ("doctor",)):
+        assert not re.findall(r"(?i)stake|payee|unbond|resolvePeriod|dispute|vote|governor", await shown(*command)), command
+    assert "stakeEther" in await shown("node", "stake", "1")
+    assert "unbondPeriodSeconds" in await shown("registry", "status")
 
 
 async def test_one_account_that_can_take_every_stake_is_said_on_purpose(place: Place) -> None:
     """Whoever names no arbiter is warned, as before there was one to name; whoever names the proposer is refused."""
     deploy = ("cluster", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin))
-    mine, other = LocalSigner.generate().address, LocalSigner.generate().address
+    mine, other = await place.account(), await place.account()
     for arguments, warned in (
         ((), True),
         (("--alone",), False),
@@ -247,7 +293,7 @@ async def test_a_name_is_pinned_to_a_manifest(place: Place) -> None:
 
 
 async def test_roles_are_the_timelock_s_to_give(place: Place) -> None:
-    who = LocalSigner.generate().address
+    who = await place.account()
     grant = ("role", "grant", "NODE_ADMIN", who)
     before = await place.node("role", "list")
     assert before["DEFAULT_ADMIN_ROLE"]["holders"] != [who]
@@ -269,7 +315,7 @@ async def test_a_team_s_lead_gives_its_role(place: Place) -> None:
     assert lead == "Scheduled"
     await place.wait(DELAY_S + 1)
     assert (await place.as_admin("role", "set-admin", "TEAM", "NODE_ADMIN", "--execute"))["admin"] == "NODE_ADMIN"
-    who = LocalSigner.generate().address
+    who = await place.account()
     granted = await place.as_admin("role", "grant", "TEAM", who)
     assert (granted["state"], granted["held"]) == ("Done", True), "an administrator holds NODE_ADMIN itself"
     await place.refused(1, "does not hold NODE_ADMIN", "role", "revoke", "TEAM", who)
@@ -277,7 +323,7 @@ async def test_a_team_s_lead_gives_its_role(place: Place) -> None:
 
 
 async def test_rights_in_a_namespace(place: Place) -> None:
-    who = LocalSigner.generate().address
+    who = await place.account()
     await place.refused(1, "no namespace", "rights", "list", "team")
     await place.refused(1, "namespace", "rights", "grant", "team", who, "edit")
     async with place.chain_of_operator() as chain:
@@ -296,7 +342,7 @@ async def test_rights_in_a_namespace(place: Place) -> None:
 
 
 async def test_a_namespace_is_given_away(place: Place) -> None:
-    who = LocalSigner.generate().address
+    who = await place.account()
     await place.refused(1, "namespace team does not exist", "rights", "transfer", "team", who)
     async with place.chain_of_operator() as chain:
         await chain.apply_object(1, object_id("team", ""), Generation(0), b"team")
@@ -364,7 +410,7 @@ async def test_a_dispute_is_opened_decided_and_paid_out(place: Place) -> None:
     await place.refused(1, "ARBITER", "node", "slash", place.peer, "0.5", "--reason", str(reason))
     slashed = await place.as_admin("node", "slash", place.peer, "0.5", "--reason", str(reason))
     assert (slashed["stakeEther"], slashed["poolEther"]) == ("0.25", "0.75")
-    pay = ("cluster", "pay-pool", place_account := LocalSigner.generate().address, "0.5")
+    pay = ("cluster", "pay-pool", place_account := await place.account(), "0.5")
     await place.refused(1, "PROPOSER_ROLE", *pay)
     assert (await place.as_admin(*pay))["state"] == "Scheduled"
     await place.wait(DELAY_S + 1)
@@ -388,8 +434,7 @@ async def test_what_is_given_wrongly_is_said(place: Place) -> None:
 
 async def test_a_multisig_administers(place: Place) -> None:
     """Every step of a registry whose roles are a contract's, from a directory in which there is no key."""
-    safe = LocalSigner.generate().address
-    await place.chain.fund(safe)
+    safe = await place.account()
     deployed = await place.told(
         "cluster", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin), "--admin", safe, "--delay-s", "3600"
     )
@@ -427,7 +472,7 @@ async def test_a_multisig_administers(place: Place) -> None:
     await make(place, await printed("policy", "pin-image", "app:1@sha256:" + "33" * 32))
     assert (await place.node("policy", "limit", "team"))["decisionsPerEpoch"] == 7
 
-    grant = ("role", "grant", "NODE_ADMIN", LocalSigner.generate().address)
+    grant = ("role", "grant", "NODE_ADMIN", await place.account())
     scheduled = await printed(*grant, known=False)
     assert "schedule(" in scheduled["meta"]["description"]
     assert "grantRole(role: NODE_ADMIN" in scheduled["meta"]["description"]

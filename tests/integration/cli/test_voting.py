@@ -7,11 +7,15 @@ from typing import Any
 import pytest
 
 from tests.integration.cli.registry_place import DELAY_S, Place
+from veil.chain.governance.deploy import sending
+from veil.chain.governance.votes import calls_of
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import write_settings
+from veil.errors import Refused
 
 pytestmark = [pytest.mark.chain, pytest.mark.timeout(300)]
 VOTING_S = 7 * 24 * 3600
+EXPIRY_S = 30 * 24 * 3600
 ORGANISATIONS = 11
 
 
@@ -77,7 +81,7 @@ async def voters(place: Place) -> Voters:
 
 
 async def test_a_vote_grants_a_role_and_another_is_lost(voters: Voters) -> None:
-    place, who = voters.place, LocalSigner.generate().address
+    place, who = voters.place, await voters.place.account()
     status = await place.node("cluster", "status")
     assert status["codeOfThisRelease"] == ["registry", "implementation", "timelock", "governor"]
     assert (status["governor"], status["voters"]) == (voters.governor, sorted(voters.accounts))
@@ -94,7 +98,7 @@ async def test_a_vote_grants_a_role_and_another_is_lost(voters: Voters) -> None:
     made = await voters.by(0, *propose)
     proposal = made["proposal"]
     assert made["does"] == [f"{who} gets the role POLICY_ADMIN"]
-    await place.refused(1, "with the same reason", *propose, "--keystore", voters.key(1))
+    await place.refused(1, "with the same reason", *propose, "--keystore", voters.key(0))
     await place.wait(1)
     await place.refused(1, "had no vote", "cluster", "vote", proposal, "for")
     await voters.vote(proposal, 0, 6, "for")
@@ -126,7 +130,7 @@ async def test_a_vote_grants_a_role_and_another_is_lost(voters: Voters) -> None:
 
 
 async def test_organisations_come_and_go_by_vote(voters: Voters) -> None:
-    place, gone, come = voters.place, voters.accounts[10], LocalSigner.generate().address
+    place, gone, come = voters.place, voters.accounts[10], await voters.place.account()
     change = ("cluster", "propose", "--reason", "one for the other", "--admit", come, "--expel", gone)
     proposal = (await voters.by(10, *change))["proposal"]
     await place.wait(1)
@@ -138,7 +142,7 @@ async def test_organisations_come_and_go_by_vote(voters: Voters) -> None:
 
 
 async def test_what_cannot_work_is_not_voted_on(voters: Voters, tmp_path: Path) -> None:
-    place, who = voters.place, LocalSigner.generate().address
+    place, who = voters.place, await voters.place.account()
     by = ("--reason", "why not", "--keystore", voters.key(0))
     await place.refused(1, "what is proposed", "cluster", "propose", *by)
     file = tmp_path / "wrong.json"
@@ -151,9 +155,22 @@ async def test_what_cannot_work_is_not_voted_on(voters: Voters, tmp_path: Path) 
     await place.refused(1, f"--from {voters.timelock}", "cluster", "propose", str(file), *by)
 
 
+async def test_another_organisation_cannot_make_a_proposal_first(voters: Voters) -> None:
+    """It could cancel the proposal at once, and no proposal can be made twice."""
+    place = voters.place
+    propose = ("registry", "propose", await voters.printed("registry", "set-delay", str(EXPIRY_S)), "--reason", "more time")
+    _, out, _ = await place.veil(*propose, "--dir", str(place.home), "--print-call", "--from", voters.accounts[0])
+    (call,) = calls_of(out.encode())
+    async with sending([place.chain.rpc_url], LocalSigner.load(Path(voters.key(1)))) as sender:
+        with pytest.raises(Refused):
+            await sender.send(call.to, call.data)
+    made = await voters.by(0, *propose)
+    assert [one["reason"] for one in (made, *await place.node("registry", "proposals"))] == ["more time"] * 2
+
+
 async def test_a_registry_without_votes_says_so(place: Place) -> None:
     await place.refused(1, "has no Governor", "cluster", "proposals")
-    one = LocalSigner.generate().address
+    one = await place.account()
     deploy = ("cluster", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin))
     for more, said in (((f"{one},{one}",), "named twice"), ((one, "--proposer", one), "exclude each other")):
         code, _, err = await place.veil(*deploy, "--governor", *more)

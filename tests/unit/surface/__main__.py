@@ -6,6 +6,7 @@ It only adds. While something released is gone or means something else, it says 
 import sys
 from pathlib import Path
 
+from tests.unit.surface.corrected import promised
 from tests.unit.surface.entries import breaks, dump, grown, load
 from tests.unit.surface.today import today, unseen
 
@@ -14,7 +15,7 @@ PATH = Path(__file__).with_name("released.jsonl")
 
 def main(release: str) -> int:
     released, now = load(PATH.read_text()), today()
-    problems = list(breaks(released, now))
+    problems = list(breaks(promised(released), now))
     problems += [
         f"{command} -o json: run it in administering.py or serving.py, so that its fields are known" for command in unseen(now)
     ]

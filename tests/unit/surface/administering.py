@@ -23,6 +23,7 @@ from veil.chain.governance.governor import Proposal
 from veil.chain.governance.timelock import ContractCall, Operation
 from veil.chain.governance.upgrades import Status
 from veil.chain.ports import NODE_STATUSES
+from veil.chain.records import StakeTerms
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import write_settings
 from veil.dev.layout import ClusterRecord, Layout, NodeRecord
@@ -59,11 +60,13 @@ GOVERNANCE = {
         roles={"NODE_ADMIN": [Address(SOMEBODY)]},
         timelock=Address(SOMEBODY),
         delay_s=3600,
-        unbond_period_s=60,
+        terms=StakeTerms(min_stake_wei=0, dispute_bond_wei=0, unbond_period_s=60, resolve_period_s=60),
         timelock_roles={"PROPOSER_ROLE": [Address(SOMEBODY)]},
         released=["registry", "implementation", "timelock"],
     ),
     "role_holders": {"NODE_ADMIN": [Address(SOMEBODY)]},
+    "governing_of": None,
+    "change_delay": SCHEDULED,
     "role_admin": "DEFAULT_ADMIN_ROLE",
     "change_role": SCHEDULED,
     "change_role_admin": SCHEDULED,
@@ -147,6 +150,7 @@ def _registry_in_memory(home: Path) -> Iterator[_Place]:
             stack.enter_context(patch(f"veil.chain.governance.upgrades.{function}", AsyncMock(return_value=answer)))
         for function, answer in VOTING.items():
             stack.enter_context(patch(f"veil.chain.governance.votes.{function}", AsyncMock(return_value=answer)))
+        stack.enter_context(patch("veil.chain.governance.unused.refuse_unused", AsyncMock()))
         yield place
 
 
@@ -217,6 +221,7 @@ def _governance(place: _Place) -> None:
     place.told("cluster", "upgrade")
     place.told("cluster", "upgrade", "--execute", SOMEBODY)
     place.told("cluster", "pay-pool", SOMEBODY, "0.5")
+    place.told("registry", "set-delay", str(MONTH_S))
     place.told("cluster", "pause")
     place.told("cluster", "unpause")
     place.ledger.paused = False

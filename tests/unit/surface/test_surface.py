@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.unit.surface.corrected import promised
 from tests.unit.surface.entries import Entries, Name, breaks, dump, grown, load
 from tests.unit.surface.today import TOPICS, unseen
 from veil.manifest.schemas import KINDS
@@ -17,8 +18,7 @@ MANIFESTS = PATH.with_suffix(".yaml")
 
 TODO = """
 Bring it back: the old form has to go on working beside the new one; docs/reference/compatibility.md says how. Where a wrong
-result was corrected, change its line in tests/unit/surface/released.jsonl by hand, and say in the commit why nobody can have
-relied on it."""
+result was corrected, add it to tests/unit/surface/corrected.py with the reason, and name it in the changelog."""
 
 
 def as_released() -> Entries:
@@ -27,7 +27,7 @@ def as_released() -> Entries:
 
 @pytest.mark.parametrize("topic", TOPICS)
 def test_what_was_released_is_there_and_means_the_same(topic: str) -> None:
-    released = {name: entry for name, entry in RELEASED.items() if name.topic == topic}
+    released = {name: entry for name, entry in promised(RELEASED).items() if name.topic == topic}
     assert released
     found = list(breaks(released, TOPICS[topic]()))
     if found:

@@ -23,8 +23,6 @@ from veil.wire.policy import NEW_CLUSTER, changed, write_policy
 
 NOWHERE = Address("0x" + "0" * 40)
 ADMIN = "DEFAULT_ADMIN_ROLE"
-UNBOND_PERIOD_S = 7 * 24 * 3600
-"""How long a stake in a new registry stays liable after its node left. It is the contract's own figure."""
 
 BLOCK_GAS_MIN = 5_500_000
 """How much gas a block must have room for: a little more than the largest transaction of a deployment takes."""
@@ -54,6 +52,11 @@ class Governance:
     """This account decides disputes and takes stakes. Without one, ``admin`` does."""
     voters: Sequence[Address] = ()
     """These accounts have a vote each. A Governor then proposes what they accept, instead of ``proposers``."""
+
+    @property
+    def accounts(self) -> list[Address]:
+        """Returns every account that gets a role or a vote."""
+        return [self.admin, self.guardian, self.arbiter or self.admin, *(self.voters or self.proposers)]
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +99,7 @@ async def deploy_governed(
     async with sending(rpc, signer) as sender:
         code = await deploy_code(sender)
         creation = timelock_creation(delay_s, (), signer.address) if voters else timelock_creation(delay_s, governance.proposers)
-        timelock, _ = _created(await sender.send(None, creation))
+        timelock = await deploy_contract(sender, creation)
         registry, block = await _deploy_proxy(sender, code, signer.address)
         contract = Contract(sender.endpoints, registry)
         beside = await _deploy_beside(sender, contract, channel(registry)) if channel is not None else None
@@ -117,15 +120,15 @@ async def deploy_governed(
 
 async def _deploy_beside(sender: Sender, registry: Contract, creation: bytes) -> Address:
     """Deploys a contract that takes stakes by itself."""
-    made, _ = _created(await sender.send(None, creation))
+    made = await deploy_contract(sender, creation)
     await sender.send(registry.address, registry.encode("grantRole", role_id("ARBITER"), made))
     return made
 
 
 async def _deploy_governor(sender: Sender, payer: Address, timelock: Address, voters: Sequence[Address]) -> Address:
     """Deploys a Governor that alone schedules and executes; ``payer`` then stops administering the timelock."""
-    votes, _ = _created(await sender.send(None, votes_creation(timelock, voters)))
-    governor, _ = _created(await sender.send(None, governor_creation(votes, timelock)))
+    votes = await deploy_contract(sender, votes_creation(timelock, voters))
+    governor = await deploy_contract(sender, governor_creation(votes, timelock))
     steps = [("grantRole", "PROPOSER_ROLE", governor), ("grantRole", "EXECUTOR_ROLE", governor), ("renounceRole", ADMIN, payer)]
     for step, role, account in steps:
         await sender.send(timelock, calldata(step, role_id(role), account, artifact="TimelockController"))
@@ -181,9 +184,14 @@ def _runs(answer: RpcAnswer) -> bool:
 async def deploy_code(sender: Sender) -> Address:
     """Deploys this release's implementation, with its administration; no proxy uses it yet."""
     await check_chain(sender.endpoints)
-    administration, _ = _created(await sender.send(None, artifacts.load("VeilRegistryExtension").bytecode))
+    administration = await deploy_contract(sender, artifacts.load("VeilRegistryExtension").bytecode)
     code = artifacts.load("VeilRegistry").bytecode + abi_encode(["address"], [administration])
-    return _created(await sender.send(None, code))[0]
+    return await deploy_contract(sender, code)
+
+
+async def deploy_contract(sender: Sender, creation: bytes) -> Address:
+    """Deploys one contract, and returns its address."""
+    return _created(await sender.send(None, creation))[0]
 
 
 async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[Address, int]:

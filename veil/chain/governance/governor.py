@@ -12,10 +12,12 @@ from eth_utils.address import to_checksum_address
 from veil.chain.contract import Contract, calldata
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
+from veil.chain.events.logs import RawLog
+from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.governance.timelock import NONE, ContractCall, Operation, Timelock
 from veil.chain.governance.timelock import id_of as operation_id
-from veil.chain.governance.timelock_events import events_between, told_by_all
-from veil.errors import Refused, Untrusted
+from veil.chain.governance.timelock_events import told_by_all
+from veil.errors import Conflict, Refused, Untrusted
 from veil.types import Address
 
 STATES = ("Pending", "Active", "Cancelled", "Defeated", "Succeeded", "Scheduled", "Expired", "Done")
@@ -41,6 +43,19 @@ class Proposal:
     def id(self) -> bytes:
         return id_of(self.calls, keccak(self.reason.encode()))
 
+    @property
+    def words(self) -> str:
+        """Returns the reason as its proposer wrote it."""
+        return self.reason.removesuffix(reason_of(self.proposer, ""))
+
+
+def reason_of(proposer: Address, words: str) -> str:
+    """Returns a reason that the Governor accepts from ``proposer`` alone.
+
+    Another voter could otherwise make the same proposal first and cancel it, and no proposal can be made twice.
+    """
+    return f"{words} #proposer={proposer.lower()}"
+
 
 def id_of(calls: Sequence[ContractCall], reason: bytes) -> bytes:
     """Returns the name under which a Governor knows a proposal. ``reason``: its hash."""
@@ -65,9 +80,8 @@ class Governor:
 
     async def voters(self, near_block: int) -> list[Address]:
         """Returns the accounts that have a vote. ``near_block``: no later than the Governor's own."""
-        votes, newest = (await self.votes()).address, await _newest_block(self._endpoints)
         found: dict[Address, bool] = {}
-        for event in await events_between(self._endpoints, votes, min(near_block, newest), newest):
+        for event in await _events(self._endpoints, (await self.votes()).address, near_block):
             if event.topics[0] == _VOTES_CHANGED:
                 found[Address(to_checksum_address(event.topics[1][12:]))] = int.from_bytes(event.data[32:], "big") > 0
         return sorted(account for account, has_one in found.items() if has_one)
@@ -80,8 +94,7 @@ class Governor:
     async def _told_by(self, url: str, near_block: int) -> list[Proposal]:
         alone = Endpoints([url], registry=self.address)
         try:
-            newest = await _newest_block(alone)
-            events = await events_between(alone, self.address, min(near_block, newest), newest)
+            events = await _events(alone, self.address, near_block)
         finally:
             await alone.close()
         return [_proposal(event.data) for event in events if event.topics[0] == _PROPOSED]
@@ -92,6 +105,11 @@ class Governor:
     async def state(self, proposal: bytes) -> str:
         """Returns the proposal's state, one of STATES."""
         return STATES[await self._contract.read("state", _number(proposal))]
+
+    async def refuse_expired(self, proposal: bytes) -> None:
+        """Raises Conflict if the proposal was accepted too long ago."""
+        if await self.state(proposal) == "Expired":
+            raise Conflict("the proposal has expired: it was not carried out in time", hint="propose it again")
 
     async def ends_at_s(self, proposal: bytes) -> int:
         return int(await self._contract.read("proposalDeadline", _number(proposal)))
@@ -131,7 +149,15 @@ class Governor:
 
     async def decided(self, operation: Operation) -> bool:
         """True if the timelock has ``operation`` from this Governor."""
-        return await self.exists(id_of(operation.calls, self._mixed(operation.salt)))
+        return await self.exists(self.proposal_of(operation))
+
+    def proposal_of(self, operation: Operation) -> bytes:
+        """Returns the name of the proposal that ``operation`` comes from, if it comes from this Governor."""
+        return id_of(operation.calls, self._mixed(operation.salt))
+
+    async def has_expired(self, operation: Operation) -> bool:
+        """True if ``operation`` comes from this Governor, which will not execute it."""
+        return await self.decided(operation) and await self.state(self.proposal_of(operation)) == "Expired"
 
     def _mixed(self, word: bytes) -> bytes:
         """Returns a reason's hash as the timelock's salt, and back."""
@@ -177,5 +203,7 @@ def _number(proposal: bytes) -> int:
     return int.from_bytes(proposal, "big")
 
 
-async def _newest_block(endpoints: Endpoints) -> int:
-    return int(await reach(endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
+async def _events(endpoints: Endpoints, contract: Address, near_block: int) -> list[RawLog]:
+    logs = PlainLogs(endpoints, contract)
+    newest = await logs.newest_block()
+    return await logs.between(min(near_block, newest), newest)

@@ -49,7 +49,7 @@ async def released_parts(
         "registry": await is_made_by(endpoints, registry, proxy_creation(implementation, ANYBODY)),
         "implementation": await _is_released(endpoints, implementation, extension),
         "timelock": timelock is not None and await is_made_by(endpoints, timelock, timelock_creation(0, [])),
-        "governor": timelock is not None and governor is not None and await _is_governor(endpoints, governor, timelock),
+        "governor": timelock is not None and governor is not None and await is_released_governor(endpoints, governor, timelock),
     }
     return [name for name, is_ours in found.items() if is_ours]
 
@@ -61,7 +61,8 @@ async def _is_released(endpoints: Endpoints, code: Address, extension: Address) 
     )
 
 
-async def _is_governor(endpoints: Endpoints, governor: Address, timelock: Address) -> bool:
+async def is_released_governor(endpoints: Endpoints, governor: Address, timelock: Address) -> bool:
+    """True if the Governor of ``timelock`` and its votes have this release's code."""
     votes = Address(await Contract(endpoints, governor, "VeilGovernor").read("token"))
     return await is_made_by(endpoints, votes, votes_creation(timelock, []), "VeilVotes") and await is_made_by(
         endpoints, governor, governor_creation(votes, timelock), "VeilGovernor"

@@ -113,3 +113,7 @@ class Timelock:
     def cancel(self, operation: Operation) -> bytes:
         """Returns the calldata that cancels ``operation``."""
         return self._contract.encode("cancel", operation.id)
+
+    def update_delay(self, delay_s: int) -> ContractCall:
+        """Returns the call by which the timelock changes its own delay."""
+        return ContractCall(self.address, self._contract.encode("updateDelay", delay_s))

@@ -18,12 +18,9 @@ from eth_utils.abi import event_abi_to_log_topic
 from eth_utils.address import to_checksum_address
 
 from veil.chain import artifacts
-from veil.chain.endpoints import refusals
-from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
-from veil.chain.endpoints.rpc import LogEntry, RpcRefused
-from veil.chain.events import logs
 from veil.chain.events.logs import RawLog
+from veil.chain.events.plain_logs import PlainLogs
 from veil.chain.events.ranges import RANGE_MAX_BLOCKS
 from veil.chain.governance.deploy import ADMIN
 from veil.chain.governance.timelock import ROLES, ContractCall, Operation, Timelock, id_of
@@ -91,12 +88,13 @@ async def _events(endpoints: Endpoints, timelock: Address, near_block: int) -> l
 
     A timelock may be much older than the registry, and have something waiting for it since then.
     """
-    newest = int(await reach(endpoints, lambda rpc: rpc.call(str, "eth_blockNumber")), 16)
+    logs = PlainLogs(endpoints, timelock)
+    newest = await logs.newest_block()
     first = min(near_block, newest)
-    found = await events_between(endpoints, timelock, first, newest)
+    found = await logs.between(first, newest)
     while first > 0 and not any(_is_first(event, timelock) for event in found):
         before = max(first - RANGE_MAX_BLOCKS, 0)
-        found = await events_between(endpoints, timelock, before, first - 1) + found
+        found = await logs.between(before, first - 1) + found
         first = before
     return found
 
@@ -109,26 +107,6 @@ def _is_first(event: RawLog, timelock: Address) -> bool:
         and event.topics[1] == role_id(ADMIN)
         and event.topics[2][12:] == bytes.fromhex(timelock[2:])
     )
-
-
-async def events_between(endpoints: Endpoints, contract: Address, first: int, last: int) -> list[RawLog]:
-    """Returns the events of ``contract``, read in ranges as large as the endpoint accepts."""
-    found: list[RawLog] = []
-    blocks = RANGE_MAX_BLOCKS
-    while first <= last:
-        end = min(first + blocks - 1, last)
-        where = {"address": contract, "fromBlock": hex(first), "toBlock": hex(end)}
-        try:
-            entries = await reach(endpoints, lambda rpc, where=where: rpc.call(list[LogEntry], "eth_getLogs", where))  # type: ignore[misc]
-        except RpcRefused as error:
-            if first == end:
-                raise
-            asked = end - first + 1
-            blocks = refusals.blocks_granted(error.said, asked) or asked // 2
-            continue
-        found += map(logs.parse, entries)
-        first = end + 1
-    return found
 
 
 def holders(events: Sequence[RawLog]) -> dict[str, set[Address]]:

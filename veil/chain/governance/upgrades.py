@@ -10,14 +10,15 @@ from typing import Any
 from eth_utils.address import to_checksum_address
 
 from veil.chain.client import RegistryChain
+from veil.chain.endpoints.endpoint import reach
 from veil.chain.events.history import read_registry
 from veil.chain.governance.deploy import ADMIN, NOWHERE, deploy_code
-from veil.chain.governance.governor import governor_among
+from veil.chain.governance.governor import Governor, governor_among
 from veil.chain.governance.released_code import check_code, released_parts
 from veil.chain.governance.timelock import ContractCall, Operation, Timelock
-from veil.chain.governance.timelock_events import read_timelock
+from veil.chain.governance.timelock_events import TimelockState, read_timelock
 from veil.chain.governance.unsigned import sender_of
-from veil.chain.records import role_id
+from veil.chain.records import StakeTerms, role_id
 from veil.chain.reverts import ROLES
 from veil.errors import Conflict, Forbidden, NotFound, Refused
 from veil.types import Address, rfc3339
@@ -39,30 +40,36 @@ class Status:
     roles: dict[str, list[Address]]
     timelock: Address | None
     delay_s: int
-    unbond_period_s: int
+    terms: StakeTerms
     timelock_roles: dict[str, list[Address]]
     released: list[str]
     """Names the parts whose code is that of this release."""
     governor: Address | None = None
     voters: tuple[Address, ...] = ()
     """These accounts decide by vote what the timelock does, if there is a Governor."""
+    has_stakes: bool = False
+    """True if nodes need a stake, or the registry holds ether."""
 
 
-def too_short(delay_s: int, unbond_period_s: int) -> str:
-    """Returns returns what is wrong with a timelock's delay, for people; empty if all is well."""
-    if delay_s > unbond_period_s:
-        return ""
-    return (
-        f"an upgrade takes effect {delay_s:,} s after it is scheduled, and a stake is free {unbond_period_s:,} s after its "
-        "node left: "
-        "an operator that disagrees with an upgrade cannot leave before it"
-    )
+@dataclass(frozen=True, slots=True)
+class Governing:
+    """Holds a registry's timelock, what its events say, and its Governor if it has one."""
+
+    timelock: Timelock
+    state: TimelockState
+    governor: Governor | None
+
+    async def waiting(self) -> list[Operation]:
+        """Returns what waits in the timelock, without the expired proposals that no account can execute."""
+        if self.governor is None or self.state.holders.get("EXECUTOR_ROLE") != {self.governor.address}:
+            return self.state.waiting
+        return [one for one in self.state.waiting if not await self.governor.has_expired(one)]
 
 
-async def warning_of(chain: RegistryChain) -> str:
-    """Returns what :func:`too_short` says of the registry as it is."""
+async def timelock_delay_s(chain: RegistryChain) -> int | None:
+    """Returns the delay of the registry's timelock, or None if it has none."""
     timelock, delay_s = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
-    return too_short(delay_s, (await chain.stake_terms()).unbond_period_s) if timelock is not None else ""
+    return delay_s if timelock is not None else None
 
 
 async def status(chain: RegistryChain, near_block: int = 0) -> Status:
@@ -72,8 +79,10 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
     members, _ = await chain.read("memberCount", NOWHERE)
     code, extension = await implementation(chain), Address(await chain.read("extension"))
     where = timelock.address if timelock is not None else None
-    holders = (await read_timelock(chain.endpoints, where, near_block)).holders if where is not None else {}
-    governor = await governor_among(chain.endpoints, where, holders.get("PROPOSER_ROLE", ())) if where is not None else None
+    governing = await _governing(chain, timelock, near_block) if timelock is not None else None
+    holders, governor = (governing.state.holders, governing.governor) if governing is not None else ({}, None)
+    terms = await chain.stake_terms()
+    balance = await reach(chain.endpoints, lambda rpc: rpc.call(str, "eth_getBalance", chain.registry, "latest"))
     return Status(
         implementation=code,
         administration=extension,
@@ -84,7 +93,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         roles=roles,
         timelock=where,
         delay_s=delay_s,
-        unbond_period_s=(await chain.stake_terms()).unbond_period_s,
+        terms=terms,
         timelock_roles={name: sorted(held) for name, held in sorted(holders.items())},
         released=await released_parts(
             chain.endpoints,
@@ -96,6 +105,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         ),
         governor=governor.address if governor is not None else None,
         voters=tuple(await governor.voters(near_block)) if governor is not None else (),
+        has_stakes=bool(terms.min_stake_wei or int(balance, 16)),
     )
 
 
@@ -179,20 +189,32 @@ async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
     return await _do(chain, await _way(chain, ADMIN, "end the pause"), call)
 
 
+async def change_delay(chain: RegistryChain, delay_s: int, *, execute: bool) -> Operation | None:
+    """Changes the timelock's delay, which takes the present delay. As :func:`change_role`."""
+    timelock = await the_timelock(chain)
+    call = timelock.update_delay(delay_s)
+    if execute:
+        return await _execute_in(chain, timelock, call, f"change of the delay to {delay_s} s")
+    if sender_of(chain) == timelock.address:  # the call is printed for a vote
+        await chain.sender.send(call.to, call.data)
+        return None
+    await _may(chain, timelock, "PROPOSER_ROLE")
+    return await _schedule(chain, timelock, call)
+
+
 async def scheduled(chain: RegistryChain, near_block: int) -> list[Operation]:
     """Returns what waits in the registry's timelock. Raises NotFound where there is none."""
-    return (await read_timelock(chain.endpoints, (await the_timelock(chain)).address, near_block)).waiting
+    return await (await the_governing(chain, near_block)).waiting()
 
 
 async def execute(chain: RegistryChain, name: bytes, near_block: int) -> Operation:
     """Does what :func:`scheduled` shows under that name. Raises NotFound, Conflict, Forbidden."""
-    timelock = await the_timelock(chain)
-    state = await read_timelock(chain.endpoints, timelock.address, near_block)
-    operation = _named(state.waiting, name)
-    governor = await governor_among(chain.endpoints, timelock.address, state.holders.get("PROPOSER_ROLE", ()))
+    governing = await the_governing(chain, near_block)
+    operation, governor = _named(governing.state.waiting, name), governing.governor
     if governor is None or not await governor.decided(operation):
-        await _execute_now(chain, timelock, operation, f"operation {name.hex()}")
+        await _execute_now(chain, governing.timelock, operation, f"operation {name.hex()}")
         return operation
+    await governor.refuse_expired(governor.proposal_of(operation))
     await _check_ready(chain, operation, f"operation {name.hex()}")
     await chain.sender.send(governor.address, governor.execute(operation))
     return operation
@@ -219,6 +241,23 @@ async def the_timelock(chain: RegistryChain) -> Timelock:
     if timelock is None:
         raise NotFound("the registry has no timelock", hint="changes by its administrators take effect at once")
     return timelock
+
+
+async def the_governing(chain: RegistryChain, near_block: int) -> Governing:
+    """Returns what governs the registry. Raises NotFound if it has no timelock."""
+    return await _governing(chain, await the_timelock(chain), near_block)
+
+
+async def governing_of(chain: RegistryChain, near_block: int) -> Governing | None:
+    """Returns what governs the registry, or None if it has no timelock."""
+    timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(ADMIN, []))
+    return await _governing(chain, timelock, near_block) if timelock is not None else None
+
+
+async def _governing(chain: RegistryChain, timelock: Timelock, near_block: int) -> Governing:
+    state = await read_timelock(chain.endpoints, timelock.address, near_block)
+    governor = await governor_among(chain.endpoints, timelock.address, state.holders.get("PROPOSER_ROLE", ()))
+    return Governing(timelock, state, governor)
 
 
 async def role_admin(chain: RegistryChain, role: str) -> str:
@@ -251,7 +290,11 @@ async def _do(chain: RegistryChain, through: Timelock | None, call: bytes) -> Op
     if through is None:
         await chain.sender.send(chain.registry, call)
         return None
-    operation, _ = await through.newest(ContractCall(chain.registry, call))
+    return await _schedule(chain, through, ContractCall(chain.registry, call))
+
+
+async def _schedule(chain: RegistryChain, through: Timelock, call: ContractCall) -> Operation:
+    operation, _ = await through.newest(call)
     if operation.is_waiting:
         raise Conflict(
             f"this change is already scheduled, and can be executed from {rfc3339(operation.ready_at_s)}",
@@ -265,7 +308,11 @@ async def _execute(chain: RegistryChain, role: str, call: bytes, what: str) -> O
     timelock, _ = await timelock_among(chain, (await role_holders(chain)).get(role, []))
     if timelock is None:
         raise NotFound(f"no timelock holds {role}", hint="run the command without --execute: it takes effect at once")
-    operation, was_executed = await timelock.newest(ContractCall(chain.registry, call))
+    return await _execute_in(chain, timelock, ContractCall(chain.registry, call), what)
+
+
+async def _execute_in(chain: RegistryChain, timelock: Timelock, call: ContractCall, what: str) -> Operation:
+    operation, was_executed = await timelock.newest(call)
     if not operation.is_waiting and was_executed:
         raise Conflict(f"the {what} was executed already", hint="see `veil registry status`")
     if not operation.is_waiting:

@@ -9,13 +9,14 @@ from eth_utils.address import is_address, to_checksum_address
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
 from veil.chain.endpoints.endpoint import reach
-from veil.chain.governance.deploy import NOWHERE
-from veil.chain.governance.governor import Governor, Proposal, governor_among
+from veil.chain.governance.deploy import NOWHERE, deploy_contract, governor_creation
+from veil.chain.governance.governor import Governor, Proposal, reason_of
+from veil.chain.governance.released_code import is_made_by, is_released_governor
 from veil.chain.governance.timelock import ContractCall, Operation, Timelock
-from veil.chain.governance.timelock_events import read_timelock
 from veil.chain.governance.unsigned import sender_of
-from veil.chain.governance.upgrades import now_s_of, the_timelock
-from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, Refused
+from veil.chain.governance.upgrades import now_s_of, the_governing
+from veil.chain.records import role_id
+from veil.errors import Conflict, Forbidden, InvalidInput, NotFound, Refused, Untrusted
 from veil.types import Address, rfc3339
 
 
@@ -65,12 +66,12 @@ async def propose(
         calls = [*calls, ContractCall(votes.address, calldata("setVote", who, held, artifact="VeilVotes"))]
     for call in calls:
         await _try(chain, timelock, call)
-    wanted = Proposal(account or NOWHERE, tuple(calls), reason, 0)
+    wanted = Proposal(account or NOWHERE, tuple(calls), reason_of(account, reason) if account else reason, 0)
     if await governor.exists(wanted.id):
         raise Conflict(
             "the same change was already proposed with the same reason", hint="say with --reason why it is proposed again"
         )
-    await chain.sender.send(governor.address, governor.propose(calls, reason))
+    await chain.sender.send(governor.address, governor.propose(calls, wanted.reason))
     return replace(wanted, ends_at_s=await governor.ends_at_s(wanted.id))
 
 
@@ -113,6 +114,7 @@ async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operat
     """Gives the timelock what was accepted; any account may. Raises NotFound, Conflict."""
     governor, timelock = await _governor(chain, near_block)
     proposal = await _proposed(governor, near_block, name)
+    await governor.refuse_expired(name)
     if (state := await governor.state(name)) != "Succeeded":
         raise Conflict(f"the proposal cannot be scheduled: it is {state}", hint=f"voting ends at {rfc3339(proposal.ends_at_s)}")
     await chain.sender.send(governor.address, governor.schedule(proposal))
@@ -120,16 +122,33 @@ async def schedule(chain: RegistryChain, near_block: int, name: bytes) -> Operat
     return replace(operation, ready_at_s=await timelock.ready_at_s(operation.id))
 
 
+async def replacement(chain: RegistryChain, near_block: int, deployed: Address | None) -> tuple[Address, list[ContractCall]]:
+    """Deploys this release's Governor for the same voters, unless ``deployed`` is it.
+
+    Returns its address, and the calls by which the timelock replaces the present one. Raises NotFound, Conflict, Untrusted.
+    """
+    old, timelock = await _governor(chain, near_block)
+    votes = (await old.votes()).address
+    if await is_released_governor(chain.endpoints, old.address, timelock.address):
+        raise Conflict(f"the Governor {old.address} is this release's", hint="there is nothing to replace")
+    new = deployed or await deploy_contract(chain.sender, governor_creation(votes, timelock.address))
+    if not await is_made_by(chain.endpoints, new, governor_creation(votes, timelock.address), "VeilGovernor"):
+        raise Untrusted(f"{new} is not this release's Governor for these voters", hint="vote against what names it")
+    return new, [
+        ContractCall(timelock.address, calldata(step, role_id(role), account, artifact="TimelockController"))
+        for step, account in (("grantRole", new), ("revokeRole", old.address))
+        for role in ("PROPOSER_ROLE", "EXECUTOR_ROLE")
+    ]
+
+
 async def _governor(chain: RegistryChain, near_block: int) -> tuple[Governor, Timelock]:
-    timelock = await the_timelock(chain)
-    state = await read_timelock(chain.endpoints, timelock.address, near_block)
-    governor = await governor_among(chain.endpoints, timelock.address, state.holders.get("PROPOSER_ROLE", ()))
-    if governor is None:
+    governing = await the_governing(chain, near_block)
+    if governing.governor is None:
         raise NotFound(
             "this registry's timelock has no Governor, so there is no voting",
             hint="`veil registry deploy --governor` deploys a registry with one",
         )
-    return governor, timelock
+    return governing.governor, governing.timelock
 
 
 async def _proposed(governor: Governor, near_block: int, name: bytes) -> Proposal:

@@ -1,41 +1,56 @@
-"""Shows an operator who does not look every day what the registry's timelock is to do: until then there is time to leave."""
+"""Shows an operator what the registry's timelock is to do, and whether there is time to leave before it."""
 
 import asyncio
-from collections.abc import Iterator
+from collections.abc import AsyncIterator
 from pathlib import Path
-from typing import Any
 
+from veil.chain.client import RegistryChain
 from veil.chain.governance import upgrades
+from veil.chain.governance.time_to_leave import safe_delay_s, too_short
 from veil.chain.governance.timelock_queue import shown
 from veil.chain.governance.unsigned import UnsignedRegistry
 from veil.cli.diagnosis.node_checks import CheckResult, Level
+from veil.cli.registry.superseded import superseded
 from veil.config import load_settings
-from veil.errors import NotFound, VeilError
+from veil.errors import VeilError
 from veil.types import Address
 
-TODO = "if you disagree, leave with your stake before then: `veil node leave`"
+TODO = "if you disagree, leave before then: `veil node leave`"
 
 
-def findings(directory: Path) -> Iterator[CheckResult]:
-    """Yields a result for each scheduled operation, and none if there is no timelock, as in a development cluster."""
-    try:
-        found = asyncio.run(_scheduled(directory))
-    except NotFound:
-        return
-    except VeilError as error:
-        yield CheckResult("scheduled", Level.WARN, f"what is scheduled cannot be read: {error.message}", error.hint)
-        return
-    for one in found:
-        yield CheckResult("scheduled", Level.WARN, f"from {one['readyAt']} on: {'; '.join(one['does'])}", TODO)
-    if not found:
-        yield CheckResult("scheduled", Level.OK, "no change of the registry is coming")
+def findings(directory: Path) -> list[CheckResult]:
+    """Returns the results, which are none for a registry without a timelock, as in a development cluster."""
+    return asyncio.run(_findings(directory))
 
 
-async def _scheduled(directory: Path) -> list[dict[str, Any]]:
+async def _findings(directory: Path) -> list[CheckResult]:
     settings = load_settings(directory)
     chain = UnsignedRegistry(settings.rpc_urls, Address(settings.contract), None, deploy_block=settings.contract_block)
+    found = []
     try:
         await chain.start()
-        return [shown(one, chain.registry) for one in await upgrades.scheduled(chain, settings.contract_block)]
+        async for result in _checked(chain, settings.contract_block):
+            found.append(result)
+    except VeilError as error:
+        check, what = ("registry", "its rules") if found else ("scheduled", "what is scheduled")
+        found.append(CheckResult(check, Level.WARN, f"{what} cannot be read: {error.message}", error.hint))
     finally:
         await chain.close()
+    return found
+
+
+async def _checked(chain: RegistryChain, near_block: int) -> AsyncIterator[CheckResult]:
+    governing = await upgrades.governing_of(chain, near_block)
+    if governing is None:
+        return
+    waiting = [shown(one, chain.registry) for one in await governing.waiting()]
+    for one in waiting:
+        yield CheckResult("scheduled", Level.WARN, f"from {one['readyAt']} on: {'; '.join(one['does'])}", TODO)
+    if not waiting:
+        yield CheckResult("scheduled", Level.OK, "no change of the registry is coming")
+    terms = await chain.stake_terms()
+    periods = terms.unbond_period_s, terms.resolve_period_s
+    if problem := too_short(await governing.timelock.delay_s(), *periods):
+        yield CheckResult("registry", Level.WARN, problem, f"a proposer runs `veil registry set-delay {safe_delay_s(*periods)}`")
+    for contract in await superseded(chain, governing):
+        yield CheckResult("registry", Level.WARN, contract.said, contract.todo)

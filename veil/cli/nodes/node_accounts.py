@@ -6,7 +6,15 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
-from veil.cli.registry.administration import directory_option, keystore_option, output_option, registry, registry_read
+from veil.cli.registry.administration import (
+    allow_unused_option,
+    check_used,
+    directory_option,
+    keystore_option,
+    output_option,
+    registry,
+    registry_read,
+)
 from veil.cli.registry.registration import own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, PEER
 
@@ -19,6 +27,7 @@ if TYPE_CHECKING:
 @click.command(short_help="choose the account that gets the stake back")
 @click.argument("account", type=ADDRESS, required=False)
 @click.option("--peer", type=PEER, help="the node's peer ID (default: the node in --dir)")
+@allow_unused_option
 @output_option
 @keystore_option
 @directory_option
@@ -37,10 +46,11 @@ def set_payee(
             found = await _decided(chain, whom, to_change=account is not None)
             if account is None or account == found["payee"] != found["operator"]:
                 return found
+            await check_used(chain.endpoints, account)
             await chain.set_payee(whom, account)
             return await registered(chain, whom)
 
-    show(asyncio.run(act()), output, "")
+    show(asyncio.run(act()), output, "", with_stake=True)
 
 
 @click.command(short_help="change the account that operates a node")

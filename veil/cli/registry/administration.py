@@ -14,10 +14,12 @@ from veil.types import rfc3339
 
 if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
+    from veil.chain.endpoints.failover import Endpoints
     from veil.chain.governance.timelock import Operation
     from veil.chain.transactions.signer import Signer
     from veil.config import NodeSettings
     from veil.store.projection import Projection
+    from veil.types import Address
 
 F = TypeVar("F", bound=Callable[..., Any])
 
@@ -88,6 +90,26 @@ def prints_call() -> bool:
     """True if the command that runs is to print its call."""
     context = click.get_current_context(silent=True)
     return context is not None and bool(context.meta.get(PRINT_CALL))
+
+
+ALLOW_UNUSED = "veil.allow_unused"
+"""A command's context has ``--allow-unused`` under this key, for :func:`check_used`."""
+
+allow_unused_option = click.option(
+    "--allow-unused",
+    is_flag=True,
+    expose_value=False,
+    callback=lambda ctx, _param, value: ctx.meta.update({ALLOW_UNUSED: value}),
+    help="accept an account that has no code, transaction or ether on this chain",
+)
+
+
+async def check_used(endpoints: "Endpoints", *accounts: "Address") -> None:
+    """Checks accounts that get a role, a vote or ether, unless the command has ``--allow-unused``. Raises ConfigInvalid."""
+    from veil.chain.governance import unused
+
+    if not click.get_current_context().meta[ALLOW_UNUSED]:
+        await unused.refuse_unused(endpoints, accounts)
 
 
 def output_option(function: F) -> F:
@@ -200,7 +222,7 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
         if call.to is None:
             raise ConfigInvalid(
                 "a multisig cannot put code on the chain",
-                hint="with any other account run `veil registry upgrade --only-code`, then name the code with --code",
+                hint="deploy it from another account (`veil registry upgrade --only-code`), then name it with --code",
             ) from None
         chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
         click.echo(json.dumps(safe_batch([call], chain_id, account), indent=2, ensure_ascii=False))

@@ -36,6 +36,7 @@ def deploy_channel(output: str, keystore: "Path | str | None", directory: Path) 
 
 
 async def _deploy(keystore: "Path | str | None", directory: Path) -> "Address":
+    from veil.chain.governance.deploy import deploy_contract
     from veil.channel.contract import channel_creation
     from veil.errors import ChainUnavailable, ConfigInvalid, Refused
 
@@ -47,6 +48,4 @@ async def _deploy(keystore: "Path | str | None", directory: Path) -> "Address":
                 "the registry's code is of an earlier release, which does not support a channel",
                 hint="`veil registry upgrade` replaces it",
             ) from error
-        receipt = await chain.sender.send(None, channel_creation(chain.registry))
-        assert receipt.contract is not None, "a deployment without a contract"
-        return receipt.contract
+        return await deploy_contract(chain.sender, channel_creation(chain.registry))

@@ -23,6 +23,7 @@ from veil.cli.registry.values import ADDRESS, ANY_ETHER, ether
 
 if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
+    from veil.chain.records import StakeTerms
     from veil.mesh.blobs import BlobStore
     from veil.store.projection import Projection
     from veil.wire.images import ImageList
@@ -206,32 +207,33 @@ def allow_image(
 @click.option(
     "--resolve-period-s", type=click.IntRange(0, 365 * 24 * 3600), help="how many seconds an arbiter has to decide a dispute"
 )
+@click.option("--force", is_flag=True, help="set periods that are too long for an operator to leave before an upgrade")
 @output_option
 @keystore_option
 @directory_option
-def stake_terms(output: str, keystore: "Path | str | None", directory: Path, **given: int | None) -> None:
+def stake_terms(output: str, keystore: "Path | str | None", directory: Path, force: bool, **given: int | None) -> None:
     """Show or change the terms of stakes and disputes. A node that is already leaving keeps its date.
 
-    If there are stakes, new periods apply after the present unbonding period, so that an operator who disagrees can leave first.
+    If there are stakes, a new bond and new periods apply only after an operator who disagrees could leave. Both periods and
+    three days of notice must fit into the timelock's delay.
     """
     changes = {name: value for name, value in given.items() if value is not None}
-    fields = asyncio.run(_terms(changes, keystore, directory))
+    fields = asyncio.run(_terms(changes, force, keystore, directory))
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
     else:
         print_fields(fields)
 
 
-async def _terms(changes: dict[str, int], keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+async def _terms(changes: dict[str, int], force: bool, keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     from dataclasses import replace
-
-    from veil.chain.governance import upgrades
 
     async with registry(directory, keystore) as chain:
         if changes:
-            await chain.set_stake_terms(replace(await chain.stake_terms(), **changes))
-        if "unbond_period_s" in changes and (warning := await upgrades.warning_of(chain)):
-            click.echo(f"warning: {warning}", err=True)
+            wanted = replace(await chain.stake_terms(), **changes)
+            if changes.keys() & {"unbond_period_s", "resolve_period_s"}:
+                await _check_periods(chain, wanted, force)
+            await chain.set_stake_terms(wanted)
         found = await chain.stake_terms()
         return {
             "minStakeEther": ether(found.min_stake_wei),
@@ -239,6 +241,21 @@ async def _terms(changes: dict[str, int], keystore: "Path | str | None", directo
             "unbondPeriodSeconds": found.unbond_period_s,
             "resolvePeriodSeconds": found.resolve_period_s,
         }
+
+
+async def _check_periods(chain: "RegistryChain", wanted: "StakeTerms", force: bool) -> None:
+    """Raises ConfigInvalid if the periods do not fit into the timelock's delay, or only warns with ``force``."""
+    from veil.chain.governance import upgrades
+    from veil.chain.governance.time_to_leave import safe_delay_s, too_short
+    from veil.errors import ConfigInvalid
+
+    delay_s, periods = await upgrades.timelock_delay_s(chain), (wanted.unbond_period_s, wanted.resolve_period_s)
+    if delay_s is None or not (problem := too_short(delay_s, *periods)):
+        return
+    if not force:
+        longer = f"veil registry set-delay {safe_delay_s(*periods)}"
+        raise ConfigInvalid(problem, hint=f"choose shorter periods, or run `{longer}` first, or add --force")
+    click.echo(f"warning: {problem}", err=True)
 
 
 @policy.command("pin-image", short_help="tie an image name to a digest")

@@ -44,11 +44,14 @@ def own_peer(directory: Path) -> "PeerId":
     return Identity.load(directory / "peer.key").peer_id
 
 
-def show(fields: dict[str, Any], output: str, next_step: str) -> None:
+def show(fields: dict[str, Any], output: str, next_step: str, *, with_stake: bool = False) -> None:
+    """Prints a node's fields. A table leaves out the stake and the payee of a node that has neither, unless ``with_stake``."""
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
-    print_fields(fields)
+    has_neither = fields.get("stakeEther") == "0" and fields.get("payee") in (None, fields["operator"])
+    hidden = ("stakeEther", "payee", "stakeFreeAt") if has_neither and not with_stake else ()
+    print_fields({name: value for name, value in fields.items() if name not in hidden})
     if next_step:
         click.echo(next_step.replace("PEER", fields["peer"]), err=True)
 

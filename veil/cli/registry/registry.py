@@ -7,11 +7,14 @@ from typing import TYPE_CHECKING, Any
 
 import click
 
+from veil.chain.governance.time_to_leave import DELAY_S, RESOLVE_PERIOD_S, UNBOND_PERIOD_S, too_short
 from veil.cli.groups import CommandGroup
 from veil.cli.registry import administration, timelock, votes
 from veil.cli.registry.administration import (
     KEYSTORE,
     PATH,
+    allow_unused_option,
+    check_used,
     directory_option,
     execute_option,
     keystore_option,
@@ -21,6 +24,7 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.channel import deploy_channel
 from veil.cli.registry.role import role
+from veil.cli.registry.superseded import old_channel, old_governor, superseded
 from veil.cli.registry.values import ACCOUNTS, ADDRESS, ETHER, ether
 from veil.types import rfc3339
 
@@ -29,9 +33,6 @@ if TYPE_CHECKING:
     from veil.chain.governance.deploy import Deployment
     from veil.chain.governance.upgrades import Status
     from veil.types import Address
-
-DELAY_S = 10 * 24 * 3600
-"""How long a new timelock waits: three days to look at an upgrade, and the seven that it takes to leave with one's stake."""
 
 
 @click.group(cls=CommandGroup)
@@ -77,6 +78,7 @@ class _CallText(click.ParamType[bytes]):
 @click.option("--delay-s", type=click.IntRange(0), default=DELAY_S, show_default=True, help="the timelock's delay in seconds")
 @click.option("--channel", is_flag=True, help="also deploy a state channel, for a chain with slow blocks such as Ethereum")
 @click.option("--alone", is_flag=True, help="let one account be arbiter and proposer, if nobody else has a stake in this cluster")
+@allow_unused_option
 @output_option
 def deploy(
     rpc: str,
@@ -98,8 +100,7 @@ def deploy(
     multisig and use --print-call. More than ten organisations vote instead: name them with --governor.
     """
     from veil.chain.endpoints.finality import deepest
-    from veil.chain.governance.deploy import UNBOND_PERIOD_S, Governance, deploy_governed
-    from veil.chain.governance.upgrades import too_short
+    from veil.chain.governance.deploy import Governance, deploy_governed
     from veil.channel.contract import channel_creation
     from veil.errors import ConfigInvalid
 
@@ -117,6 +118,7 @@ def deploy(
         voters=voters or (),
         delay_s=delay_s,
     )
+    asyncio.run(_check_accounts(endpoints, [one for one in governance.accounts if one != signer.address]))
     done = asyncio.run(
         deploy_governed(
             endpoints,
@@ -128,8 +130,19 @@ def deploy(
     )
     _show_deployment(done, rpc, finality, output)
     _warn(warning)
-    _warn(too_short(delay_s, UNBOND_PERIOD_S))
+    _warn(too_short(delay_s, UNBOND_PERIOD_S, RESOLVE_PERIOD_S))
     _warn("no node has a stake that the channel could take: see `veil policy stake-terms --min-stake`" if channel else "")
+
+
+async def _check_accounts(rpc: list[str], accounts: "list[Address]") -> None:
+    from veil.chain.endpoints.failover import Endpoints
+    from veil.chain.governance.deploy import NOWHERE
+
+    endpoints = Endpoints(rpc, registry=NOWHERE)
+    try:
+        await check_used(endpoints, *accounts)
+    finally:
+        await endpoints.close()
 
 
 def _too_mighty(arbiter: "Address | None", admin: "Address", proposers: "tuple[Address, ...]") -> str:
@@ -191,14 +204,17 @@ def status(output: str, directory: Path) -> None:
 
     chain, found, channel = asyncio.run(read())
     if found.timelock is not None:
-        _warn(upgrades.too_short(found.delay_s, found.unbond_period_s))
+        _warn(too_short(found.delay_s, found.terms.unbond_period_s, found.terms.resolve_period_s))
+    if found.governor is not None and "governor" not in found.released:
+        _warn(str(old_governor(found.governor)))
     fields: dict[str, Any] = {
         "registry": chain.registry,
         "implementation": found.implementation,
         "extension": found.administration,
         "timelock": found.timelock,
         "delaySeconds": found.delay_s,
-        "unbondPeriodSeconds": found.unbond_period_s,
+        "unbondPeriodSeconds": found.terms.unbond_period_s,
+        "resolvePeriodSeconds": found.terms.resolve_period_s,
         "paused": found.paused,
         "resourceVersion": found.rv,
         "members": found.members,
@@ -213,6 +229,8 @@ def status(output: str, directory: Path) -> None:
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
         return
+    if not found.has_stakes:
+        del fields["unbondPeriodSeconds"], fields["resolvePeriodSeconds"]
     for name, held in (("roles", found.roles), ("timelockRoles", found.timelock_roles)):
         fields[name] = [f"{role} {account}" for role, accounts in held.items() for account in accounts]
     print_fields({name: "-" if value is None else value for name, value in fields.items()})
@@ -229,6 +247,7 @@ async def _channel_fields(chain: "RegistryChain", found: "Status") -> dict[str, 
     if channel not in found.roles.get("ARBITER", []):
         _warn(f"the channel cannot slash stakes: run `veil registry role grant ARBITER {channel}`")
     released = ["channel"] if await is_released(chain, Address(channel)) else []
+    _warn("" if released else str(old_channel(channel)))
     return {"channel": channel, "codeOfThisRelease": [*found.released, *released]}
 
 
@@ -290,6 +309,8 @@ async def _upgrade(
     from veil.chain.governance.deploy import deploy_code
 
     async with administration.registry(directory, keystore) as chain:
+        for contract in await superseded(chain, await upgrades.governing_of(chain, timelock.first_block(directory))):
+            _warn(str(contract))
         if scheduled is not None:
             operation = await upgrades.execute_upgrade(chain, scheduled, migration)
             return {"state": "Upgraded", "implementation": scheduled, "timelock": operation.timelock}
@@ -310,6 +331,7 @@ async def _upgrade(
 @registry.command("pay-pool", short_help="pay out forfeited stakes and bonds")
 @click.argument("account", type=ADDRESS)
 @click.argument("amount", type=ETHER)
+@allow_unused_option
 @execute_option
 @output_option
 @keystore_option
@@ -321,6 +343,8 @@ def pay_pool(account: "Address", amount: int, execute: bool, output: str, keysto
         from veil.chain.governance import upgrades
 
         async with administration.registry(directory, keystore) as chain:
+            if not execute:
+                await check_used(chain.endpoints, account)
             operation = await upgrades.pay_pool(chain, account, amount, execute=execute)
             fields: dict[str, Any] = {"state": "Paid", "account": account}
             if operation is not None and not execute:

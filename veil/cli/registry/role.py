@@ -12,7 +12,9 @@ import click
 
 from veil.cli.groups import CommandGroup
 from veil.cli.registry.administration import (
+    allow_unused_option,
     change_fields,
+    check_used,
     directory_option,
     execute_option,
     keystore_option,
@@ -58,6 +60,7 @@ def list_(output: str, directory: Path) -> None:
 @role.command(short_help="give a role to an account")
 @click.argument("name", metavar="ROLE")
 @click.argument("account", type=ADDRESS)
+@allow_unused_option
 @execute_option
 @output_option
 @keystore_option
@@ -85,6 +88,8 @@ async def _change(
     from veil.chain.governance.upgrades import change_role
 
     async with registry(directory, keystore) as chain:
+        if held and not execute:
+            await check_used(chain.endpoints, account)
         operation = await change_role(chain, name, account, held=held, execute=execute)
         return {
             "role": name,

@@ -64,6 +64,32 @@ def unpause(execute: bool, output: str, keystore: "Path | str | None", directory
     show_change(asyncio.run(act()), output)
 
 
+@click.command(short_help="change the timelock's delay")
+@click.argument("seconds", type=click.IntRange(0, 365 * 24 * 3600))
+@click.option("--force", is_flag=True, help="set a delay that is too short for an operator to leave before an upgrade")
+@execute_option
+@output_option
+@keystore_option
+@directory_option
+def set_delay(seconds: int, force: bool, execute: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Make later changes wait SECONDS in the timelock. This change itself waits for the present delay."""
+
+    async def act() -> dict[str, Any]:
+        from veil.chain.governance import upgrades
+        from veil.chain.governance.time_to_leave import safe_delay_s, too_short
+        from veil.errors import ConfigInvalid
+
+        async with registry(directory, keystore) as chain:
+            terms = await chain.stake_terms()
+            periods = terms.unbond_period_s, terms.resolve_period_s
+            if (problem := too_short(seconds, *periods)) and not (force or execute):
+                raise ConfigInvalid(problem, hint=f"choose {safe_delay_s(*periods)} seconds or more, or add --force")
+            operation = await upgrades.change_delay(chain, seconds, execute=execute)
+            return {"delaySeconds": seconds, **change_fields(operation, execute)}
+
+    show_change(asyncio.run(act()), output)
+
+
 @click.command(short_help="list the changes that wait in the timelock")
 @output_option
 @directory_option
@@ -133,4 +159,4 @@ def first_block(directory: Path) -> int:
     return load_settings(directory).contract_block
 
 
-VERBS = (pause, unpause, changes, execute, cancel)
+VERBS = (pause, unpause, set_delay, changes, execute, cancel)

@@ -8,7 +8,9 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.registry.administration import (
+    allow_unused_option,
     change_fields,
+    check_used,
     directory_option,
     keystore_option,
     output_option,
@@ -29,6 +31,7 @@ if TYPE_CHECKING:
 @click.option("--reason", required=True, help="your reason, which the voters read")
 @click.option("--admit", "admitted", type=ADDRESS, multiple=True, help="an organisation that gets a vote; repeatable")
 @click.option("--expel", "expelled", type=ADDRESS, multiple=True, help="an organisation that loses its vote; repeatable")
+@allow_unused_option
 @output_option
 @keystore_option
 @directory_option
@@ -55,6 +58,7 @@ def propose(
 
         calls = votes.calls_of(file) if file is not None else []
         async with registry(directory, keystore) as chain:
+            await check_used(chain.endpoints, *admitted)
             made = await votes.propose(chain, first_block(directory), calls, reason, admitted=admitted, expelled=expelled)
             return _shown(made, chain.registry)
 
@@ -111,7 +115,10 @@ def vote(proposal: "Digest", choice: str, output: str, keystore: Path | str | No
 @keystore_option
 @directory_option
 def schedule(proposal: "Digest", output: str, keystore: Path | str | None, directory: Path) -> None:
-    """Send an accepted PROPOSAL to the timelock. Any account may do this. After the delay, run `veil registry execute`."""
+    """Send an accepted PROPOSAL to the timelock. Any account may do this. After the delay, run `veil registry execute`.
+
+    A proposal expires if it is not scheduled within 30 days of its vote, or not executed within 30 days after the delay.
+    """
 
     async def act() -> dict[str, str]:
         from veil.chain.governance import votes
@@ -125,13 +132,37 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
         click.echo(f"after the delay, run `veil registry execute {fields['operation']} --dir …`", err=True)
 
 
+@click.command(short_help="prepare the replacement of an older Governor")
+@click.option("--code", type=ADDRESS, help="check the Governor that another account deployed, instead of deploying one")
+@keystore_option
+@directory_option
+def governor(code: "Address | None", keystore: Path | str | None, directory: Path) -> None:
+    """Deploy this release's Governor for the same voters, and print the file for `veil registry propose`.
+
+    Any account may do this. Each voter checks the new Governor with --code. Once it is in place, proposals that the old one has
+    not executed must be made again.
+    """
+
+    async def act() -> "tuple[Address, dict[str, Any]]":
+        from veil.chain.governance import votes
+        from veil.chain.governance.unsigned import CallToMake, safe_batch
+
+        async with registry(directory, keystore) as chain:
+            new, calls = await votes.replacement(chain, first_block(directory), code)
+            return new, safe_batch([CallToMake(one.to, one.data, 0) for one in calls], chain.chain_id, calls[0].to)
+
+    new, batch = asyncio.run(act())
+    click.echo(json.dumps(batch, indent=2, ensure_ascii=False))
+    click.echo(f"{new} is this release's Governor. To vote on it: `veil registry propose FILE --reason … --dir …`", err=True)
+
+
 def _shown(proposal: "Proposal", registry_address: str) -> dict[str, Any]:
     from veil.chain.governance.timelock_queue import effects
 
     return {
         "proposal": proposal.id.hex(),
         "does": effects(proposal.calls, registry_address),
-        "reason": proposal.reason,
+        "reason": proposal.words,
         "proposer": proposal.proposer,
         "votesUntil": rfc3339(proposal.ends_at_s),
     }
@@ -148,4 +179,4 @@ def _show(fields: dict[str, Any], output: str) -> None:
         print_fields(fields)
 
 
-VERBS = (propose, proposals, vote, schedule)
+VERBS = (propose, proposals, vote, schedule, governor)

@@ -1,0 +1,13 @@
+"""Released facts that were changed on purpose, each with its reason. The changelog names them."""
+
+from tests.unit.surface.entries import Entries, Name, Released
+
+CORRECTED: Entries = {
+    # Ten days were too few for an operator to leave with the stake before an upgrade. Only new registries get the default.
+    Name("commands", "veil cluster deploy", "--delay-s"): {"default": 14 * 24 * 3600},
+}
+
+
+def promised(released: dict[Name, Released]) -> dict[Name, Released]:
+    """What was released, with the corrections."""
+    return {name: entry._replace(facts=entry.facts | CORRECTED.get(name, {})) for name, entry in released.items()}
