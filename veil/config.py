@@ -18,6 +18,8 @@ from veil.errors import ConfigInvalid
 
 ENV_FILE = "node.env"
 
+FEE_MAX = "VEIL_CHAIN_FEE_MAX"
+
 NO_SETTINGS = (
     "VEIL_CONTROLLERS_OPERATOR",
     "VEIL_CONTROLLERS_SOCKET",
@@ -404,6 +406,13 @@ class NodeSettings:
     chain_compare_s: int = _setting(
         "VEIL_CHAIN_COMPARE_S", "seconds between comparisons of several endpoints; 0: every ten blocks", value.between(0, 3600), 0
     )
+    chain_fee_max_wei: int | None = _setting(
+        FEE_MAX,
+        "the most that one transaction of the node or of a command may cost, in ether or gwei: 0.05ether; empty for 10,000 gwei "
+        "for each unit of its gas",
+        value.fee,
+        None,
+    )
     capture: Path | None = _setting(
         "VEIL_MESH_CAPTURE", "a file that records everything sent to other nodes, in sealed form (for audits)", Path, None
     )
@@ -470,6 +479,15 @@ def load_settings(directory: Path, environment: Mapping[str, str] | None = None)
     if "docker_socket" in parsed[""] and "runtime" not in parsed[""] and _may_choose_docker(directory):
         parsed[""]["runtime"] = "docker"
     return NodeSettings(**parsed[""], mesh=MeshLimits(**parsed["mesh"]))
+
+
+def fee_max_of_environment() -> int | None:
+    """Returns VEIL_CHAIN_FEE_MAX in wei, for a command that has no node's directory. Raises ConfigInvalid."""
+    text = os.environ.get(FEE_MAX, "")
+    try:
+        return value.fee(text) if text else None
+    except ValueError as error:
+        raise ConfigInvalid(f"{FEE_MAX}: {text!r} {error}", hint="correct it in the environment") from error
 
 
 def _may_choose_docker(directory: Path) -> bool:

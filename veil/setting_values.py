@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Callable
+from decimal import Decimal, DecimalException
 from ipaddress import IPv4Address, IPv4Network, IPv6Address, ip_address, ip_network
 from pathlib import Path
 from typing import Literal, NamedTuple, cast
@@ -22,6 +23,8 @@ _RUNTIME_CLASS = re.compile(r"[a-z0-9]([-a-z0-9.]{0,53}[a-z0-9])?")
 
 PORT_MAX = 65535
 
+WEI_PER = {"ether": 10**18, "gwei": 10**9}
+
 _DESTINATION = re.compile(r"([0-9./]+)(?::(?:(tcp|udp):)?(\d+)(?:-(\d+))?)?")
 
 
@@ -41,6 +44,26 @@ class SitePorts(NamedTuple):
 
     def __str__(self) -> str:
         return f"{self.http},{self.https}"
+
+
+def wei(number: str, unit: str = "ether", *, least: int = 1) -> int:
+    """Returns a decimal number of ether or gwei in wei. ``least`` is 1, or 0 where nothing is an amount too."""
+    try:
+        amount = Decimal(number) * WEI_PER[unit]
+    except DecimalException:
+        raise ValueError(f"is not an amount of {unit}, such as 0.5") from None
+    if not amount.is_finite() or amount < least or amount != int(amount):
+        decimals = Decimal(WEI_PER[unit]).adjusted()
+        raise ValueError(f"must be {'more than 0' if least else '0 or more'}, with at most {decimals} decimals")
+    return int(amount)
+
+
+def fee(text: str) -> int:
+    """Returns an amount with its unit in wei."""
+    found = re.fullmatch(r"([0-9.]+) ?(ether|gwei)", text.strip())
+    if not found:
+        raise ValueError("must be an amount with its unit, ether or gwei, such as 0.05ether")
+    return wei(found[1], found[2])
 
 
 def share(text: str) -> float:

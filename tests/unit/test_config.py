@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from veil.config import MeshLimits, load_settings, settings_by_variable, unknown_variables, write_settings
+from veil.config import MeshLimits, fee_max_of_environment, load_settings, settings_by_variable, unknown_variables, write_settings
 from veil.errors import ConfigInvalid
 from veil.node.runtimes import make_runtime
 from veil.setting_values import RUNTIMES_MAX
@@ -29,6 +29,20 @@ def test_every_wrong_setting_is_named(tmp_path: Path) -> None:
         load_settings(tmp_path, {})
     for name in ("VEIL_RUNTIME", "VEIL_CAPACITY_SHARE", "VEIL_COLOUR", "VEIL_NODE_NAME", "VEIL_CHAIN_RPC"):
         assert name in caught.value.message
+
+
+@pytest.mark.parametrize(("text", "wei"), [("", None), ("0.05ether", 5 * 10**16), ("2 ether", 2 * 10**18), ("7gwei", 7 * 10**9)])
+def test_the_fee_ceiling_has_a_unit(tmp_path: Path, monkeypatch: pytest.MonkeyPatch, text: str, wei: int | None) -> None:
+    monkeypatch.setenv("VEIL_CHAIN_FEE_MAX", text)
+    write_settings(tmp_path, NEEDED)
+    assert load_settings(tmp_path).chain_fee_max_wei == fee_max_of_environment() == wei
+
+
+@pytest.mark.parametrize("text", ["1", "0ether", "-1ether", "1.2.3ether", "1eth", "0.0000000001gwei"])
+def test_a_wrong_fee_ceiling_is_named(monkeypatch: pytest.MonkeyPatch, text: str) -> None:
+    monkeypatch.setenv("VEIL_CHAIN_FEE_MAX", text)
+    with pytest.raises(ConfigInvalid, match="VEIL_CHAIN_FEE_MAX"):
+        fee_max_of_environment()
 
 
 def test_a_mistyped_setting_is_named_wherever_it_is(tmp_path: Path) -> None:

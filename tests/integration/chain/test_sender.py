@@ -12,10 +12,11 @@ from tests.doubles.clocks import HandClock
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc
-from veil.chain.transactions.flight import FEE_GROWTH_MAX, FEE_STEP, REPLACEMENTS_MAX
+from veil.chain.transactions.fees import FEE_STEP
+from veil.chain.transactions.replacements import REPLACEMENTS_MAX
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import LocalSigner
-from veil.errors import DeadlineExceeded
+from veil.errors import DeadlineExceeded, Refused
 from veil.types import Address
 
 pytestmark = pytest.mark.chain
@@ -135,7 +136,19 @@ async def test_fees_grow_within_bounds(pool: Pool) -> None:
     (last,) = await pool.waiting()
     growth = int(last["maxFeePerGas"], 16) / int(first["maxFeePerGas"], 16)
     assert growth * 1.001 >= FEE_STEP**REPLACEMENTS_MAX
-    assert growth <= min(FEE_GROWTH_MAX, FEE_STEP**REPLACEMENTS_MAX * 1.001)
+    assert growth <= FEE_STEP**REPLACEMENTS_MAX * 1.001
+
+
+async def test_a_transaction_costs_no_more_than_its_ceiling(pool: Pool) -> None:
+    price = int(await pool.rpc.call(str, "eth_gasPrice"), 16)
+    with pytest.raises(Refused, match="VEIL_CHAIN_FEE_MAX"):
+        await pool.sender(fee_max_wei=21_000 * price // 4).send(NOBODY, b"", gas=21_000)
+    assert await pool.waiting() == []
+    sending = asyncio.create_task(pool.sender(fee_max_wei=21_000 * (price + 1)).send(NOBODY, b"", gas=21_000))
+    (sent,) = await pool.until_waiting(1)
+    assert int(sent["maxFeePerGas"], 16) == price + 1
+    await pool.mine()
+    await sending
 
 
 async def test_a_forgotten_transaction_is_sent_again(pool: Pool) -> None:

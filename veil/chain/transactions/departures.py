@@ -17,7 +17,8 @@ from veil.chain.endpoints.endpoint import is_behind, reach, translated
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Call, Rpc, RpcAnswer, RpcRefused
 from veil.chain.transactions.batching import Batcher
-from veil.chain.transactions.flight import Fees, Flight
+from veil.chain.transactions.fees import FeeCeiling, Fees, GasPrice
+from veil.chain.transactions.flight import Flight
 from veil.chain.transactions.judgement import Account, EndpointBehind, NonceTaken, TooCheap, judged, poor
 from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, LimitExceeded, VeilError
@@ -41,7 +42,7 @@ NONCE_LAG_S = 3.0
 """For how long a server may not know a transaction that another one of the same name took."""
 
 FLOOR_TIP_WEI = 10**6
-"""How much is offered at least once an endpoint wants a higher tip; it is doubled until the endpoint is content."""
+"""How much is offered at least once an endpoint wants a higher tip; each refusal doubles it, within a bound."""
 
 FLOOR_KEPT_S = 600.0
 """For how long a tip that an endpoint insisted on is offered without being asked for."""
@@ -66,19 +67,21 @@ class TransactionRequest:
 
 @dataclass(frozen=True, slots=True)
 class Market:
-    """Holds what the chain says before a transaction is signed: the next free nonce, what a block costs, and how much gas it
-    takes.
+    """Holds what the chain says before a transaction is signed: the next free nonce, what gas costs, the newest block's number,
+    and how much gas a block takes.
     """
 
     nonce: int
-    fees: Fees
+    price: GasPrice
+    block: int
     block_gas: int
 
 
 class Departures:
     """Signs and hands over one account's transactions. Raises what :func:`veil.chain.endpoints.endpoint.reach` raises."""
 
-    def __init__(self, endpoints: Endpoints, signer: Signer, clock: Clock) -> None:
+    def __init__(self, endpoints: Endpoints, signer: Signer, clock: Clock, fee_max_wei: int | None) -> None:
+        self.fee_max_wei = fee_max_wei
         self._endpoints = endpoints
         self._signer = signer
         self._clock = clock
@@ -94,7 +97,10 @@ class Departures:
         await self._batcher.close()
 
     async def leave(self, request: TransactionRequest) -> Flight:
-        """Signs a transaction and hands it over, or perhaps does: the endpoint may have left before it answered."""
+        """Signs a transaction and hands it over, or perhaps does: the endpoint may have left before it answered.
+
+        Raises OneAtATime, too.
+        """
         try:
             async for attempt in AsyncRetrying(
                 retry=retry_if_exception_type((NonceTaken, TooCheap, EndpointBehind)),
@@ -114,9 +120,13 @@ class Departures:
         except TooCheap as error:
             raise ChainUnavailable(
                 f"{self._signer.address}: the RPC endpoint wants higher fees than {error.offered}: {error.said}",
-                hint="ask another endpoint, or wait until blocks cost less",
+                hint="ask another endpoint, or wait until blocks cost less; VEIL_CHAIN_FEE_MAX bounds the offer, too",
             ) from error
         raise AssertionError("unreachable: AsyncRetrying returns or raises")
+
+    def ceiling(self, gas: int) -> FeeCeiling:
+        """Returns the bound on the fees of a transaction with that gas limit."""
+        return FeeCeiling(gas, self.fee_max_wei)
 
     def landed(self, nonce: int) -> None:
         """Notes that the nonce's transaction is mined: now the chain says that it is used, and after a reorg that it is not."""
@@ -132,7 +142,8 @@ class Departures:
                 found[index] = limit
                 continue
             try:
-                signed[index] = await self.sign(replace(request, gas=limit), free[len(signed)], market.fees)
+                fees = self.ceiling(limit).first(market.price)
+                signed[index] = await self.sign(replace(request, gas=limit), free[len(signed)], fees)
             except VeilError as error:
                 found[index] = error
         refusals = await self._hand_over(list(signed.values()))
@@ -171,7 +182,7 @@ class Departures:
             if meant is not error:
                 return meant
             balance = int(await rpc.call(str, "eth_getBalance", request.sender, "latest"), 16)
-            cannot_pay = balance < request.value_wei or (not balance and market.fees.most)
+            cannot_pay = balance < request.value_wei or (not balance and market.price.wei)
             return poor(request.sender, balance, request.value_wei) if cannot_pay else error
         if needed > market.block_gas:
             return LimitExceeded(
@@ -181,7 +192,7 @@ class Departures:
         return min(int(needed * GAS_MARGIN), market.block_gas)
 
     async def market(self) -> Market:
-        """Returns the present nonce, fees and block size."""
+        """Returns the present nonce, price and block."""
 
         async def read(rpc: Rpc) -> Market:
             return self._market_in(await rpc.batch(self._market_calls()))
@@ -202,17 +213,18 @@ class Departures:
         if chain_id:
             self._chain_id = _number(chain_id[0])
         block = newest.value(_Block)
-        return Market(_number(nonce), self._fees(block.base_fee_per_gas, tip, price), int(block.gas_limit, 16))
+        gas_price = self._price(block.base_fee_per_gas, tip, price)
+        return Market(_number(nonce), gas_price, int(block.number, 16), int(block.gas_limit, 16))
 
-    def _fees(self, base_fee: str | None, tip: RpcAnswer, price: RpcAnswer) -> Fees:
+    def _price(self, base_fee: str | None, tip: RpcAnswer, price: RpcAnswer) -> GasPrice:
         floor = self._floor_wei if self._clock.monotonic_s() < self._floor_until_s else 0
         if base_fee is None:
-            return Fees(max(_number(price), floor), None)
+            return GasPrice(None, _number(price), floor)
         base = int(base_fee, 16)
         try:
-            return Fees.of_market(base, max(_number(tip), floor))
+            return GasPrice(base, _number(tip), floor)
         except RpcRefused:  # some endpoints only know the sum
-            return Fees.of_market(base, max(_number(price) - base, floor))
+            return GasPrice(base, max(_number(price) - base, 0), floor)
 
     async def sign(self, request: TransactionRequest, nonce: int, fees: Fees) -> Flight:
         """Signs the request as a transaction with that nonce, and does not send it yet."""
@@ -231,7 +243,7 @@ class Departures:
     async def hand_over(self, flight: Flight) -> None:
         """Gives a signed transaction to the endpoint; the same one twice is no error.
 
-        Raises NonceTaken, TooCheap, EndpointBehind.
+        Raises NotTaken.
         """
         (refusal,) = await self._hand_over([flight])
         if refusal is not None:
@@ -277,6 +289,7 @@ class Departures:
 class _Block(msgspec.Struct, frozen=True, rename="camel"):
     """Holds what a sender needs of the newest block. Chains without EIP-1559 have no base fee."""
 
+    number: str
     gas_limit: str
     base_fee_per_gas: str | None = None
 

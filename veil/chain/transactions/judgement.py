@@ -1,8 +1,8 @@
 """Judges by the account's state why an endpoint refused a transaction: every client says it in other words.
 
 What the endpoint knows by its hash was taken, whatever was answered. What it does not know is compared with the account: its
-nonces, its balance, the base fee. Words only decide where servers behind one name contradict each other, and between a pool's
-minimum fee and anything else.
+nonces, its balance, the base fee. Words only decide where servers behind one name contradict each other, and where a pool has
+a rule of its own: a minimum fee, or one transaction at a time.
 """
 
 import re
@@ -16,6 +16,7 @@ from veil.chain.transactions.flight import Flight
 from veil.errors import Refused, VeilError
 from veil.types import Address
 
+_DELEGATED = re.compile(r"delegat|in-flight", re.IGNORECASE)
 _TOO_EARLY = re.compile(r"nonce ?gap|future|nonce.*(too high|distant)|pool.*full", re.IGNORECASE)
 _NONCE = re.compile(r"nonce|replace", re.IGNORECASE)
 _POOR = re.compile(r"insufficient|balance", re.IGNORECASE)
@@ -26,15 +27,23 @@ _OVER_A_LIMIT = re.compile(r"exceed", re.IGNORECASE)
 """This word means a limit of the endpoint's own: offering more would be the wrong answer."""
 
 
-class NonceTaken(Exception):
+class NotTaken(Exception):
+    """The pool does not have the transaction, and may accept it later or in another form."""
+
+
+class OneAtATime(NotTaken):
+    """The account has delegated code (EIP-7702): the pool accepts its next transaction once the one before is mined."""
+
+
+class NonceTaken(NotTaken):
     """Another transaction has this nonce."""
 
 
-class EndpointBehind(Exception):
+class EndpointBehind(NotTaken):
     """The endpoint has not heard of an earlier transaction or block, or is full, and may take this one in a moment."""
 
 
-class TooCheap(Exception):
+class TooCheap(NotTaken):
     """Blocks cost more than the transaction offers; or, with ``floor``, the endpoint accepts nothing at that price."""
 
     def __init__(self, offered: str, said: str, *, floor: bool) -> None:
@@ -94,6 +103,8 @@ def judged(flight: Flight, error: RpcRefused, account: Account, *, again: bool) 
     offered = f"{(fees.most if fees.tip is None else fees.tip) / 10**9:g} gwei"
     if fees.most < account.base_fee_wei:
         return TooCheap(offered, said, floor=False)
+    if _DELEGATED.search(said):
+        return OneAtATime(said)
     if _TOO_EARLY.search(said) or is_behind(error):
         return EndpointBehind(said)
     if _NONCE.search(said):

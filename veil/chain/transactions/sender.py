@@ -2,8 +2,8 @@
 
 They leave as :mod:`veil.chain.transactions.departures` says; a transaction that loses a race for a nonce takes the next one.
 While one waits the sender looks what became of it: another transaction used the nonce (then it is sent with a new one), the pool
-forgot it (the same again), it stays there (the same with higher fees, within bounds), or an earlier nonce is unused (then nothing
-is sent to oneself there, so that it can be mined).
+forgot it (the same again), it stays there or waits behind another (:mod:`veil.chain.transactions.replacements`).
+Where the pool accepts one transaction at a time, the others wait here for their turn.
 """
 
 import asyncio
@@ -17,11 +17,12 @@ from veil.chain import reverts
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc, RpcRefused
-from veil.chain.transactions.batching import Batcher
+from veil.chain.transactions.batching import Batcher, closed
 from veil.chain.transactions.departures import NONCE_ATTEMPTS, Departures, TransactionRequest
 from veil.chain.transactions.flight import GAP_FILLS_MAX, Flight
-from veil.chain.transactions.judgement import EndpointBehind, NonceTaken, TooCheap
+from veil.chain.transactions.judgement import NonceTaken, NotTaken, OneAtATime, TooCheap
 from veil.chain.transactions.receipts import RpcReceipt, SentReceipt
+from veil.chain.transactions.replacements import Replacements
 from veil.chain.transactions.signer import Signer
 from veil.errors import ChainUnavailable, DeadlineExceeded, Refused, VeilError
 from veil.types import Address, Clock, SystemClock
@@ -52,9 +53,6 @@ CHECK_EVERY_S = 2.0
 LOOKED_AFTER = 32
 """How many of the waiting transactions are looked after, lowest nonces first: the others cannot be mined before those."""
 
-GAS_FOR_NOTHING = 21_000
-"""What a transaction costs that does nothing."""
-
 
 class Sender:
     """Sends the transactions of one key. A process needs one; several work too, they only race."""
@@ -64,6 +62,7 @@ class Sender:
         endpoints: Endpoints,
         signer: Signer,
         *,
+        fee_max_wei: int | None = None,
         deadline_s: float = DEADLINE_S,
         replace_after_s: float = REPLACE_AFTER_S,
         check_every_s: float = CHECK_EVERY_S,
@@ -72,16 +71,22 @@ class Sender:
         self.endpoints = endpoints
         self._signer = signer
         self._deadline_s = deadline_s
-        self._replace_after_s = replace_after_s
         self._check_every_s = check_every_s
         self._clock = clock or SystemClock()
-        self._departures = Departures(endpoints, signer, self._clock)
+        self._departures = Departures(endpoints, signer, self._clock, fee_max_wei)
+        self._replacements = Replacements(self._departures, signer, self._clock, after_s=replace_after_s)
+        self._turn = asyncio.Lock()
+        """Is held by the next transaction to leave, while the pool accepts one at a time."""
         self._receipts = Batcher(self._read_receipts, most=2 * LOOKED_AFTER, name="read receipts")
         self._waiting: list[int] = []
         """Holds the nonces of what is on its way, in their order."""
         self._landed_s = float("-inf")
-        """When a waiting transaction was last mined."""
+        """When a waiting transaction, or one before it, was last mined."""
         self._closed = False
+
+    def limit_fees(self, fee_max_wei: int | None) -> None:
+        """Sets the most that one transaction may cost (VEIL_CHAIN_FEE_MAX); None for the default."""
+        self._departures.fee_max_wei = fee_max_wei
 
     async def close(self) -> None:
         """Stops sending. What was sent may still be mined; callers that wait for it get ChainUnavailable."""
@@ -101,20 +106,19 @@ class Sender:
         """Sends a transaction, and returns its receipt once it is mined and has succeeded.
 
         Raises the contract's error (:mod:`veil.chain.reverts`), ChainUnavailable, DeadlineExceeded (it may still be mined),
-        Refused (no ether). ``left`` is called when the endpoint has it.
+        Refused (no ether, or too expensive). ``left`` is called when the endpoint has it.
         """
         request, fixed = TransactionRequest(self._signer.address, to, data, value_wei, gas), gas is not None
         for _ in range(NONCE_ATTEMPTS):
-            flight = await self._departures.leave(request)
+            flight = await self._leave(request)
             left()
             receipt = await self._wait(flight)
             if receipt is None:
                 continue
             if int(receipt.status, 16) == 1:
                 return SentReceipt.of(receipt)
-            limit = int(flight.transaction["gas"])
-            if not fixed and int(receipt.gas_used, 16) >= limit * OUT_OF_GAS_SHARE:
-                request, fixed = TransactionRequest(request.sender, to, data, value_wei, 2 * limit), True
+            if not fixed and int(receipt.gas_used, 16) >= flight.gas * OUT_OF_GAS_SHARE:
+                request, fixed = TransactionRequest(request.sender, to, data, value_wei, 2 * flight.gas), True
                 continue
             raise await self._why(request, receipt)
         raise ChainUnavailable(
@@ -122,13 +126,46 @@ class Sender:
             hint="is another program sending with the same key all the time?",
         )
 
+    async def _leave(self, request: TransactionRequest) -> Flight:
+        begun_s = self._clock.monotonic_s()
+        if not self._turn.locked():
+            with contextlib.suppress(OneAtATime):
+                return await self._departures.leave(request)
+        async with self._turn:
+            return await self._leave_alone(request, begun_s)
+
+    async def _leave_alone(self, request: TransactionRequest, begun_s: float) -> Flight:
+        """Hands the transaction over once the pool has no other of this account."""
+        pause, checked = POLL_FIRST_S, begun_s
+        while (now := self._clock.monotonic_s()) <= max(begun_s, self._landed_s) + self._deadline_s:
+            used, free = await self._nonces()
+            if used >= free:
+                with contextlib.suppress(OneAtATime):
+                    return await self._departures.leave(request)
+            elif not self._waiting and checked + self._check_every_s < now:
+                checked = now
+                await self._replacements.clear(range(used, free))
+            await asyncio.sleep(pause)
+            pause = min(pause * POLL_GROWTH, POLL_LAST_S)
+            if self._closed:
+                raise closed()
+        raise ChainUnavailable(
+            f"{self._signer.address} has delegated code and sends one transaction at a time, "
+            f"but the one before is not mined after {self._deadline_s:.0f} s",
+            hint="this one was not sent: try again, or use an account without delegated code",
+        )
+
     # waiting
 
     async def _wait(self, flight: Flight) -> RpcReceipt | None:
         """Returns the receipt, or None when another transaction used the nonce."""
         bisect.insort(self._waiting, flight.nonce)
+        self._replacements.forget(flight.nonce)
         try:
             receipt = await self._watch(flight)
+        except BaseException:
+            self._replacements.adopt(flight)
+            raise
         finally:
             self._waiting.remove(flight.nonce)
         if receipt is not None:
@@ -154,11 +191,12 @@ class Sender:
                         receipt = await self._settled(flight)
                         if receipt is not None or not await self._is_known(flight):
                             return receipt
-                if first and flight.sent_s + self._replace_after_s < now <= deadline:
-                    await self._replace(flight)
+                if first and now <= deadline and self._replacements.is_due(flight):
+                    await self._replacements.raise_fees(flight)
             if now > deadline:
+                why = f"; its fees were not raised: {flight.not_replaced}" if flight.not_replaced else ""
                 raise DeadlineExceeded(
-                    f"transaction {flight.hash} is not mined after {self._deadline_s:.0f} s",
+                    f"transaction {flight.hash} is not mined after {self._deadline_s:.0f} s{why}",
                     hint="it may still be mined: check the object before you repeat it",
                 )
 
@@ -208,27 +246,37 @@ class Sender:
         return await reach(self.endpoints, read)
 
     async def _can_be_mined(self, flight: Flight) -> bool:
-        """True if the transaction can still be mined; sends it again in case it was forgotten, and fills a gap before it."""
+        """True if the transaction can still be mined; sends it again in case it was forgotten, and clears the way for it."""
         used, free = await self._nonces()
         if used > flight.nonce:
             return False
+        if flight.nonce == self._waiting[0]:
+            await self._clear_before(flight, used, free)
         try:
             await self._departures.hand_over(flight)
         except NonceTaken:
             return True
         except TooCheap:
-            await self._replace(flight)
+            await self._replacements.raise_fees(flight)
             return True
-        except (EndpointBehind, VeilError) as error:
+        except (NotTaken, VeilError) as error:
             logger.info("transaction %s was refused when sent again, and may still be mined: %s", flight.hash, error)
             return True
         # A nonce of our own is no gap: its transaction is sent again and replaced, and would lose its place to the filler.
         gap = free if free < flight.nonce and free not in self._waiting else None
         # Seen twice, because another program that has that nonce sends it again by itself.
         if gap is not None and gap == flight.gap_seen and flight.gap_fills < GAP_FILLS_MAX:
-            await self._fill(gap, flight)
+            flight.gap_fills += 1
+            await self._replacements.fill(gap)
         flight.gap_seen = gap
         return True
+
+    async def _clear_before(self, flight: Flight, used: int, free: int) -> None:
+        """Helps on what the pool has before the first waiting transaction, whose time begins anew when one of those is mined."""
+        if flight.used_seen is not None and used > flight.used_seen:
+            self._landed_s = self._clock.monotonic_s()
+        flight.used_seen = max(used, flight.used_seen or 0)
+        await self._replacements.clear(range(used, min(free, flight.nonce)))
 
     async def _nonces(self) -> tuple[int, int]:
         """Returns the first nonce that no block has, and the first that the pool does not have either."""
@@ -239,34 +287,6 @@ class Sender:
             return int(used.value(str), 16), int(free.value(str), 16)
 
         return await reach(self.endpoints, read)
-
-    async def _fill(self, nonce: int, flight: Flight) -> None:
-        logger.warning("%s: nonce %d is used by no transaction: filling it", self._signer.address, nonce)
-        flight.gap_fills += 1
-        fees = (await self._departures.market()).fees
-        nothing = TransactionRequest(self._signer.address, self._signer.address, b"", gas=GAS_FOR_NOTHING)
-        try:
-            await self._departures.hand_over(await self._departures.sign(nothing, nonce, fees))
-        except (NonceTaken, TooCheap, EndpointBehind):
-            logger.debug("nonce %d cannot be filled now", nonce)
-
-    async def _replace(self, flight: Flight) -> None:
-        """Sends the same nonce with higher fees, unless that is once too often or too expensive."""
-        fees = flight.next_fees((await self._departures.market()).fees)
-        flight.sent_s = self._clock.monotonic_s()
-        if fees is None:
-            return
-        transaction = flight.transaction | fees.fields
-        try:
-            newer = Flight(transaction, await self._signer.sign_transaction(transaction), flight.sent_s)
-            await self._departures.hand_over(newer)
-        except (NonceTaken, TooCheap, EndpointBehind):
-            return
-        except VeilError as error:
-            logger.warning("not replaced: %s", error.message)
-            return
-        logger.info("transaction with nonce %d replaced: up to %d wei per gas", flight.nonce, fees.most)
-        flight.replaced(newer)
 
     async def _why(self, request: TransactionRequest, receipt: RpcReceipt) -> VeilError:
         """Returns why a mined transaction reverted, by asking for it again on top of its block, or of the newest where that is

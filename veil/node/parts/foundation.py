@@ -50,6 +50,15 @@ def make_foundation(settings: NodeSettings) -> Foundation:
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
     journal = Journal(directory / "journal.db")
     classes = make_classes(settings)
+    chain = RegistryChain(
+        settings.rpc_urls,
+        Address(settings.contract),
+        signer,
+        deploy_block=settings.contract_block,
+        intervals=PollIntervals(idle_s=settings.chain_idle_s, compare_s=settings.chain_compare_s),
+        unproven=directory / "unproven.jsonl",
+    )
+    chain.sender.limit_fees(settings.chain_fee_max_wei)
     return Foundation(
         settings=settings,
         identity=identity,
@@ -62,14 +71,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
         journal=journal,
         classes=classes,
         runtime=make_runtime(settings, classes),
-        chain=RegistryChain(
-            settings.rpc_urls,
-            Address(settings.contract),
-            signer,
-            deploy_block=settings.contract_block,
-            intervals=PollIntervals(idle_s=settings.chain_idle_s, compare_s=settings.chain_compare_s),
-            unproven=directory / "unproven.jsonl",
-        ),
+        chain=chain,
         endpoint=Endpoint(settings),
         faults=Faults(),
     )
