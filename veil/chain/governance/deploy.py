@@ -1,4 +1,4 @@
-"""Deploys a registry: the implementation in its two halves, the proxy that all clients talk to, and what governs it."""
+"""Deploys a registry: the implementation in its three contracts, the proxy that all clients talk to, and what governs it."""
 
 from collections.abc import AsyncIterator, Callable, Sequence
 from contextlib import asynccontextmanager
@@ -182,11 +182,11 @@ def _runs(answer: RpcAnswer) -> bool:
 
 
 async def deploy_code(sender: Sender) -> Address:
-    """Deploys this release's implementation, with its administration; no proxy uses it yet."""
+    """Deploys this release's implementation, with its extension and that of stakes; no proxy uses it yet."""
     await check_chain(sender.endpoints)
-    administration = await deploy_contract(sender, artifacts.load("VeilRegistryExtension").bytecode)
-    code = artifacts.load("VeilRegistry").bytecode + abi_encode(["address"], [administration])
-    return await deploy_contract(sender, code)
+    stakes = await deploy_contract(sender, code_creation("VeilRegistryStakes"))
+    extension = await deploy_contract(sender, code_creation("VeilRegistryExtension", stakes))
+    return await deploy_contract(sender, code_creation("VeilRegistry", extension))
 
 
 async def deploy_contract(sender: Sender, creation: bytes) -> Address:
@@ -196,6 +196,11 @@ async def deploy_contract(sender: Sender, creation: bytes) -> Address:
 
 async def _deploy_proxy(sender: Sender, code: Address, admin: Address) -> tuple[Address, int]:
     return _created(await sender.send(None, proxy_creation(code, admin)))
+
+
+def code_creation(artifact: str, *behind: Address) -> bytes:
+    """Returns the creation code of one of the implementation's contracts. It passes calls that it lacks on to ``behind``."""
+    return artifacts.load(artifact).bytecode + abi_encode(["address"] * len(behind), behind)
 
 
 def proxy_creation(code: Address, admin: Address) -> bytes:

@@ -6,12 +6,11 @@ The chain runs a constructor without keeping what it makes, and the result is co
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
-from veil.chain import artifacts
 from veil.chain.contract import Contract
 from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
-from veil.chain.governance.deploy import governor_creation, proxy_creation, timelock_creation, votes_creation
-from veil.errors import NotFound, Untrusted, VeilError
+from veil.chain.governance.deploy import code_creation, governor_creation, proxy_creation, timelock_creation, votes_creation
+from veil.errors import NotFound, Refused, Untrusted, VeilError
 from veil.types import Address
 
 ANYBODY = Address("0x" + "11" * 20)
@@ -19,7 +18,7 @@ ANYBODY = Address("0x" + "11" * 20)
 
 
 async def check_code(endpoints: Endpoints, code: Address) -> None:
-    """Checks that the implementation at ``code`` and its extension are this release's. Raises Untrusted, NotFound."""
+    """Checks that the implementation at ``code`` and its extensions are this release's. Raises Untrusted, NotFound."""
     if not await _code_at(endpoints, code):
         raise NotFound(f"there is no code at {code}", hint="`veil registry upgrade --only-code` puts it on the chain")
     try:
@@ -42,7 +41,7 @@ async def released_parts(
     timelock: Address | None,
     governor: Address | None,
 ) -> list[str]:
-    """Returns which parts are this release's: ``registry`` (the proxy), ``implementation`` (with its extension), ``timelock``,
+    """Returns which parts are this release's: ``registry`` (the proxy), ``implementation`` (with extensions), ``timelock``,
     ``governor`` (with its votes).
     """
     found = {
@@ -55,9 +54,14 @@ async def released_parts(
 
 
 async def _is_released(endpoints: Endpoints, code: Address, extension: Address) -> bool:
-    creation = artifacts.load("VeilRegistry").bytecode + abi_encode(["address"], [extension])
-    return await is_made_by(endpoints, extension, artifacts.load("VeilRegistryExtension").bytecode) and await is_made_by(
-        endpoints, code, creation
+    try:
+        stakes = Address(await Contract(endpoints, extension).read("stakesExtension"))
+    except Refused:  # the code of earlier releases has two contracts
+        return False
+    return (
+        await is_made_by(endpoints, stakes, code_creation("VeilRegistryStakes"))
+        and await is_made_by(endpoints, extension, code_creation("VeilRegistryExtension", stakes))
+        and await is_made_by(endpoints, code, code_creation("VeilRegistry", extension))
     )
 
 
