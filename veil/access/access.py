@@ -3,7 +3,7 @@
 from collections.abc import Collection
 
 from veil.access.table import READERS, REQUESTS, Content, Extent, Party, content_of, reads
-from veil.chain.records import Right, role_address
+from veil.chain.records import Right
 from veil.errors import Forbidden
 from veil.store.projection import Projection
 from veil.types import Address, Obj, ObjectId, PeerId
@@ -56,7 +56,7 @@ class Access:
     def is_own(self, peer: PeerId, namespace: bytes) -> bool:
         """Whether the namespace belongs to the operator of ``peer``."""
         node = self._projection.node(peer)
-        return node is not None and node.confirmed_operator in self.owners(namespace)
+        return node is not None and node.confirmed_operator in self.confirmed_owners(namespace)
 
     # accounts
 
@@ -85,5 +85,9 @@ class Access:
         space = self._projection.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
         if space is None:
             return frozenset()
-        held = (accounts for role, accounts in self._projection.roles().items() if role_address(role) == space.owner)
-        return frozenset({space.owner, *next(held, ())})
+        role = self._projection.owner_role(space.owner)
+        return frozenset({space.owner, *(self._projection.roles().get(role, ()) if role else ())})
+
+    def confirmed_owners(self, namespace: bytes) -> frozenset[Address]:
+        """The accounts whose privileges its workloads have: its owners, unless it was pushed onto them."""
+        return frozenset() if self._projection.namespace(namespace).awaits_owner else self.owners(namespace)

@@ -1,6 +1,6 @@
 """Defines the administrative calls that the node and the key commands need, and the limits of the registry's administration.
 
-:mod:`veil.chain.client_administration` has all of its functions. On chain most of them are in the contract VeilRegistryExtension,
+:mod:`veil.chain.client_administration` has all of its functions. On chain most of them are in further contracts
 behind the registry's own address.
 """
 
@@ -27,6 +27,9 @@ TURN_S = 120
 
 PERIOD_MAX_S = 365 * 24 * 3600
 """How long an unbonding or resolving period is at most."""
+
+TERMS_NOTICE_S = 7 * 24 * 3600
+"""How long stake terms with a longer period wait at least, if the registry holds ether."""
 
 
 class Administration(Protocol):

@@ -11,6 +11,8 @@ from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import Conflict, HeadMismatch, Refused
 from veil.types import Address, Digest, Epoch, PeerId, Shard
 
+NOBODY = Address("0x" + "0" * 40)
+
 EPOCH_STATUSES = tuple(EpochStatus)
 """The statuses stand in the order of the contract's enum."""
 
@@ -23,6 +25,22 @@ class AdministrationClient:
     @abstractmethod
     async def _send(self, function: str, *args: Any, value_wei: int = 0) -> SentReceipt: ...
 
+    # what the registry's code can do
+
+    async def asks_consent(self) -> bool:
+        """True if the registry asks an account before it becomes an operator or an owner.
+
+        Organisations, added evidence, and leaving during a guardian's pause came in the same release.
+        """
+        return await self._read_newer("organisationOf", NOBODY) is not None
+
+    async def _read_newer(self, function: str, *args: Any) -> Any:
+        """Returns the value of a view that refuses nothing, or None if the registry's code is too old to have it."""
+        try:
+            return await self._contract.read(function, *args)
+        except Refused:
+            return None
+
     # namespaces
 
     async def set_access(self, namespace: bytes, account: Address, rights: Right) -> None:
@@ -32,15 +50,20 @@ class AdministrationClient:
         return Right(await self._contract.read("rightsOf", namespace, account))
 
     async def set_namespace_owner(self, namespace: bytes, owner: Address) -> None:
-        """Hands a namespace over, which ends the rights that the old owner gave, and its home nodes.
+        """Offers a namespace, as its owner or an administrator; the same call by ``owner`` accepts it.
 
-        The owner or an administrator may.
+        That ends the rights that the old owner gave, and its home nodes. Naming the present owner withdraws an offer. Without
+        :meth:`asks_consent` the first call hands it over.
         """
         await self._send("setNamespaceOwner", namespace, owner)
 
     async def set_namespace_owner_role(self, namespace: bytes, role: bytes) -> None:
-        """Makes all holders of ``role`` (32 bytes) the owners of the namespace."""
+        """Offers a namespace to all holders of ``role`` (32 bytes); the same call by one of them accepts it."""
         await self._send("setNamespaceOwnerRole", namespace, role)
+
+    async def offered_owner(self, namespace: bytes) -> Address | None:
+        """Returns the account that may accept the namespace, or a role's address; None without an offer."""
+        return _named(await self._read_newer("offeredOwner", namespace))
 
     async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
         address, role = await self._contract.read("ownerOf", namespace)
@@ -93,12 +116,31 @@ class AdministrationClient:
         await self._send("approveNode", peer)
 
     async def set_operator(self, peer: PeerId, operator: Address, proof: bytes) -> None:
-        """Gives the node another operator.
+        """Offers a node, as its payee or, without one, its operator; the same call by ``operator`` accepts it.
 
-        Its payee may, or its operator if it has no payee. ``proof`` is as for a registration.
+        Naming the present operator withdraws an offer. Without :meth:`asks_consent` the first call hands it over. ``proof`` is as
+        for a registration.
         """
         await self._require_payees()
         await self._send("setOperator", peer, operator, proof)
+
+    async def offered_operator(self, peer: PeerId) -> Address | None:
+        """Returns the account that may accept the node, or None without an offer."""
+        return _named(await self._read_newer("offeredOperator", peer))
+
+    async def awaits_operator(self, peer: PeerId) -> bool:
+        """True if an administrator registered the node, and cannot approve it until its operator confirms."""
+        return bool(await self._read_newer("awaitsOperator", peer))
+
+    async def reassign_node(self, peer: PeerId, operator: Address) -> None:
+        """Replaces a squatter's Pending registration by one for ``operator``, without a proof. Only an administrator may."""
+        if not await self.asks_consent():
+            raise _too_old("replace a registration")
+        await self._send("reassignNode", peer, operator)
+
+    async def organisation_of(self, account: Address) -> Address:
+        """Returns the approved account from which ``account`` took over its first node, else ``account`` itself."""
+        return _named(await self._read_newer("organisationOf", account)) or account
 
     async def take_turn(self, shard: Shard) -> int:
         receipt = await self._send("takeTurn", shard)
@@ -117,26 +159,15 @@ class AdministrationClient:
 
         A registry of a release before payees pays operators.
         """
-        try:
-            payee = await self._contract.read("payeeOf", peer)
-        except Refused:
-            return None
-        return Address(payee) if int(payee, 16) else None
+        return _named(await self._read_newer("payeeOf", peer))
 
     async def _knows_payees(self) -> bool:
         """True if the registry knows payees. Other operators, and approvals of a node's operator, came in the same release."""
-        try:
-            await self._contract.read("payeeOf", bytes(32))
-        except Refused:
-            return False
-        return True
+        return await self._read_newer("payeeOf", bytes(32)) is not None
 
     async def _require_payees(self) -> None:
         if not await self._knows_payees():
-            raise Conflict(
-                "the registry's code is from an earlier release, which cannot change a node's operator or payee",
-                hint="ask an administrator to run `veil registry upgrade`",
-            )
+            raise _too_old("change a node's operator or payee")
 
     async def stake(self, peer: PeerId, amount_wei: int) -> None:
         """Stakes ether of this account for a node. The node's operator or payee can withdraw it after the node has left."""
@@ -154,7 +185,10 @@ class AdministrationClient:
         await self._send("withdraw", to)
 
     async def set_stake_terms(self, terms: StakeTerms) -> None:
-        """Sets the terms of stakes. If there are stakes, the new periods count only once the present unbonding period is over."""
+        """Sets the terms of stakes. If there are stakes, new periods and a higher bond wait for the present unbonding period.
+
+        If a period grows, they wait for TERMS_NOTICE_S at least.
+        """
         values = (terms.min_stake_wei, terms.dispute_bond_wei, terms.unbond_period_s, terms.resolve_period_s)
         await self._send("setStakeTerms", values)
 
@@ -163,6 +197,11 @@ class AdministrationClient:
         return StakeTerms(
             min_stake_wei=int(stake), dispute_bond_wei=int(bond), unbond_period_s=int(unbond), resolve_period_s=int(resolve)
         )
+
+    async def dispute_bond(self) -> int:
+        """Returns what a dispute needs now, in wei: less than :meth:`stake_terms` says while a higher bond waits."""
+        bond = await self._read_newer("disputeBond")
+        return (await self.stake_terms()).dispute_bond_wei if bond is None else int(bond)
 
     async def stake_of(self, peer: PeerId) -> Bond:
         amount, unbond_at, disputes = await self._contract.read("stakeOf", peer)
@@ -200,6 +239,12 @@ class AdministrationClient:
     async def dispute_deployment(self, assignment: Digest, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
         """Opens a dispute over a note of ``anchor_deployment``, and returns its id."""
         return _dispute_of(await self._send("disputeDeployment", assignment, accused, evidence, value_wei=bond_wei))
+
+    async def add_evidence(self, dispute: Digest, evidence: Digest) -> None:
+        """Adds evidence to an open dispute. Any account may, without a bond."""
+        if not await self.asks_consent():
+            raise _too_old("add evidence to a dispute")
+        await self._send("addEvidence", dispute, evidence)
 
     async def resolve_dispute(self, dispute: Digest, *, upheld: bool, slash_wei: int, reason: Digest) -> None:
         """Decides a dispute, which only an arbiter may. ``slash_wei`` counts if it is upheld."""
@@ -273,6 +318,17 @@ class AdministrationClient:
     async def set_paused(self, paused: bool) -> None:
         """Begins or ends a pause. A guardian pauses, once and for PAUSE_MAX_S; an administrator ends it."""
         await self._send("pause" if paused else "unpause")
+
+
+def _named(account: str | None) -> Address | None:
+    return None if account in (None, NOBODY) else Address(str(account))
+
+
+def _too_old(what: str) -> Conflict:
+    return Conflict(
+        f"the registry's code is from an earlier release, which cannot {what}",
+        hint="ask an administrator to run `veil registry upgrade`",
+    )
 
 
 def _words(parts: EpochDigests) -> tuple[Any, ...]:

@@ -93,6 +93,15 @@ class NodeRegistered:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class OrganisationChanged:
+    """``operator`` counts for ``organisation`` from now on: it took over a node from there, or had one of its own approved."""
+
+    rv: int
+    operator: Address
+    organisation: Address
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class NodeInfoPublished:
     """A node published ``info``, an encoded Signed NodeInfo."""
 
@@ -147,12 +156,13 @@ class PolicyChanged:
 class NamespaceOwnerChanged:
     """A namespace has a new owner.
 
-    ``object_id`` is the Namespace's. An owner that is a role has an address that stands for it.
+    ``object_id`` is the Namespace's. If the owner is a ``role`` (32 bytes), ``owner`` is the address that stands for it.
     """
 
     rv: int
     object_id: ObjectId
     owner: Address
+    role: bytes = b""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -167,10 +177,11 @@ class AccessChanged:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RightsEnded:
-    """Nothing that was given in ``namespace`` until now counts any more: its owner handed it on or deleted it."""
+    """Nothing that was given in ``namespace`` until now counts any more: the account ``by`` handed it on or deleted it."""
 
     rv: int
     namespace: bytes
+    by: Address = Address("")
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -267,6 +278,18 @@ class DisputeOpened:
     dispute: Digest
     accused: PeerId
     by: Address
+    evidence: Digest = Digest(b"")
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class EvidenceAdded:
+    """The account ``by`` added the digest of more evidence to an open dispute."""
+
+    rv: int
+    dispute: Digest
+    accused: PeerId
+    by: Address
+    evidence: Digest
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -281,7 +304,7 @@ class DisputeClosed:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class OtherEvent:
-    """Stands for an event that no reader needs (stake, notes, pauses), and that counts in the hash chain all the same."""
+    """Stands for an event that no reader needs (stake, offers, pauses), and that counts in the hash chain all the same."""
 
     rv: int
     name: str
@@ -291,6 +314,7 @@ ChainEvent = (
     ObjectApplied
     | ObjectDeleted
     | NodeRegistered
+    | OrganisationChanged
     | NodeInfoPublished
     | NodeStatusChanged
     | NodeMarkedDown
@@ -310,6 +334,7 @@ ChainEvent = (
     | EpochActivated
     | EpochRetired
     | DisputeOpened
+    | EvidenceAdded
     | DisputeClosed
     | OtherEvent
 )
@@ -415,7 +440,7 @@ class Chain(Objects, Protocol):
     async def take_turn(self, shard: Shard) -> int:
         """Takes a shard's next free turn, in which no other member appends: for one that lost the next sequence again and again.
 
-        Gives back when it begins, in Unix time; it lasts TURN_S. Conflict when this account has one ahead of it.
+        Gives back when it begins, in Unix time; it lasts TURN_S. Conflict when its organisation has one ahead of it.
         """
         ...
 
@@ -436,14 +461,14 @@ class Chain(Objects, Protocol):
         ...
 
     async def down_signers(self) -> int:
-        """Returns how many operators must sign for :meth:`mark_down` now: its k."""
+        """Returns how many organisations must sign for :meth:`mark_down` now: its k."""
         ...
 
     async def mark_down(self, peer: PeerId, incarnation: int, signatures: Sequence[bytes]) -> None:
-        """Marks a node down, with the signatures of k distinct operators; a contract's is its address, then what it accepts.
+        """Marks a node down, with the signatures of operators of k organisations; a contract's is its address, then its proof.
 
         ``incarnation`` must be over :meth:`down_floor`: Conflict otherwise; and at most a day ahead of the chain's time:
-        LimitExceeded otherwise. Forbidden when signatures are too few or by others.
+        LimitExceeded otherwise. Forbidden when signatures are too few, by others, or by one organisation twice.
         """
         ...
 
@@ -482,7 +507,10 @@ class Registry(Chain, ObjectChain, Administration, Protocol):
         ...
 
     async def approve_node(self, peer: PeerId) -> None:
-        """Makes a Pending node Active. Every reader checks the proof, so check it before."""
+        """Makes a Pending node Active. Every reader checks the proof, so check it before.
+
+        Raises Conflict for a node that an administrator registered, until its operator has proven it or published its info.
+        """
         ...
 
     async def remove_node(self, peer: PeerId) -> None: ...
@@ -496,7 +524,7 @@ class Registry(Chain, ObjectChain, Administration, Protocol):
     async def get_policy(self) -> bytes: ...
 
     async def set_down_signers(self, count: int) -> None:
-        """Sets the k of :meth:`Chain.mark_down`; 0 stands for min(3, floor(members / 2) + 1)."""
+        """Sets the k of :meth:`Chain.mark_down`; 0 stands for min(3, floor(organisations / 2) + 1)."""
         ...
 
     async def anchor_deployment(self, assignment: Digest) -> bool: ...

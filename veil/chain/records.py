@@ -31,6 +31,11 @@ def role_address(role: bytes) -> Address:
     return Address(to_checksum_address(bytes(keccak(preimage))[:20]))
 
 
+def note_subject(assignment: Digest) -> Digest:
+    """Returns the subject of a dispute over a note; no append and no leaf has the same."""
+    return Digest(bytes(keccak(abi_encode(["string", "bytes32"], ["note", assignment]))))
+
+
 class Right(IntFlag):
     """Says what an account that is not the owner may do in a namespace."""
 

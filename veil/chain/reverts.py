@@ -57,6 +57,9 @@ _MEANINGS: dict[str, Meaning] = {
     "NamespaceNotEmpty": Meaning(Conflict, "namespace {0} has {1} objects", "delete its objects first"),
     "WrongNodeStatus": Meaning(Conflict, "node {0} has status {1}, which does not allow this step", "check the node's status"),
     "NotProven": Meaning(Conflict, "node {0} has given no proof of possession", "its operator runs `veil node register`"),
+    "NotConfirmed": Meaning(
+        Conflict, "{1} has not confirmed that it operates node {0}", "that account runs `veil node register` on the node"
+    ),
     "WrongEpochStatus": Meaning(Conflict, "epoch {0} has status {1}, which does not allow this step", "see `veil key list`"),
     "WrongThreshold": Meaning(
         InvalidInput, "the threshold {0} does not fit a committee of {1}", "use at least 1 and at most the committee's size"
@@ -89,6 +92,9 @@ _MEANINGS: dict[str, Meaning] = {
     "NotMember": Meaning(Forbidden, "{0} operates no Active node", "register a node and have it approved"),
     "TooFewSigners": Meaning(Forbidden, "{0} operators signed, {1} are needed", "collect more signatures"),
     "SignersNotAscending": Meaning(Forbidden, "the signature of {0} counts twice or is out of order", "one per operator"),
+    "SameOrganisation": Meaning(
+        Forbidden, "{0} belongs to the organisation of {1}, which has signed already", "ask an operator of another organisation"
+    ),
     "AccessControlUnauthorizedAccount": Meaning(Forbidden, "{0} does not hold the role {1}", _ASK),
     "WrongSignature": Meaning(
         Forbidden, "the contract {0} does not confirm the signature as its own", "its owners must sign again"

@@ -13,6 +13,7 @@ from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.store.rows import LogRow, NodeRow, ObjectRow
 from veil.types import ObjectId, PeerId, Term
+from veil.wire.forms import EXTENSIBLE_SINCE
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import KINDS, Envelope
 from veil.wire.policy import ClusterPolicy, least_version_in, read_policy, release_of, version_text
@@ -96,8 +97,11 @@ class NodeView:
         return self._projection.decision_limit(object_id[:16])
 
     def asker(self, object_id: ObjectId) -> Asker:
-        accounts = self.access.owners(object_id[:16])
-        return Asker(accounts, free=not accounts.isdisjoint(self._projection.roles().get(role_id(ASK_FREELY), ())))
+        """Names organisations only where all members count them: older ones would draw other candidates."""
+        accounts = self.access.confirmed_owners(object_id[:16])
+        free = not accounts.isdisjoint(self._projection.roles().get(role_id(ASK_FREELY), ()))
+        counted = accounts if self.policy().least_version >= EXTENSIBLE_SINCE else ()
+        return Asker(accounts, free=free, organisations=frozenset(map(self._projection.organisation_of, counted)))
 
     def names(self, workload: ObjectId) -> tuple[str, str]:
         """Returns the names of the workload's namespace and of the workload; empty while the registry does not have it."""

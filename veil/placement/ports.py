@@ -42,6 +42,8 @@ class Asker:
     """The owners of the workload's namespace: one account, or the holders of the owning role and what stands for that role."""
     free: bool = False
     """True if the registry lets one of the accounts ask any node alone, and as often as it likes."""
+    organisations: frozenset[Address] = frozenset()
+    """The organisations of the accounts. A node that they handed to another account still counts for them."""
 
 
 class ClusterView(Protocol):

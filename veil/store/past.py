@@ -5,7 +5,8 @@ from typing import Any
 
 import msgspec
 
-from veil.store.tables import Row, Table, Tables
+from veil.store.tables import ORGANISATIONS, OWNER_ROLES, Row, Table, Tables
+from veil.types import Address
 
 
 class Past:
@@ -29,6 +30,15 @@ class Past:
             return self._tables.read(table, *key)
         before: Row | None = None if found[0] is None else msgspec.msgpack.decode(found[0], type=tuple[Any, ...])
         return before
+
+    def organisation_of(self, account: Address) -> Address:
+        row = self.read(ORGANISATIONS, account)
+        return Address(row[1]) if row else account
+
+    def owner_role(self, owner: Address) -> bytes:
+        """The role that the address ``owner`` stood for; empty for none."""
+        row = self.read(OWNER_ROLES, owner)
+        return bytes(row[1]) if row else b""
 
     def now(self, table: Table) -> list[Row]:
         """All rows as they are now."""

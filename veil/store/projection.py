@@ -32,6 +32,8 @@ from veil.store.tables import (
     NAMESPACES,
     NODES,
     OBJECTS,
+    ORGANISATIONS,
+    OWNER_ROLES,
     POLICY,
     RIGHTS,
     ROLES,
@@ -141,6 +143,8 @@ class Projection:
         self._tip = writer.tip
         for name in writer.changed:
             self._known.pop(name, None)
+        if ORGANISATIONS.name in writer.changed:
+            self._known.pop(NODES.name, None)
         if OBJECTS.name in writer.changed:
             self._look_ahead()
         for callback in tuple(self._subscribers):
@@ -286,6 +290,11 @@ class Projection:
             found.setdefault(role, []).append(account)
         return found
 
+    def owner_role(self, owner: Address) -> bytes:
+        """The role that the address ``owner`` stands for; empty for an account, and while the registry does not know the role."""
+        row = self._once(OWNER_ROLES.name, owner, lambda: self._tables.read(OWNER_ROLES, owner))
+        return row[1] if row else b""
+
     # images
 
     def images(self) -> ImagesRow | None:
@@ -312,7 +321,9 @@ class Projection:
         """Every peer ever registered, in the order of registration. Only proven ones are eligible for anything."""
 
         def read() -> list[NodeRow]:
+            origins = {row[0]: row[1] for row in self._tables.scan(ORGANISATIONS)}
             rows = [node_from(row) for row in self._tables.scan(NODES)]
+            rows = [replace(row, origin=origins[row.operator]) if row.operator in origins else row for row in rows]
             return _with_unique_names(sorted(rows, key=lambda row: row.registered_rv))
 
         return list(self._once(NODES.name, "all", read))
@@ -320,6 +331,11 @@ class Projection:
     def node(self, peer: PeerId) -> NodeRow | None:
         by_peer = self._once(NODES.name, "by peer", lambda: {row.peer: row for row in self.nodes()})
         return by_peer.get(peer)
+
+    def organisation_of(self, account: Address) -> Address:
+        """The account that stands for ``account`` wherever operators are counted."""
+        row = self._once(ORGANISATIONS.name, account, lambda: self._tables.read(ORGANISATIONS, account))
+        return Address(row[1]) if row else account
 
     def epochs(self) -> list[EpochRow]:
 

@@ -41,6 +41,7 @@ class NodeRow:
     ``vouched`` is the digest of labels that ``vouched_by`` vouched for on the chain, empty for none: while the node says that it
     has others, none of them count.
     ``former``: operators that it had as a member before, each with its last block.
+    ``origin``: the organisation that the registry gave its operator, empty for none.
     """
 
     peer: PeerId
@@ -56,6 +57,12 @@ class NodeRow:
     vouched: Digest = Digest(b"")
     vouched_by: Address = Address("")
     former: tuple[tuple[Address, int], ...] = ()
+    origin: Address = Address("")
+
+    @property
+    def organisation(self) -> Address:
+        """The account that stands for its operator wherever operators are counted. It gives no rights."""
+        return self.origin or self.operator
 
     @property
     def is_member(self) -> bool:
@@ -66,9 +73,9 @@ class NodeRow:
     def confirmed_operator(self) -> Address | None:
         """The account whose rights the node has; None while there is none.
 
-        The registry lets a node's operator name any account as the next one, and an administrator register a node for any
-        account, without asking it. But it takes a node's info from its operator's own account alone, and the projector forgets
-        the info when the operator changes. So an info that is there is that account's consent.
+        Registries up to 0.3.0 let a node's operator name any account as the next one, and an administrator register a node for
+        any account, without asking it. But they take a node's info from its operator's own account alone, and the projector
+        forgets the info when the operator changes. So an info that is there is that account's consent.
 
         ``operator`` itself is for what accounts sign: appends, down marks, stakes. There the signature is the consent.
         """
@@ -83,11 +90,16 @@ class NodeRow:
 @dataclass(frozen=True, slots=True, kw_only=True)
 class NamespaceRow:
     """What the registry says of a namespace beside its object: its home nodes, and the decisions of one key epoch that it may
-    use (0 for no limit of its own)."""
+    use (0 for no limit of its own).
+
+    ``awaits_owner``: another account handed it to its owner, as registries up to 0.3.0 allow, and the owner has neither named
+    home nodes nor given a right since. Until then the namespace gets nothing that nodes grant to that owner.
+    """
 
     namespace: bytes
     homes: tuple[PeerId, ...] = ()
     decision_limit: int = 0
+    awaits_owner: bool = False
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

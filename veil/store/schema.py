@@ -6,7 +6,7 @@ cluster's least version: :class:`veil.store.projection.Projection` empties what 
 table that is its own index. Writing 10,000 took 0.44 s with it and 0.25 s without.
 """
 
-STORE_VERSION = 8
+STORE_VERSION = 9
 
 STORE_SCHEMA = """
 CREATE TABLE IF NOT EXISTS api_objects (
@@ -30,7 +30,10 @@ CREATE TABLE IF NOT EXISTS nodes (
     down_incarnation INTEGER, registered_rv INTEGER NOT NULL, vouched BLOB NOT NULL, vouched_by TEXT NOT NULL,
     former BLOB NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS namespaces (
-    namespace BLOB PRIMARY KEY, homes BLOB NOT NULL, decision_limit INTEGER NOT NULL) WITHOUT ROWID;
+    namespace BLOB PRIMARY KEY, homes BLOB NOT NULL, decision_limit INTEGER NOT NULL,
+    awaits_owner INTEGER NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS organisations (account TEXT PRIMARY KEY, organisation TEXT NOT NULL) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS owner_roles (owner TEXT PRIMARY KEY, role BLOB NOT NULL) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS rights (
     namespace BLOB, owner TEXT, account TEXT, rights INTEGER NOT NULL, PRIMARY KEY (namespace, owner, account)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS roles (

@@ -41,7 +41,13 @@ _TEMPLATE = ("template_generation", "template_block", "template_block_hash")
 OBJECTS = Table("objects", _OBJECT + _TEMPLATE, 2)
 _NODE = ("peer", "operator", "status", "proven", "info", "down_incarnation", "registered_rv")
 NODES = Table("nodes", (*_NODE, "vouched", "vouched_by", "former"), 1)
-NAMESPACES = Table("namespaces", ("namespace", "homes", "decision_limit"), 1)
+NAMESPACES = Table("namespaces", ("namespace", "homes", "decision_limit", "awaits_owner"), 1)
+ORGANISATIONS = Table("organisations", ("account", "organisation"), 1)
+"""An account without a row is its own organisation."""
+
+OWNER_ROLES = Table("owner_roles", ("owner", "role"), 1)
+"""The addresses that stand for roles. The registry learns one when a namespace is first given to that role, and so do readers."""
+
 RIGHTS = Table("rights", ("namespace", "owner", "account", "rights"), 3)
 ROLES = Table("roles", ("role", "account", "held"), 2)
 IMAGES = Table("images", ("one", "root", "images"), 1)
@@ -53,12 +59,13 @@ ENDED = Table("ended", ("kind", "object_id", "generation"), 2)
 """The last generations of objects that were deleted, where the cluster has or had a channel."""
 
 BEGUN = Table("begun", ("kind", "id", "at_s"), 2)
-"""When objects and nodes (kind 0, by peer) came to the registry, by their blocks' time. Not of all: some endpoints tell none, and
-stores of earlier versions begin without."""
+"""When objects and nodes (kind 0, by peer) came to the registry, by their blocks' time. Not of all: some endpoints tell none.
+"""
 
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 
-_ALL = (BLOCKS, OBJECTS, NODES, NAMESPACES, RIGHTS, ROLES, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS, ENDED, BEGUN)
+_OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS)
+_ALL = (BLOCKS, OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS, ENDED, BEGUN)
 TABLES = {table.name: table for table in _ALL}
 
 _SELECT = {t.name: f"SELECT {', '.join(t.columns)} FROM {t.name}" for t in TABLES.values()}  # noqa: S608

@@ -21,6 +21,8 @@ from veil.store.tables import (
     NAMESPACES,
     NODES,
     OBJECTS,
+    ORGANISATIONS,
+    OWNER_ROLES,
     POLICY,
     RIGHTS,
     ROLES,
@@ -206,7 +208,21 @@ class Writer:
         return namespace_from(row) if row else NamespaceRow(namespace=namespace)
 
     def put_namespace(self, row: NamespaceRow) -> None:
-        self._tables.write(NAMESPACES, (row.namespace, b"".join(row.homes), row.decision_limit), block=self._block)
+        values = (row.namespace, b"".join(row.homes), row.decision_limit, int(row.awaits_owner))
+        self._tables.write(NAMESPACES, values, block=self._block)
+
+    def put_organisation(self, account: Address, organisation: Address) -> None:
+        self._tables.write(ORGANISATIONS, (account, organisation), block=self._block)
+
+    def put_owner_role(self, owner: Address, role: bytes) -> None:
+        """The address ``owner`` stands for ``role`` (32 bytes) from now on, in every namespace."""
+        self._tables.write(OWNER_ROLES, (owner, role), block=self._block)
+
+    def owns(self, owner: Address, account: Address) -> bool:
+        """True if ``account`` is ``owner``, or holds the role that it stands for."""
+        role = self._tables.read(OWNER_ROLES, owner)
+        held = self._tables.read(ROLES, role[1], account) if role else None
+        return owner == account or bool(held and held[2])
 
     def put_rights(self, namespace: bytes, owner: Address, account: Address, rights: int) -> None:
         """What ``owner`` lets ``account`` do, a :class:`veil.chain.records.Right`."""
@@ -268,9 +284,9 @@ def object_from(row: Row) -> ObjectRow:
 
 def namespace_from(row: Row) -> NamespaceRow:
     """The row of the ``namespaces`` table as a value."""
-    namespace, homes, limit = row
+    namespace, homes, limit, awaits_owner = row
     peers = tuple(PeerId(homes[i : i + 32]) for i in range(0, len(homes), 32))
-    return NamespaceRow(namespace=namespace, homes=peers, decision_limit=limit)
+    return NamespaceRow(namespace=namespace, homes=peers, decision_limit=limit, awaits_owner=bool(awaits_owner))
 
 
 def node_from(row: Row) -> NodeRow:

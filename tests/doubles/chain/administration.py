@@ -6,7 +6,7 @@ from dataclasses import replace
 from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
-from tests.doubles.chain.ledger import NONE, State, forbidden, require_proof
+from tests.doubles.chain.ledger import MEMBERS, NONE, State, forbidden, require_proof
 from tests.doubles.chain.liability import FakeLiability
 from veil.chain import ports
 from veil.chain.administration import COMMITTEE_MAX, EPOCH_AHEAD_MAX, HOME_PEERS_MAX, TURN_S
@@ -54,20 +54,33 @@ class FakeAdministration(FakeLiability):
 
     def _hand(self, namespace: bytes, owner: Address, role: bytes) -> None:
         def change(state: State) -> list[ChainEvent]:
-            object_id = ObjectId(namespace + bytes(16))
-            record = state.live_object(NAMESPACE, object_id)
-            if not state.has_role("DEFAULT_ADMIN_ROLE", self.operator):
+            record = state.live_object(NAMESPACE, namespace + bytes(16))
+            is_named = any(role_id(name) == role and who == self.operator for name, who in state.roles) or owner == self.operator
+            offered = state.offered_owners.get(namespace)
+            if not (is_named and offered == owner) and not state.has_role("DEFAULT_ADMIN_ROLE", self.operator):
                 self._owner(state, namespace)
-            state.objects[NAMESPACE, object_id] = replace(record, owner=owner)
-            if role:
-                state.owner_roles[owner] = role
-            events = [state.emit(lambda rv: ports.NamespaceOwnerChanged(rv=rv, object_id=object_id, owner=owner))]
-            events.append(state.end_rights(namespace))
-            if state.home_peers.pop(namespace, None):
-                events.append(state.emit(lambda rv: ports.HomePeersChanged(rv=rv, namespace=namespace, peers=())))
-            return events
+            if owner == record.owner and offered:
+                return state.end_owner_offer(namespace)
+            if owner != record.owner and not is_named and self.ledger.asks_consent:
+                state.offered_owners[namespace] = owner
+                return [state.other("NamespaceOffered")]
+            return [*state.end_owner_offer(namespace), *self._change_owner(state, namespace, owner, role)]
 
         self.ledger.write(change)
+
+    def _change_owner(self, state: State, namespace: bytes, owner: Address, role: bytes) -> list[ChainEvent]:
+        object_id = ObjectId(namespace + bytes(16))
+        state.objects[NAMESPACE, object_id] = replace(state.live_object(NAMESPACE, object_id), owner=owner)
+        if role:
+            state.owner_roles[owner] = role
+        events = [state.emit(lambda rv: ports.NamespaceOwnerChanged(rv=rv, object_id=object_id, owner=owner, role=role))]
+        events.append(state.end_rights(namespace, self.operator))
+        if state.home_peers.pop(namespace, None):
+            events.append(state.emit(lambda rv: ports.HomePeersChanged(rv=rv, namespace=namespace, peers=())))
+        return events
+
+    async def offered_owner(self, namespace: bytes) -> Address | None:
+        return self.ledger.read().offered_owners.get(namespace)
 
     async def namespace_owner(self, namespace: bytes) -> NamespaceOwner:
         state = self.ledger.read()
@@ -140,28 +153,56 @@ class FakeAdministration(FakeLiability):
         record = state.node(peer)
         if record.status is not NodeStatus.PENDING or not record.proven:
             raise Conflict(f"node {peer.hex()} is {record.status}, proven: {record.proven}")
+        if record.awaits_operator:
+            raise Conflict(f"{record.operator} has not confirmed that it operates node {peer.hex()}")
         state.since[peer] = dict(state.sequences)
-        return state.set_status(peer, record, NodeStatus.ACTIVE, now_s=self.ledger.next_timestamp_s)
+        events = state.enrol(record.operator, record.operator)
+        return [*events, *state.set_status(peer, record, NodeStatus.ACTIVE, now_s=self.ledger.next_timestamp_s)]
 
     async def set_operator(self, peer: PeerId, operator: Address, proof: bytes) -> None:
         require_proof(proof)
+        if operator == NOBODY:
+            raise InvalidInput("operator is zero")
 
         def change(state: State) -> list[ChainEvent]:
-            record = state.node(peer)
-            self._keeper(state, peer)
+            record, offered = state.node(peer), state.offered_operators.get(peer)
+            if not self.operator == operator == offered:
+                self._keeper(state, peer)
             if record.status is NodeStatus.PENDING:
                 raise Conflict(f"node {peer.hex()} is Pending")
-            state.nodes[peer] = replace(record, operator=operator, down=False)
-            status, by = record.status, self.operator
-            events = [
-                state.emit(lambda rv: ports.NodeRegistered(rv=rv, peer=peer, operator=operator, proof=proof)),
-                state.emit(lambda rv: ports.NodeStatusChanged(rv=rv, peer=peer, status=status)),
-            ]
-            if state.labels.pop(peer, None):
-                events.append(state.emit(lambda rv: ports.NodeLabelsChanged(rv=rv, peer=peer, labels=NONE, by=by)))
-            return events
+            if operator == record.operator and offered:
+                return state.end_operator_offer(peer)
+            if operator not in (record.operator, self.operator) and self.ledger.asks_consent:
+                state.offered_operators[peer] = operator
+                return [state.other("OperatorOffered")]
+            return [*state.end_operator_offer(peer), *self._change_operator(state, peer, operator, proof)]
 
         self.ledger.write(change)
+
+    def _change_operator(self, state: State, peer: PeerId, operator: Address, proof: bytes) -> list[ChainEvent]:
+        record, by = state.node(peer), self.operator
+        counts = record.status in MEMBERS and self.ledger.asks_consent
+        events = state.enrol(operator, state.organisation_of(record.operator)) if counts else []
+        state.nodes[peer] = replace(record, operator=operator, down=False)
+        events.append(state.emit(lambda rv: ports.NodeRegistered(rv=rv, peer=peer, operator=operator, proof=proof)))
+        events.append(state.emit(lambda rv: ports.NodeStatusChanged(rv=rv, peer=peer, status=record.status)))
+        if state.labels.pop(peer, None):
+            events.append(state.emit(lambda rv: ports.NodeLabelsChanged(rv=rv, peer=peer, labels=NONE, by=by)))
+        return events
+
+    async def asks_consent(self) -> bool:
+        self.ledger.reachable()
+        return self.ledger.asks_consent
+
+    async def offered_operator(self, peer: PeerId) -> Address | None:
+        return self.ledger.read().offered_operators.get(peer)
+
+    async def awaits_operator(self, peer: PeerId) -> bool:
+        record = self.ledger.read().nodes.get(peer)
+        return record is not None and record.status is NodeStatus.PENDING and record.awaits_operator
+
+    async def organisation_of(self, account: Address) -> Address:
+        return self.ledger.read().organisation_of(account)
 
     async def take_turn(self, shard: Shard) -> int:
         begins = []
@@ -171,7 +212,7 @@ class FakeAdministration(FakeLiability):
                 raise forbidden(f"{self.operator} operates no Active node")
             present_s = self.ledger.next_timestamp_s // TURN_S * TURN_S
             taken = {begin_s: by for (where, begin_s), by in state.turns.items() if where == shard and begin_s >= present_s}
-            own = [at_s for at_s, by in taken.items() if by == self.operator]
+            own = [at_s for at_s, by in taken.items() if state.organisation_of(by) == state.organisation_of(self.operator)]
             if own:
                 raise _not_yet(f"{self.operator} has a turn in shard {shard}", own[0])
             begins.append(max(taken, default=present_s) + TURN_S)
@@ -182,10 +223,10 @@ class FakeAdministration(FakeLiability):
         return begins[0]
 
     def _in_turn(self, state: State, shard: Shard) -> None:
-        """Nobody else appends in a member's turn."""
+        """No other organisation appends in a member's turn."""
         begin_s = self.ledger.next_timestamp_s // TURN_S * TURN_S
         holder = state.turns.get((shard, begin_s), self.operator)
-        if holder != self.operator and state.is_member(holder):
+        if state.organisation_of(holder) != state.organisation_of(self.operator) and state.is_member(holder):
             raise _not_yet(f"shard {shard}: it is the turn of {holder}", begin_s + TURN_S)
 
     async def node_labels(self, peer: PeerId) -> Digest:

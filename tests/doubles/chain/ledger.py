@@ -10,7 +10,17 @@ import hashlib
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 
-from veil.chain.ports import EMPTY_HEAD, Block, ChainEvent, NodeStatus, NodeStatusChanged, OtherEvent, RegistryHead, RightsEnded
+from veil.chain.ports import (
+    EMPTY_HEAD,
+    Block,
+    ChainEvent,
+    NodeStatus,
+    NodeStatusChanged,
+    OrganisationChanged,
+    OtherEvent,
+    RegistryHead,
+    RightsEnded,
+)
 from veil.chain.records import Bond, Dispute, EpochRecord, Right, StakeTerms, role_id
 from veil.errors import ChainUnavailable, Conflict, Forbidden, InvalidInput, NotFound, Refused
 from veil.types import Address, Digest, Generation, ObjectId, PeerId, Shard
@@ -52,6 +62,9 @@ class NodeRecord:
     down: bool = False
     floor: int = 0
     """A down mark needs a higher incarnation."""
+    awaits_operator: bool = False
+    resolve_s: int = 0
+    """The resolve period that applied when it became Leaving."""
 
 
 NONE = Digest(bytes(32))
@@ -82,8 +95,11 @@ class State:
     """Whose periods count until ``terms_from_s``."""
     terms_from_s: int = 0
     payees: dict[PeerId, Address] = field(default_factory=dict)
+    offered_operators: dict[PeerId, Address] = field(default_factory=dict)
+    offered_owners: dict[bytes, Address] = field(default_factory=dict)
+    organisations: dict[Address, Address] = field(default_factory=dict)
     held_until_s: int = 0
-    """After a pause no stake is free and no dispute lapses before."""
+    """After an administrator's pause no stake is free and no dispute lapses before."""
     since: dict[PeerId, dict[Shard, int]] = field(default_factory=dict)
     """The logs' last sequences when a node became a member."""
     turns: dict[tuple[Shard, int], Address] = field(default_factory=dict)
@@ -114,6 +130,9 @@ class State:
             bonds=dict(self.bonds),
             credits=dict(self.credits),
             payees=dict(self.payees),
+            offered_operators=dict(self.offered_operators),
+            offered_owners=dict(self.offered_owners),
+            organisations=dict(self.organisations),
             since=dict(self.since),
             turns=dict(self.turns),
             disputes=dict(self.disputes),
@@ -161,14 +180,39 @@ class State:
         bond = self.bond(peer)
         self.bonds[peer] = replace(bond, disputes=bond.disputes + step)
 
-    def end_rights(self, namespace: bytes) -> ChainEvent:
+    def end_rights(self, namespace: bytes, by: Address) -> ChainEvent:
         """Nothing that was given in ``namespace`` counts any more."""
         self.rights = {key: rights for key, rights in self.rights.items() if key[0] != namespace}
-        return self.emit(lambda rv: RightsEnded(rv=rv, namespace=namespace))
+        return self.emit(lambda rv: RightsEnded(rv=rv, namespace=namespace, by=by))
+
+    def end_operator_offer(self, peer: PeerId) -> list[ChainEvent]:
+        return [self.other("OperatorOffered")] if self.offered_operators.pop(peer, None) else []
+
+    def end_owner_offer(self, namespace: bytes) -> list[ChainEvent]:
+        return [self.other("NamespaceOffered")] if self.offered_owners.pop(namespace, None) else []
+
+    def organisation_of(self, account: Address) -> Address:
+        return self.organisations.get(account, account)
+
+    def enrol(self, account: Address, organisation: Address) -> list[ChainEvent]:
+        """Before ``account`` gets a member: it counts for ``organisation``, unless it has members already."""
+        if self.is_member(account) or self.organisation_of(account) == organisation:
+            return []
+        self.organisations[account] = organisation
+        return [self.emit(lambda rv: OrganisationChanged(rv=rv, operator=account, organisation=organisation))]
 
     def periods(self, now_s: int) -> StakeTerms:
         """The terms whose periods count now."""
         return self.terms_before if now_s < self.terms_from_s else self.terms
+
+    def dispute_bond_wei(self, now_s: int) -> int:
+        """A higher bond waits like the periods, a lower one does not."""
+        return min(self.periods(now_s).dispute_bond_wei, self.terms.dispute_bond_wei)
+
+    def disputes_end_s(self, peer: PeerId, deadline_s: int) -> int:
+        """``deadline_s``, or for a Leaving node at most one resolve period after its stake is free."""
+        record = self.node(peer)
+        return min(deadline_s, self.free_at_s(peer) + record.resolve_s) if record.status is NodeStatus.LEAVING else deadline_s
 
     def free_at_s(self, peer: PeerId) -> int:
         """From when the stake of a Leaving node may go."""
@@ -181,6 +225,7 @@ class State:
             waits = bool(bond.amount_wei) and record.status is NodeStatus.LEAVING and now_s < self.free_at_s(peer)
             if waits or bond.disputes:
                 raise Conflict(f"node {peer.hex()} is bonded until {self.free_at_s(peer)}, {bond.disputes} disputes are open")
+            events += self.end_operator_offer(peer)
             payee = self.payees.pop(peer, record.operator)
             if bond.amount_wei:
                 self.bonds[peer] = replace(bond, amount_wei=0)
@@ -189,6 +234,7 @@ class State:
             self.labels.pop(peer, None)
         elif status is NodeStatus.LEAVING:
             self.bonds[peer] = replace(bond, unbond_at_s=now_s + self.periods(now_s).unbond_period_s)
+            record = replace(record, resolve_s=self.periods(now_s).resolve_period_s)
         elif status is NodeStatus.ACTIVE and bond.amount_wei < self.terms.min_stake_wei:
             raise Conflict(f"node {peer.hex()} has a stake of {bond.amount_wei} wei of {self.terms.min_stake_wei}")
         self.nodes[peer] = replace(record, status=status, down=record.down and not gone)
@@ -200,8 +246,8 @@ class State:
 
     def needed_signers(self) -> int:
         """k of a down mark."""
-        operators = {node.operator for node in self.nodes.values() if node.status in MEMBERS}
-        return self.down_signers or min(3, len(operators) // 2 + 1)
+        organisations = {self.organisation_of(node.operator) for node in self.nodes.values() if node.status in MEMBERS}
+        return self.down_signers or min(3, len(organisations) // 2 + 1)
 
     def node(self, peer: PeerId) -> NodeRecord:
         record = self.nodes.get(peer)
@@ -233,6 +279,8 @@ class Ledger:
     def __init__(self, admin: Address, *, acl: bool = True, block_time_s: int = 1) -> None:
         self.admin = admin
         self.acl = acl
+        self.asks_consent = True
+        """False: as registries up to 0.3.0, which make any account an operator or an owner, and know no organisations."""
         self.away = False
         self.paused = False
         self.pause_end_s = 0
@@ -261,11 +309,16 @@ class Ledger:
         self.reachable()
         return self.state
 
-    def write(self, change: Callable[[State], list[ChainEvent]], *, while_paused: bool = False) -> int:
-        """Apply one transaction and mine it; gives back the block number. A refusal changes nothing."""
+    def write(
+        self, change: Callable[[State], list[ChainEvent]], *, while_paused: bool = False, past_guardians: bool = False
+    ) -> int:
+        """Apply one transaction and mine it; gives back the block number. A refusal changes nothing.
+
+        ``past_guardians``: only an administrator's pause stops it.
+        """
         self.reachable()
-        ended = 0 < self.pause_end_s <= self.next_timestamp_s
-        if self.paused and not ended and not while_paused:
+        passes = self.pause_end_s > 0 and (past_guardians or self.pause_end_s <= self.next_timestamp_s)
+        if self.paused and not passes and not while_paused:
             raise Refused("the registry is paused", hint="a guardian paused it; an administrator unpauses it")
         draft = self.state.copy()
         events = change(draft)

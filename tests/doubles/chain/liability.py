@@ -8,9 +8,9 @@ from eth_hash.auto import keccak
 
 from tests.doubles.chain.ledger import MEMBERS, NONE, Ledger, State, forbidden
 from veil.chain import ports
-from veil.chain.administration import PAUSE_MAX_S, PERIOD_MAX_S
+from veil.chain.administration import PAUSE_MAX_S, PERIOD_MAX_S, TERMS_NOTICE_S
 from veil.chain.ports import ChainEvent, NodeStatus
-from veil.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, role_id
+from veil.chain.records import Bond, Dispute, DisputeStatus, StakeTerms, note_subject, role_id
 from veil.errors import Conflict, InvalidInput, LimitExceeded, NotFound
 from veil.types import Address, Digest, PeerId, Shard
 from veil.wire.merkle import is_in
@@ -24,19 +24,19 @@ class FakeLiability:
     ledger: Ledger
     operator: Address
 
-    def _other(self, change: Callable[[State], str]) -> None:
+    def _other(self, change: Callable[[State], str], *, past_guardians: bool = False) -> None:
         """One write whose event the projection does not need: ``change`` gives back its name."""
 
         def with_event(state: State) -> list[ChainEvent]:
             return [state.other(change(state))]
 
-        self.ledger.write(with_event)
+        self.ledger.write(with_event, past_guardians=past_guardians)
 
     # stakes
 
     async def stake(self, peer: PeerId, amount_wei: int) -> None:
         def change(state: State) -> str:
-            record, least_wei = state.node(peer), state.terms.dispute_bond_wei
+            record, least_wei = state.node(peer), state.dispute_bond_wei(self.ledger.next_timestamp_s)
             if record.status is NodeStatus.LEAVING:
                 raise Conflict(f"node {peer.hex()} is Leaving")
             if not amount_wei:
@@ -57,7 +57,7 @@ class FakeLiability:
             self._role(state, "ARBITER")
             return _slash(state, peer, amount_wei, now_s=self.ledger.next_timestamp_s)
 
-        self.ledger.write(change)
+        self.ledger.write(change, past_guardians=True)
 
     async def pay_pool(self, to: Address, amount_wei: int) -> None:
         def change(state: State) -> str:
@@ -76,7 +76,7 @@ class FakeLiability:
                 raise NotFound(f"{self.operator} is credited with nothing")
             return "Withdrawn"
 
-        self._other(change)
+        self._other(change, past_guardians=True)
 
     async def set_stake_terms(self, terms: StakeTerms) -> None:
         if max(terms.unbond_period_s, terms.resolve_period_s) > PERIOD_MAX_S:
@@ -85,8 +85,10 @@ class FakeLiability:
         def change(state: State) -> str:
             self._role(state, "POLICY_ADMIN")
             now_s = self.ledger.next_timestamp_s
-            state.terms_before = state.periods(now_s)
-            state.terms_from_s = now_s + state.terms_before.unbond_period_s if _holds_ether(state) else 0
+            before = state.terms_before = replace(state.periods(now_s), dispute_bond_wei=state.dispute_bond_wei(now_s))
+            longer = terms.unbond_period_s > before.unbond_period_s or terms.resolve_period_s > before.resolve_period_s
+            wait_s = max(before.unbond_period_s, TERMS_NOTICE_S if longer else 0)
+            state.terms_from_s = now_s + wait_s if _holds_ether(state) else 0
             state.terms = terms
             return "StakeTermsChanged"
 
@@ -94,6 +96,9 @@ class FakeLiability:
 
     async def stake_terms(self) -> StakeTerms:
         return self.ledger.read().terms
+
+    async def dispute_bond(self) -> int:
+        return self.ledger.read().dispute_bond_wei(self.ledger.next_timestamp_s)
 
     async def stake_of(self, peer: PeerId) -> Bond:
         return self.ledger.read().bond(peer)
@@ -108,12 +113,12 @@ class FakeLiability:
         if payee == NOBODY:
             raise InvalidInput("payee is zero")
 
-        def change(state: State) -> str:
+        def change(state: State) -> list[ChainEvent]:
             self._keeper(state, peer)
             state.payees[peer] = payee
-            return "PayeeChanged"
+            return [*state.end_operator_offer(peer), state.other("PayeeChanged")]
 
-        self._other(change)
+        self.ledger.write(change)
 
     async def payee_of(self, peer: PeerId) -> Address | None:
         return self.ledger.read().payees.get(peer)
@@ -152,7 +157,7 @@ class FakeLiability:
     async def dispute_deployment(self, assignment: Digest, *, accused: PeerId, evidence: Digest, bond_wei: int) -> Digest:
         if assignment not in self.ledger.read().anchored:
             raise NotFound(f"assignment {assignment.hex()} is not anchored")
-        return self._dispute(assignment, accused, evidence, bond_wei)
+        return self._dispute(note_subject(assignment), accused, evidence, bond_wei)
 
     def _was_there(self, accused: PeerId, shard: Shard, sequence: int) -> None:
         if sequence <= self.ledger.read().since.get(accused, {}).get(shard, 0):
@@ -167,18 +172,29 @@ class FakeLiability:
             now_s, status = self.ledger.next_timestamp_s, state.node(accused).status
             if status is NodeStatus.PENDING or (status is NodeStatus.LEAVING and now_s >= state.free_at_s(accused)):
                 raise Conflict(f"node {accused.hex()} is {status}, and not liable")
-            if bond_wei < state.terms.dispute_bond_wei:
-                raise InvalidInput(f"a bond of {bond_wei} wei, {state.terms.dispute_bond_wei} are needed")
+            if bond_wei < state.dispute_bond_wei(now_s):
+                raise InvalidInput(f"a bond of {bond_wei} wei, {state.dispute_bond_wei(now_s)} are needed")
             known = state.disputes.get(key)
             if known is not None and known.status in (DisputeStatus.OPEN, DisputeStatus.UPHELD):
                 raise Conflict(f"dispute {key.hex()} is {known.status}")
-            deadline = now_s + state.periods(now_s).resolve_period_s
+            deadline = state.disputes_end_s(accused, now_s + state.periods(now_s).resolve_period_s)
             state.disputes[key] = Dispute(accused, self.operator, deadline, DisputeStatus.OPEN, bond_wei)
             state.count_dispute(accused, 1)
-            return [state.emit(lambda rv: ports.DisputeOpened(rv=rv, dispute=key, accused=accused, by=self.operator))]
+            by = self.operator
+            return [state.emit(lambda rv: ports.DisputeOpened(rv=rv, dispute=key, accused=accused, by=by, evidence=evidence))]
 
-        self.ledger.write(change)
+        self.ledger.write(change, past_guardians=True)
         return key
+
+    async def add_evidence(self, dispute: Digest, evidence: Digest) -> None:
+        if not any(evidence):
+            raise InvalidInput("evidence is zero")
+
+        def change(state: State) -> list[ChainEvent]:
+            accused, by = _open_dispute(state, dispute).accused, self.operator
+            return [state.emit(lambda rv: ports.EvidenceAdded(rv=rv, dispute=dispute, accused=accused, by=by, evidence=evidence))]
+
+        self.ledger.write(change, past_guardians=True)
 
     async def resolve_dispute(self, dispute: Digest, *, upheld: bool, slash_wei: int, reason: Digest) -> None:
         def change(state: State) -> list[ChainEvent]:
@@ -187,16 +203,17 @@ class FakeLiability:
             slashed = min(slash_wei, state.bond(closed.accused).amount_wei) if upheld else 0
             return [event, *(_slash(state, closed.accused, slashed, now_s=self.ledger.next_timestamp_s) if slashed else [])]
 
-        self.ledger.write(change)
+        self.ledger.write(change, past_guardians=True)
 
     async def lapse_dispute(self, dispute: Digest) -> None:
         def change(state: State) -> list[ChainEvent]:
             event, closed = _close(state, dispute, DisputeStatus.LAPSED)
-            if self.ledger.next_timestamp_s <= (end_s := max(closed.deadline_s, state.held_until_s)):
+            end_s = max(state.disputes_end_s(closed.accused, closed.deadline_s), state.held_until_s)
+            if self.ledger.next_timestamp_s <= end_s:
                 raise Conflict(f"dispute {dispute.hex()} may be decided until {end_s}")
             return [event]
 
-        self.ledger.write(change)
+        self.ledger.write(change, past_guardians=True)
 
     async def get_dispute(self, dispute: Digest) -> Dispute:
         return self.ledger.read().disputes.get(dispute) or Dispute(PeerId(NONE), NOBODY, 0, DisputeStatus.NONE, 0)
@@ -216,19 +233,18 @@ class FakeLiability:
             self.ledger.paused, self.ledger.pause_end_s = True, 0 if lasts else now_s + PAUSE_MAX_S
             events = [state.other("PauseChanged")]
             if not lasts:
-                state.held_until_s = now_s + PAUSE_MAX_S + state.periods(now_s).resolve_period_s
                 state.roles.discard(("GUARDIAN", by))
                 guardian = role_id("GUARDIAN")
                 events.append(state.emit(lambda rv: ports.RoleChanged(rv=rv, role=guardian, account=by, held=False)))
             return events
 
-        self.ledger.write(change)
+        self.ledger.write(change, past_guardians=self.ledger.state.has_role("DEFAULT_ADMIN_ROLE", self.operator))
 
     def _unpause(self) -> None:
         def change(state: State) -> list[ChainEvent]:
             self._role(state, "DEFAULT_ADMIN_ROLE")
             now_s = self.ledger.next_timestamp_s
-            if not 0 < self.ledger.pause_end_s <= now_s:
+            if not self.ledger.pause_end_s:
                 state.held_until_s = now_s + state.periods(now_s).resolve_period_s
             self.ledger.paused = False
             return [state.other("PauseChanged")]
@@ -261,12 +277,17 @@ def _holds_ether(state: State) -> bool:
     return any([state.pool_wei, *state.credits.values(), *stakes, *bonds])
 
 
-def _close(state: State, dispute: Digest, status: DisputeStatus) -> tuple[ChainEvent, Dispute]:
+def _open_dispute(state: State, dispute: Digest) -> Dispute:
     found = state.disputes.get(dispute)
     if found is None:
-        raise NotFound(f"there is no dispute {dispute.hex()}")
+        raise Conflict(f"there is no dispute {dispute.hex()}")
     if found.status is not DisputeStatus.OPEN:
         raise Conflict(f"dispute {dispute.hex()} is {found.status}")
+    return found
+
+
+def _close(state: State, dispute: Digest, status: DisputeStatus) -> tuple[ChainEvent, Dispute]:
+    found = _open_dispute(state, dispute)
     state.disputes[dispute] = replace(found, status=status)
     state.count_dispute(found.accused, -1)
     if status is DisputeStatus.REJECTED:

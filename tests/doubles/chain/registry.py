@@ -201,7 +201,7 @@ class FakeChain(FakeAdministration):
         events = []
         if kind == NAMESPACE:
             state.home_peers.pop(object_id[:16], None)
-            events.append(state.end_rights(object_id[:16]))
+            events += [*state.end_owner_offer(object_id[:16]), state.end_rights(object_id[:16], self.operator)]
         elif self.ledger.acl:
             key = (NAMESPACE, object_id[:16] + bytes(16))
             namespace = state.live_object(*key)
@@ -280,15 +280,27 @@ class FakeChain(FakeAdministration):
         self._register(peer, operator, proof)
 
     def _register(self, peer: PeerId, operator: Address, proof: bytes) -> None:
+        self.ledger.write(lambda state: [self._registered(state, peer, operator, proof)])
+
+    def _registered(self, state: State, peer: PeerId, operator: Address, proof: bytes) -> ChainEvent:
+        if self.operator != operator and not state.has_role("NODE_ADMIN", self.operator):
+            raise forbidden(f"{self.operator} registers a node for {operator}")
+        record = state.nodes.get(peer)
+        if record is not None and record.status is not NodeStatus.GONE:
+            raise AlreadyExists(f"node {peer.hex()} is registered", hint="an administrator can remove it")
+        floor, awaits = record.floor if record else 0, self.operator != operator and self.ledger.asks_consent
+        state.nodes[peer] = NodeRecord(operator, NodeStatus.PENDING, bool(proof), floor=floor, awaits_operator=awaits)
+        return state.emit(lambda rv: ports.NodeRegistered(rv=rv, peer=peer, operator=operator, proof=proof))
+
+    async def reassign_node(self, peer: PeerId, operator: Address) -> None:
         def change(state: State) -> list[ChainEvent]:
-            if self.operator != operator and not state.has_role("NODE_ADMIN", self.operator):
-                raise forbidden(f"{self.operator} registers a node for {operator}")
-            record = state.nodes.get(peer)
-            if record is not None and record.status is not NodeStatus.GONE:
-                raise AlreadyExists(f"node {peer.hex()} is registered", hint="an administrator can remove it")
-            floor = record.floor if record else 0
-            state.nodes[peer] = NodeRecord(operator, NodeStatus.PENDING, bool(proof), floor=floor)
-            return [state.emit(lambda rv: ports.NodeRegistered(rv=rv, peer=peer, operator=operator, proof=proof))]
+            self._role(state, "NODE_ADMIN")
+            record, events = state.nodes.get(peer), list[ChainEvent]()
+            if record is not None and record.status is NodeStatus.PENDING:
+                events = self._status(state, peer, record, NodeStatus.GONE)
+            elif record is not None and record.status is not NodeStatus.GONE:
+                raise Conflict(f"node {peer.hex()} is {record.status}, not Pending")
+            return [*events, self._registered(state, peer, operator, b"")]
 
         self.ledger.write(change)
 
@@ -299,7 +311,7 @@ class FakeChain(FakeAdministration):
             record = self._own_node(state, peer)
             if record.status is not NodeStatus.PENDING:
                 raise Conflict(f"node {peer.hex()} is {record.status}, not Pending")
-            state.nodes[peer] = replace(record, proven=True)
+            state.nodes[peer] = replace(record, proven=True, awaits_operator=False)
             return [state.emit(lambda rv: ports.NodeRegistered(rv=rv, peer=peer, operator=record.operator, proof=proof))]
 
         self.ledger.write(change)
@@ -321,15 +333,18 @@ class FakeChain(FakeAdministration):
         self.ledger.write(change)
 
     async def set_node_status(self, peer: PeerId, status: NodeStatus) -> None:
+        leaves = status in (NodeStatus.LEAVING, NodeStatus.GONE)
+
         def change(state: State) -> list[ChainEvent]:
             record = state.node(peer)
-            if self.operator != record.operator and not state.has_role("NODE_ADMIN", self.operator):
+            is_keeper = self.operator == record.operator or (leaves and self.operator == state.payees.get(peer))
+            if not is_keeper and not state.has_role("NODE_ADMIN", self.operator):
                 raise forbidden(f"{self.operator} does not operate node {peer.hex()}")
             if (record.status, status) not in _STEPS:
                 raise Conflict(f"node {peer.hex()} is {record.status}: it cannot become {status}")
             return self._status(state, peer, record, status)
 
-        self.ledger.write(change)
+        self.ledger.write(change, past_guardians=leaves)
 
     def _status(self, state: State, peer: PeerId, record: NodeRecord, status: NodeStatus) -> list[ChainEvent]:
         return state.set_status(peer, record, status, now_s=self.ledger.next_timestamp_s)
@@ -339,7 +354,7 @@ class FakeChain(FakeAdministration):
             raise LimitExceeded(f"node info of {len(info)} bytes, INFO_MAX_BYTES is {INFO_MAX_BYTES}")
 
         def change(state: State) -> list[ChainEvent]:
-            self._own_node(state, peer)
+            state.nodes[peer] = replace(self._own_node(state, peer), awaits_operator=False)
             return [state.emit(lambda rv: ports.NodeInfoPublished(rv=rv, peer=peer, info=info))]
 
         self.ledger.write(change)
@@ -372,13 +387,13 @@ class FakeChain(FakeAdministration):
             if incarnation <= record.floor:
                 raise Conflict(f"node {peer.hex()} was marked at incarnation {record.floor}, not below {incarnation}")
             signers = {
-                node.operator
+                state.organisation_of(node.operator)
                 for node in state.nodes.values()
                 if node.status in (NodeStatus.ACTIVE, NodeStatus.CORDONED)
                 and fake_signature(node.operator, peer, incarnation) in signatures
             }
             if len(signers) != len(set(signatures)) or len(signers) < state.needed_signers():
-                raise forbidden(f"{len(signers)} operators sign, {state.needed_signers()} must")
+                raise forbidden(f"{len(signers)} organisations sign, {state.needed_signers()} must")
             state.nodes[peer] = replace(record, down=True, floor=incarnation)
             return [state.emit(lambda rv: ports.NodeMarkedDown(rv=rv, peer=peer, incarnation=incarnation))]
 

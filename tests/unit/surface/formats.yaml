@@ -24,7 +24,7 @@ files:
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
   - { name: channel-….db, version: 1, since: "e95d518" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
-  - { name: store.db, version: 8, since: "e1a25ae" }
+  - { name: store.db, version: 9, since: "0.4.0" }
   # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
   - { name: unproven.jsonl, since: "6a52439" }
   # Ed25519: 64 hexadecimal digits

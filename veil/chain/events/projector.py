@@ -26,6 +26,7 @@ from veil.chain.ports import (
     EpochActivated,
     EpochPublished,
     EpochRetired,
+    EvidenceAdded,
     Finalized,
     HomePeersChanged,
     ImageCommitted,
@@ -40,6 +41,7 @@ from veil.chain.ports import (
     NodeStatusChanged,
     ObjectApplied,
     ObjectDeleted,
+    OrganisationChanged,
     OtherEvent,
     PlacementsAppended,
     PolicyChanged,
@@ -158,7 +160,7 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
         case ObjectDeleted(kind=kind, object_id=object_id):
             writer.delete_object(kind, object_id)
             if kind == KINDS["Namespace"]:
-                writer.put_namespace(replace(writer.namespace(object_id[:16]), homes=()))
+                writer.put_namespace(replace(writer.namespace(object_id[:16]), homes=(), awaits_owner=False))
         case (
             NodeRegistered() | NodeInfoPublished() | NodeStatusChanged() | NodeMarkedDown() | NodeMarkedUp() | NodeLabelsChanged()
         ):
@@ -179,20 +181,12 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
             writer.append_log(log_row)
         case PolicyChanged(policy=policy):
             writer.put_policy(policy)
-        case NamespaceOwnerChanged(object_id=object_id, owner=owner):
-            space = writer.object(KINDS["Namespace"], object_id)
-            if space is not None:
-                writer.put_object(replace(space, owner=owner))
-        case HomePeersChanged(namespace=namespace, peers=peers):
-            writer.put_namespace(replace(writer.namespace(namespace), homes=peers))
+        case NamespaceOwnerChanged() | HomePeersChanged() | AccessChanged() | RightsEnded():
+            _apply_ownership(event, writer)
         case DecisionLimitChanged(namespace=namespace, per_epoch=limit):
             writer.put_namespace(replace(writer.namespace(namespace), decision_limit=limit))
-        case AccessChanged(namespace=namespace):
-            space = writer.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
-            if space is not None:
-                writer.put_rights(namespace, space.owner, event.account, event.rights)
-        case RightsEnded(namespace=namespace):
-            writer.end_rights(namespace)
+        case OrganisationChanged(operator=operator, organisation=organisation):
+            writer.put_organisation(operator, organisation)
         case RoleChanged(role=role, account=account, held=held):
             writer.put_role(role, account, held=held)
         case ImageRootChanged(root=root, images=images):
@@ -203,8 +197,33 @@ def _apply_event(event: ChainEvent, block: Block, writer: Writer, cluster: Clust
             writer.put_epoch(EpochRow(epoch=Epoch(epoch), digest=digest, active=True))
         case EpochActivated() | EpochRetired():
             _retire(event, writer)
-        case DisputeOpened() | DisputeClosed() | OtherEvent():
+        case DisputeOpened() | EvidenceAdded() | DisputeClosed() | OtherEvent():
             pass
+
+
+def _apply_ownership(event: NamespaceOwnerChanged | HomePeersChanged | AccessChanged | RightsEnded, writer: Writer) -> None:
+    """A new owner has agreed once it has made a call itself: the hand-over, or one that only owners may make."""
+    namespace = event.object_id[:16] if isinstance(event, NamespaceOwnerChanged) else event.namespace
+    space = writer.object(KINDS["Namespace"], ObjectId(namespace + bytes(16)))
+    before = row = writer.namespace(namespace)
+    match event:
+        case NamespaceOwnerChanged(owner=owner, role=role):
+            if role:
+                writer.put_owner_role(owner, role)
+            if space is not None and space.owner != owner:
+                writer.put_object(replace(space, owner=owner))
+                row = replace(row, awaits_owner=True)
+        case HomePeersChanged(peers=peers):
+            row = replace(row, homes=peers, awaits_owner=row.awaits_owner and not peers)  # a hand-over empties the list
+        case AccessChanged() if space is not None:
+            writer.put_rights(namespace, space.owner, event.account, event.rights)
+            row = replace(row, awaits_owner=False)
+        case RightsEnded(by=by):
+            writer.end_rights(namespace)
+            if space is not None and writer.owns(space.owner, by):
+                row = replace(row, awaits_owner=False)
+    if row != before:
+        writer.put_namespace(row)
 
 
 def _retire(event: EpochActivated | EpochRetired, writer: Writer) -> None:

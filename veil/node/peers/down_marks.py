@@ -1,7 +1,7 @@
 """What all members see dead is marked down on chain, and a node that sees itself marked comes back by itself.
 
 SWIM is each node's own view; a mark is the same for every reader, so that no round counts on a dead node and none waits for it.
-It takes the signatures of k distinct operators (:meth:`veil.chain.ports.Chain.mark_down`). They are collected by one member, in
+It takes operators of k organisations (:meth:`veil.chain.ports.Chain.mark_down`). Their signatures are collected by one member, in
 the order in which coordinators are ranked; the next one takes over a lease later. Who signs has looked for itself: SWIM says
 dead, for a whole lease, no lease of the node is left, and this node is not the one that is cut off. What is signed is the
 incarnation that died, or the one that the node itself last gave the registry, where that is higher: no node can put itself
@@ -157,13 +157,13 @@ class DownMarks:
         death.ask_s = self._local.now() + self._local.settings.lease_s
         try:
             incarnation, needed = await self._incarnation(peer, death), await self._chain.down_signers()
-            found: dict[Address, bytes] = {self._chain.operator: await self._sign(peer, death, incarnation)}
+            found = {members[self._local.peer].organisation: await self._sign(peer, death, incarnation)}
             await self._collect(found, peer, incarnation, needed, members)
             if len(found) < needed:
-                log.info("%s seems dead, but only %d of %d operators confirm it", name, len(found), needed)
+                log.info("%s seems dead, but only %d of %d organisations confirm it", name, len(found), needed)
             elif not self._doubt(peer, self._look()) and self._may_pay(peer):
                 await self._chain.mark_down(peer, incarnation, list(found.values()))
-                log.warning("%s is marked down at incarnation %d, by %d operators", name, incarnation, needed)
+                log.warning("%s is marked down at incarnation %d, by %d organisations", name, incarnation, needed)
         except Conflict as error:
             log.info("%s is not marked down: %s", name, error.message)
         except VeilError as error:
@@ -185,21 +185,21 @@ class DownMarks:
     async def _collect(
         self, found: dict[Address, bytes], peer: PeerId, incarnation: int, needed: int, members: dict[PeerId, NodeRow]
     ) -> None:
-        """Adds signatures to ``found``, until ``needed`` distinct operators have signed; each is verified."""
+        """Adds signatures to ``found``, by organisation, until ``needed`` have signed; each is verified."""
         waiting = [one for one in self._ranked(peer, members) if one != self._local.peer]
         while len(found) < needed and waiting:
             asked: dict[Address, PeerId] = {}
             for one in waiting:
-                operator = members[one].operator
-                if operator not in found and operator not in asked and len(found) + len(asked) < needed:
-                    asked[operator] = one
+                organisation = members[one].organisation
+                if organisation not in found and organisation not in asked and len(found) + len(asked) < needed:
+                    asked[organisation] = one
             if not asked:
                 break
             waiting = [one for one in waiting if one not in asked.values()]
             answers = await asyncio.gather(*(self._ask(one, peer, incarnation) for one in asked.values()))
-            for (operator, one), signature in zip(asked.items(), answers, strict=True):
-                if self._chain.mark_down_signer(peer, incarnation, signature) == operator:
-                    found[operator] = signature
+            for (organisation, one), signature in zip(asked.items(), answers, strict=True):
+                if self._chain.mark_down_signer(peer, incarnation, signature) == members[one].operator:
+                    found[organisation] = signature
                 elif signature:
                     log.warning("%s gave a signature that is not its operator's", peer_id_text(one)[-8:])
 

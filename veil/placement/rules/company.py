@@ -3,6 +3,9 @@
 Where a replica goes tells its owner something about the nodes that it could have gone to, and less of each the more they are.
 So a workload that selects a few nodes of strangers needs leave: the operators of such nodes give it by a label, or the registry
 by a role. Nobody needs leave for nodes of the own organisation. They are no company either: who asks knows their answer.
+
+A node that the asker's organisation handed to another account is both: that account has given no leave, and the asker may well
+know its answer. So it is no company for the nodes of other organisations.
 """
 
 from collections.abc import Collection, Iterable
@@ -25,9 +28,9 @@ def has_company(view: ClusterView, object_id: ObjectId, envelope: Envelope) -> b
     if not envelope.selected_labels and not envelope.vouched_labels:
         return True
     strangers = strangers_of(view, object_id)
-    chosen = strangers & eligible(view, envelope)
     unselective = structs.replace(envelope, node_selector={}, runtime_class="", vouched_labels=False)
-    return not chosen or len(chosen) >= min(view.policy().min_candidates, len(strangers & eligible(view, unselective)))
+    chosen, askable = strangers & eligible(view, envelope), strangers & eligible(view, unselective)
+    return _are_enough(chosen, askable, relatives_of(view, object_id), view.policy().min_candidates)
 
 
 def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], certain: Collection[PeerId], *, most: int) -> bool:
@@ -39,7 +42,19 @@ def keeps_company(view: ClusterView, found: Anchored, asked: Iterable[PeerId], c
     strangers = strangers_of(view, found.object_id)
     chosen = strangers.intersection(asked)
     askable = (strangers & eligible(view, found.envelope)) - set(certain)
-    return not chosen or len(chosen) >= min(view.policy().min_candidates, most, len(askable))
+    return _are_enough(chosen, askable, relatives_of(view, found.object_id), min(view.policy().min_candidates, most))
+
+
+def _are_enough(chosen: set[PeerId], askable: set[PeerId], relatives: set[PeerId], least: int) -> bool:
+    if chosen - relatives:
+        chosen, askable = chosen - relatives, askable - relatives
+    return not chosen or len(chosen) >= min(least, len(askable))
+
+
+def relatives_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:
+    """Returns the nodes that count for the workload's organisation, whichever account operates them."""
+    organisations = view.asker(object_id).organisations
+    return {row.peer for row in view.nodes() if row.organisation in organisations}
 
 
 def strangers_of(view: ClusterView, object_id: ObjectId) -> set[PeerId]:

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from veil.errors import CiphertextInvalid
 from veil.placement.ports import ClusterView
-from veil.placement.rules.company import strangers_of
+from veil.placement.rules.company import relatives_of, strangers_of
 from veil.placement.rules.eligibility import Anchored
 from veil.store.terms import TERM_S
 from veil.types import Digest, PeerId, Term
@@ -45,8 +45,8 @@ def drawn(
     seeds = b"".join(hashlib.sha256(seed).digest() for seed in (view.term_seed(term), found.seed))
     prefix = b"veil/draw.1" + seeds + found.object_id + number.to_bytes(8, "big")
     order = sorted(able, key=lambda peer: hashlib.sha256(prefix + peer).digest())
-    strangers = strangers_of(view, found.object_id)
-    company = [peer for peer in order if peer in strangers][: view.policy().min_candidates]
+    strangers, relatives = strangers_of(view, found.object_id), relatives_of(view, found.object_id)
+    company = sorted((peer for peer in order if peer in strangers), key=relatives.__contains__)[: view.policy().min_candidates]
     asked = {*[*company, *(peer for peer in order if peer not in company)][: circuit.candidates]}
     return tuple(peer for peer in order if peer in asked)
 

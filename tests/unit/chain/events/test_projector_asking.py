@@ -27,6 +27,7 @@ async def test_the_registry_says_who_asks_and_who_may_ask_freely(chains: list[Fa
         await admin.revoke_role(ASK_FREELY, owner.operator)
         await admin.grant_role("TEAM", other.operator)
         await owner.set_namespace_owner_role(half, role_id("TEAM"))
+        await other.set_namespace_owner_role(half, role_id("TEAM"))
         await caught_up(admin, projection)
         found = view.asker(workload)
         assert other.operator in found.accounts, "who holds the role that owns the namespace"

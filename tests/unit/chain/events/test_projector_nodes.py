@@ -178,8 +178,9 @@ def test_terms_that_no_block_was_reported_of_have_members_too(chain: FakeChain) 
 
 
 async def test_an_account_operates_a_node_once_it_has_published_its_info_itself(chains: list[FakeChain]) -> None:
-    """The registry lets a node's operator, and an administrator, name any account as one."""
+    """Released registries let a node's operator, and an administrator, name any account as one."""
     admin, owner, other = chains
+    admin.ledger.asks_consent = False
 
     async def confirmed(index: int) -> Address | None:
         projection = await replayed(admin)
@@ -420,8 +421,9 @@ async def test_rights_end_with_a_tenure(chains: list[FakeChain]) -> None:
     projection = await replayed(owner)
     assert projection.rights(space, owner.operator, friend.operator) == Right.VIEW
     projection.close()
-    await owner.set_namespace_owner(space, other.operator)
-    await other.set_namespace_owner(space, owner.operator)
+    for giver, taker in ((owner, other), (other, owner)):
+        await giver.set_namespace_owner(space, taker.operator)
+        await taker.set_namespace_owner(space, taker.operator)
     projection = await replayed(owner)
     assert projection.rights_given(space, owner.operator) == {}
     projection.close()

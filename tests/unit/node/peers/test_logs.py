@@ -144,6 +144,7 @@ async def test_a_node_whose_operator_may_view_the_namespace_reads_too(reading: R
         await reading.winner._serve_open(viewer.peer_id, question(b"m" * 16))
     space = world.projection.object(KINDS["Namespace"], object_id("default", ""))
     assert space is not None
+    world.write(lambda writer: writer.put_owner_role(role_address(team), team))
     world.write(lambda writer: writer.put_object(replace(space, owner=role_address(team))))
     await reading.winner._serve_open(viewer.peer_id, question(b"m" * 16))
     world.write(lambda writer: writer.put_node(replace(row, proven=False)))
