@@ -18,14 +18,14 @@ from veil.chain.contract import calldata
 from veil.chain.events import logs
 from veil.chain.transactions.batching import Batcher, closed
 from veil.chain.transactions.receipts import SentReceipt
-from veil.errors import Conflict, HeadMismatch, VeilError
+from veil.errors import Conflict, HeadMismatch, LimitExceeded, VeilError
 from veil.types import Generation, ObjectId
 
 OBJECTS_MAX = 64
 """How many objects one transaction carries at most.
 
 New ones with the longest envelopes take 4.5 million gas and 50 kilobytes: blocks have room for 15 million and more, pools take
-128 kilobytes.
+128 kilobytes. Where blocks are smaller or storage costs more (three times as much with EIP-8037), they go in halves.
 """
 
 log = logging.getLogger(__name__)
@@ -152,6 +152,13 @@ class Applying:
             left.set()
 
     async def _carry_many(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
+        try:
+            return await self._carry_together(wanted, left)
+        except LimitExceeded:  # of the transaction, so none was applied; an object's own limit is among its refusals
+            half = len(wanted) // 2
+            return [*await self._carry(wanted[:half], asyncio.Event()), *await self._carry(wanted[half:], left)]
+
+    async def _carry_together(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
         refused = await self._refusals(wanted)
         sent = [one for one in wanted if one.key not in refused]
         applied: dict[Key, Generation] = {}

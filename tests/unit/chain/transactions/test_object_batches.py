@@ -13,7 +13,7 @@ from veil.chain.contract import calldata
 from veil.chain.events.logs import RawLog, topic_of
 from veil.chain.transactions.object_batches import OBJECTS_MAX, Application, Applying
 from veil.chain.transactions.receipts import SentReceipt
-from veil.errors import ChainUnavailable, Conflict
+from veil.errors import ChainUnavailable, Conflict, LimitExceeded
 from veil.types import Generation
 from veil.wire.objects import object_id
 
@@ -92,6 +92,18 @@ async def test_one_transaction_has_a_limit_and_the_next_does_not_wait_for_its_bl
     registry.free.set()
     assert set(await asyncio.gather(*sending)) == {1}
     assert registry.transactions == [OBJECTS_MAX, 2]
+
+
+async def test_objects_that_need_more_gas_than_a_block_has_go_in_halves(registry: Registry) -> None:
+    async def send(call: bytes, left: Callable[[], None]) -> SentReceipt:
+        if len(_objects(call)) > 20:
+            raise LimitExceeded("the gas ran out at object 20 of one transaction")
+        return await registry.send(call, left)
+
+    applying = Applying(ask=registry.ask, send=send)
+    applying.takes_many = True
+    assert await asyncio.gather(*(applying(_wanted(f"w{index}", index)) for index in range(50))) == list(range(1, 51))
+    assert registry.transactions == [12, 13, 12, 13]
 
 
 async def test_a_registry_without_the_function_gets_single_ones(registry: Registry, applying: Applying) -> None:
