@@ -35,6 +35,9 @@ ATTEMPT_PAUSE_MAX_S = 2.0
 GAS_MARGIN = 1.3
 """The gas limit is this times the estimate: the state may have become more expensive (a slot that was set is empty again)."""
 
+TRANSACTION_GAS_MAX = 2**24
+"""No margin takes a gas limit above this: chains with EIP-7825 refuse that, whatever a block has room for."""
+
 TOGETHER_MAX = 64
 """How many transactions one request holds: under a hundred kilobytes, and as many as pools keep waiting for one account."""
 
@@ -189,7 +192,7 @@ class Departures:
                 f"this needs {needed:,} gas, and a block of this chain has room for {market.block_gas:,}",
                 hint="raise the chain's gas limit, or use another chain",
             )
-        return min(int(needed * GAS_MARGIN), market.block_gas)
+        return min(with_margin(needed, GAS_MARGIN), market.block_gas)
 
     async def market(self) -> Market:
         """Returns the present nonce, price and block."""
@@ -284,6 +287,12 @@ class Departures:
             if isinstance(refusal, TooCheap) and refusal.floor:
                 offered = flight.fees.most if flight.fees.tip is None else flight.fees.tip
                 self._floor_wei, self._floor_until_s = max(2 * offered, FLOOR_TIP_WEI), now + FLOOR_KEPT_S
+
+
+def with_margin(gas: int, factor: float) -> int:
+    """Returns a higher gas limit. A chain that has allowed more than TRANSACTION_GAS_MAX has no such bound."""
+    more = int(gas * factor)
+    return more if gas > TRANSACTION_GAS_MAX else min(more, TRANSACTION_GAS_MAX)
 
 
 class _Block(msgspec.Struct, frozen=True, rename="camel"):

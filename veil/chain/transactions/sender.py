@@ -3,7 +3,8 @@
 They leave as :mod:`veil.chain.transactions.departures` says; a transaction that loses a race for a nonce takes the next one.
 While one waits the sender looks what became of it: another transaction used the nonce (then it is sent with a new one), the pool
 forgot it (the same again), it stays there or waits behind another (:mod:`veil.chain.transactions.replacements`).
-Where the pool accepts one transaction at a time, the others wait here for their turn.
+Where the pool accepts one transaction at a time, the others wait here for their turn. geth may instead answer as if it
+had them all: then they count as forgotten, and get in one by one.
 """
 
 import asyncio
@@ -18,7 +19,7 @@ from veil.chain.endpoints.endpoint import reach
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc, RpcRefused
 from veil.chain.transactions.batching import Batcher, closed
-from veil.chain.transactions.departures import NONCE_ATTEMPTS, Departures, TransactionRequest
+from veil.chain.transactions.departures import NONCE_ATTEMPTS, Departures, TransactionRequest, with_margin
 from veil.chain.transactions.flight import GAP_FILLS_MAX, Flight
 from veil.chain.transactions.judgement import NonceTaken, NotTaken, OneAtATime, TooCheap
 from veil.chain.transactions.receipts import RpcReceipt, SentReceipt
@@ -118,7 +119,7 @@ class Sender:
             if int(receipt.status, 16) == 1:
                 return SentReceipt.of(receipt)
             if not fixed and int(receipt.gas_used, 16) >= flight.gas * OUT_OF_GAS_SHARE:
-                request, fixed = TransactionRequest(request.sender, to, data, value_wei, 2 * flight.gas), True
+                request, fixed = TransactionRequest(request.sender, to, data, value_wei, with_margin(flight.gas, 2)), True
                 continue
             raise await self._why(request, receipt)
         raise ChainUnavailable(

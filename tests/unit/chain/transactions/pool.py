@@ -41,9 +41,12 @@ class GethPool:
     tip: int = GWEI
     """The endpoint suggests this tip."""
     delegated: bool = False
+    quiet: bool = False
+    """Without --txpool.nolocals, geth answers with the hash where the pool has no place for a delegated account."""
     full_for: int = 0
     """So many more transactions are refused as by a full pool."""
     halted: bool = False
+    estimate: int = 21_000
     block: int = 0
     spent_wei: int = 0
     kept: dict[int, Pooled] = field(default_factory=dict)
@@ -90,7 +93,7 @@ class GethPool:
             "eth_getBlockByNumber": {"number": hex(self.block), "gasLimit": hex(30_000_000), "baseFeePerGas": hex(self.base_fee)},
             "eth_maxPriorityFeePerGas": self.tip,
             "eth_gasPrice": self.base_fee + self.tip,
-            "eth_estimateGas": 21_000,
+            "eth_estimateGas": self.estimate,
             "eth_getBalance": 1000 * 10**18,
             "eth_chainId": 1337,
         }[method]
@@ -111,6 +114,8 @@ class GethPool:
         if self.full_for:
             self.full_for -= 1
             raise PoolRefuses("transaction underpriced")
+        if self.delegated and self.quiet and new.nonce != len(self.mined):
+            return new.hash
         if self.delegated and old is None and self.kept:
             raise PoolRefuses("in-flight transaction limit reached for delegated accounts")
         if self.delegated and new.nonce != len(self.mined):

@@ -196,6 +196,25 @@ async def test_an_account_with_delegated_code_sends_one_after_the_other(pool: Ge
     assert pool.block == count, "no block is left out"
 
 
+async def test_a_pool_that_drops_a_delegated_account_s_transactions_silently_gets_each_again(
+    pool: GethPool, start: Start
+) -> None:
+    pool.delegated, pool.quiet, sender, wanted = True, True, start(), [bytes([index]) for index in range(6)]
+    sending = []
+    for data in wanted:
+        sending.append(await sent(sender, data))
+        await asyncio.sleep(BLOCK_S / 3)
+    await asyncio.gather(*sending)
+    assert mined(pool) == wanted
+
+
+@pytest.mark.parametrize(("estimate", "limit"), [(10_000_000, 13_000_000), (14_000_000, 2**24), (20_000_000, 26_000_000)])
+async def test_the_margin_keeps_a_gas_limit_that_chains_accept(pool: GethPool, start: Start, estimate: int, limit: int) -> None:
+    pool.estimate = estimate
+    await start().send(NOBODY, b"a")
+    assert pool.mined[0].gas == limit
+
+
 async def test_those_that_wait_for_their_turn_give_up_together(pool: GethPool, start: Start) -> None:
     pool.delegated, pool.halted, sender = True, True, start()
     async with asyncio.timeout(DEADLINE_S + BLOCK_S):
