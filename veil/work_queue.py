@@ -143,7 +143,9 @@ class WorkQueue(Generic[K]):
         if pause_s is not None and self._open and key not in self._cancelled:
             self.add_after(key, pause_s)
 
-    def _ended(self, key: K, _: asyncio.Task[None]) -> None:
+    def _ended(self, key: K, task: asyncio.Task[None]) -> None:
+        if not task.cancelled() and (error := task.exception()) is not None:
+            log.error("%s: %s ended with %s", self.name, getattr(key, "text", key), type(error).__name__, exc_info=error)
         del self._running[key]
         self._cancelled.discard(key)
         if key in self._dirty:
