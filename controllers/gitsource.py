@@ -74,9 +74,12 @@ class GitSourceController:
         self._followed: dict[GitSourceName, Followed] = {}
 
     def seen(self, source: Obj) -> None:
-        """Takes the event that a source is there, and may have changed: what is under way for another spec ends."""
+        """Takes the event that a source is there, and may have changed: what is under way for another spec ends.
+
+        Labels count too: they raise the generation, which the conditions have to follow.
+        """
         key, metadata = _key_of(source), source["metadata"]
-        facts = (metadata.get("uid"), metadata.get("deletionTimestamp"), source.get("spec"))
+        facts = (metadata.get("uid"), metadata.get("deletionTimestamp"), metadata.get("labels") or {}, source.get("spec"))
         if key in self._followed and self._followed[key].facts == facts:
             return
         self._end(key)

@@ -1,6 +1,7 @@
 """Reports a sync: in the status of its GitSource, and by an event for what people want to hear of.
 
-The status is written when something in it changes: two of its fields are anchored for the node that acts next.
+The status is written when something in it changes: some of its fields are anchored for the node that acts next. Such a write
+raises the source's generation, and the conditions then follow it.
 """
 
 import logging
@@ -53,6 +54,7 @@ class SyncReport:
         self._api = api
         self._source = source
         self._now = now
+        self._generation: int = source["metadata"].get("generation", 0)
         self._status: Obj = dict(source.get("status") or {})
 
     async def attempted(self, commit: str) -> None:
@@ -119,17 +121,33 @@ class SyncReport:
 
     async def _write(self, changes: Obj, state: SyncState) -> bool:
         """Writes the status, and returns whether its conditions say something else than before. Raises what the API raises."""
-        metadata, before = self._source["metadata"], self._status.get("conditions") or []
-        shown = conditions(before, state, generation=metadata.get("generation", 0), now=self._now())
+        before = self._status.get("conditions") or []
+        shown = conditions(before, state, generation=self._generation, now=self._now())
         asked = ((self._source.get("spec") or {}).get("request") or {}).get("at")
         if state.ready is not None and asked:
             changes = {**changes, "handledRequest": asked}
         changes = {**changes, "conditions": shown}
         changes = {key: value for key, value in changes.items() if self._status.get(key) != value}
         if changes:
-            await self._api.patch(GITSOURCES, metadata["name"], {"status": changes}, metadata["namespace"], subresource="status")
-            self._status |= changes
+            await self._follow_generation(await self._patch(changes), state)
         return [_said(one) for one in before] != [_said(one) for one in shown]
+
+    async def _follow_generation(self, source: Obj, state: SyncState) -> None:
+        """Gives the conditions the generation of ``source``, unless its spec is not the one that was synced.
+
+        Conditions are not anchored, so this write raises no generation.
+        """
+        generation = source["metadata"].get("generation", 0)
+        if generation > self._generation and source.get("spec") == self._source.get("spec"):
+            self._generation = generation
+            shown = conditions(self._status["conditions"], state, generation=generation, now=self._now())
+            await self._patch({"conditions": shown})
+
+    async def _patch(self, changes: Obj) -> Obj:
+        name, namespace = (self._source["metadata"][key] for key in ("name", "namespace"))
+        source = await self._api.patch(GITSOURCES, name, {"status": changes}, namespace, subresource="status")
+        self._status |= changes
+        return source
 
     async def _note(self, reason: str, message: str, *, warning: bool = False) -> None:
         """Events are notes for people: one that cannot be written is missing, and nothing else."""

@@ -33,16 +33,18 @@ def conditions(before: Iterable[Obj], state: SyncState, *, generation: int, now:
         "Reconciling": ("True" if going_on else "False", state.reason, message if going_on else ""),
         "Stalled": ("True" if state.stalled else "False", state.reason, message if state.stalled else ""),
     }
+    observed = dict.fromkeys(shown, generation)
     if going_on:
         ready = old.get("Ready", {"status": "Unknown", "reason": state.reason, "message": message})
         shown["Ready"] = (ready["status"], ready["reason"], ready["message"])
+        observed["Ready"] = ready.get("observedGeneration", generation)
     return [
         {
             "type": kind,
             "status": status,
             "reason": reason,
             "message": text,
-            "observedGeneration": generation,
+            "observedGeneration": observed[kind],
             "lastTransitionTime": old[kind]["lastTransitionTime"] if old.get(kind, {}).get("status") == status else now,
         }
         for kind, (status, reason, text) in shown.items()

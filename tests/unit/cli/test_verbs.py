@@ -157,7 +157,9 @@ async def test_wait_ignores_conditions_of_an_older_generation(veil: Veil, served
     live = served.store.get("Workload", "default", "hello")
     status = {"conditions": [{"type": "Available", "status": "True", "observedGeneration": 0}]}
     served.store.put({**live, "status": status})
-    assert (await veil("wait", "wl/hello", "--for=condition=Available", "--timeout=100ms")).code == 2
+    code, _, err = await veil("wait", "wl/hello", "--for=condition=Available", "--timeout=100ms")
+    assert code == 2
+    assert "Available is True for generation 0, and not yet known for generation 1" in err
 
 
 async def test_delete_waits_until_the_instances_are_gone(veil: Veil, served: FakeNode, hello: Path) -> None:

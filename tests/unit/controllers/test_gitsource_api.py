@@ -11,6 +11,7 @@ from tests.doubles.api import FakeNode, a_gitsource, a_workload
 from tests.unit.controllers.gitsource_doubles import MemoryGit
 from veil.client.kinds import GITSOURCES, WORKLOADS
 from veil.gitops.cluster import Cluster
+from veil.gitops.reports import SyncReport
 from veil.gitops.sync import Syncer
 from veil.types import Obj
 
@@ -62,6 +63,30 @@ async def test_an_exported_manifest_is_applied_again_and_again(site: Site) -> No
     changed["spec"]["replicas"] = 3
     await site.sync(changed)
     assert (await site.live())["spec"]["replicas"] == 3
+
+
+async def generations(site: Site) -> tuple[int, int]:
+    """Returns the generation that Ready speaks of, and the source's."""
+    source = await site.people.get(GITSOURCES, "shop", "default")
+    return source["status"]["conditions"][0]["observedGeneration"], source["metadata"]["generation"]
+
+
+async def test_ready_speaks_of_the_generation_that_the_sync_s_own_record_made(site: Site) -> None:
+    site.git.push(a_workload())
+    await site.syncer.sync(await site.controllers.get(GITSOURCES, "shop", "default"))
+    observed, generation = await generations(site)
+    assert observed == generation > 1
+
+
+async def test_ready_does_not_speak_of_a_spec_that_is_not_synced_yet(site: Site) -> None:
+    site.git.push(a_workload())
+    synced = await site.controllers.get(GITSOURCES, "shop", "default")
+    await site.people.patch(GITSOURCES, "shop", {"spec": {"path": "other"}}, "default")
+    await site.syncer.sync(synced)
+    observed, generation = await generations(site)
+    assert observed < generation
+    await SyncReport(site.controllers, await site.controllers.get(GITSOURCES, "shop", "default"), str).attempted("c" * 40)
+    assert await generations(site) == (observed, generation)
 
 
 async def test_annotations_go_with_their_lines(site: Site) -> None:

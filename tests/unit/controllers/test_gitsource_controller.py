@@ -48,6 +48,15 @@ async def test_follows_a_branch(world: World) -> None:
     assert world.api.notes()[-1] == f"commit {second}: 2 objects written; files and objects left out: 1"
 
 
+async def test_new_labels_are_synced_at_once(world: World) -> None:
+    """They raise the generation, and `veil wait` waits for the conditions to follow it."""
+    await running(world, workload("a"))
+    source = world.api.objects["GitSource", "shop", "site"]
+    world.api.put({**source, "metadata": {**source["metadata"], "labels": {"team": "a"}, "generation": 9}})
+    await world.pass_by(5)
+    assert {one["observedGeneration"] for one in world.api.status()["conditions"]} == {9}
+
+
 async def test_a_change_is_sent_as_one_group(world: World) -> None:
     await running(world, *(workload(f"w{number}") for number in range(40)))
     assert 8 <= world.api.most_at_once <= 16

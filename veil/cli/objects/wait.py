@@ -125,7 +125,7 @@ def _await_condition(
                 return
     except DeadlineExceeded as error:
         raise DeadlineExceeded(
-            f"{resource.kind} {name}: {wanted[0]} is not {wanted[1]}{_state(last, wanted[0])}",
+            f"{resource.kind} {name}: {_unmet(last, wanted)}",
             hint=f"`veil {'why' if resource.kind in EXPLAINED else 'describe'} {resource.kind.lower()}/{name}` shows why",
         ) from error
 
@@ -136,14 +136,23 @@ def _condition(obj: dict[str, Any], name: str) -> dict[str, Any]:
     return found
 
 
+def _is_as_wanted(obj: dict[str, Any], wanted: tuple[str, str]) -> bool:
+    return str(_condition(obj, wanted[0]).get("status", "")).lower() == wanted[1].lower()
+
+
 def _holds(obj: dict[str, Any], wanted: tuple[str, str]) -> bool:
     """True if the condition is as wanted, and speaks of the newest generation."""
-    condition = _condition(obj, wanted[0])
     generation = obj["metadata"].get("generation", 0)
-    return (
-        str(condition.get("status", "")).lower() == wanted[1].lower()
-        and condition.get("observedGeneration", generation) >= generation
-    )
+    return _is_as_wanted(obj, wanted) and _condition(obj, wanted[0]).get("observedGeneration", generation) >= generation
+
+
+def _unmet(obj: dict[str, Any], wanted: tuple[str, str]) -> str:
+    """Returns why :func:`_holds` is false."""
+    name, value = wanted
+    observed = _condition(obj, name).get("observedGeneration")
+    if observed is not None and _is_as_wanted(obj, wanted):
+        return f"{name} is {value} for generation {observed}, and not yet known for generation {obj['metadata']['generation']}"
+    return f"{name} is not {value}{_state(obj, name)}"
 
 
 def _state(obj: dict[str, Any], name: str) -> str:
