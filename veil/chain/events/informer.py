@@ -26,6 +26,7 @@ from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Header, RpcAnswer
 from veil.chain.events import logs
 from veil.chain.events.cursor import LogCursor, SeenBlock
+from veil.chain.events.first_block import check_first_block
 from veil.chain.events.logs import RawLog
 from veil.chain.events.pace import PollPace
 from veil.chain.events.ranges import head_call, head_of
@@ -89,6 +90,7 @@ class Informer:
     ) -> None:
         self._endpoints = endpoints
         self._registry = registry
+        self._deploy_block = deploy_block
         self._start = max(deploy_block - 1, 0)
         self._pace = pace or PollPace()
         self._levels = [level for level in levels if level is not Finality.LATEST]
@@ -104,7 +106,8 @@ class Informer:
     async def follow(self, *, from_block: int, from_head: RegistryHead, known: Sequence[Block] = ()) -> AsyncIterator[Item]:
         """Implements :meth:`veil.chain.ports.Chain.follow`.
 
-        A cursor that cannot be proven canonical is rolled back to the start.
+        A cursor that cannot be proven canonical is rolled back to the start. Raises ConfigInvalid if the registry has events
+        before ``deploy_block``.
         """
         kept = Unproven(self._unproven, self._registry)
         cursor = LogCursor(self._endpoints.current(), self._registry, max(from_block, self._start), from_head, known, kept)
@@ -143,6 +146,8 @@ class Informer:
         latest_answer, *level_answers = await cursor.rpc.batch([finality.ask(level) for level in (Finality.LATEST, *wanted)])
         latest = latest_answer.value(Header)
         cursor.newest = int(latest.number, 16)
+        if cursor.newest < self._deploy_block and await self._head_at(cursor, latest.hash) not in (None, EMPTY_HEAD):
+            await self._check_first_block()
         if not self._pace.knows_the_chain and cursor.newest > MEASURED_BLOCKS:
             older = await cursor.rpc.find(Header, "eth_getBlockByNumber", hex(cursor.newest - MEASURED_BLOCKS), False)
             if older is not None:
@@ -154,6 +159,9 @@ class Informer:
         if cursor.newest > cursor.tip:
             items += await self._forward(cursor, latest)
         return items + self._finalized(cursor, wanted, level_answers)
+
+    async def _check_first_block(self) -> None:
+        await check_first_block(self._endpoints.urls, self._registry, self._deploy_block)
 
     async def _tip_now(self, cursor: LogCursor, latest: Header) -> str | None:
         """Returns the hash of the block that is now where the cursor stands; None where the endpoint has none."""
@@ -301,6 +309,8 @@ class Informer:
             await asyncio.sleep(HURRY_S)
             return []
         cursor.mismatches += 1
+        if cursor.mismatches == 1 and cursor.head == EMPTY_HEAD:
+            await self._check_first_block()
         if cursor.told_by_another and cursor.mismatches > 1:
             return [await self._back(cursor, strict=True)]
         if cursor.mismatches >= MISMATCH_ATTEMPTS:

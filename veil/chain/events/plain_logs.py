@@ -3,6 +3,7 @@
 Nothing proves these logs. The registry's own are read ahead and checked (:mod:`veil.chain.events.ranges`).
 """
 
+import math
 from collections.abc import AsyncIterator
 
 from veil.chain.endpoints import refusals
@@ -34,9 +35,13 @@ class PlainLogs:
         """Returns the logs of the blocks ``first`` to ``last``, oldest first."""
         return [log async for log in self.backwards(first, last)][::-1]
 
-    async def backwards(self, first: int, last: int) -> AsyncIterator[RawLog]:
-        """Yields the logs of the blocks ``first`` to ``last``, newest first. A range is read only when the caller gets to it."""
-        while first <= last:
+    async def backwards(self, first: int, last: int, *, requests_max: float = math.inf) -> AsyncIterator[RawLog]:
+        """Yields the logs of the blocks ``first`` to ``last``, newest first, and ends early after ``requests_max`` ranges.
+
+        A range is read only when the caller gets to it.
+        """
+        while first <= last and requests_max > 0:
+            requests_max -= 1
             start = max(first, last - self._blocks + 1)
             found = await self._range(start, last)
             if found is not None:

@@ -17,6 +17,7 @@ import psutil
 
 from veil.chain.endpoints import finality
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
+from veil.chain.events.first_block import check_first_block
 from veil.cli.diagnosis import route_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import NodeSettings, load_settings
@@ -27,6 +28,7 @@ from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, 
 from veil.node.chain_follower import CLOCK_OFF_MAX_S, SILENCE_MAX_S
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.runtime.sockets import away
+from veil.types import Address
 
 CONNECT_TIMEOUT_S = 2.0
 
@@ -131,7 +133,15 @@ async def _chain(
     them.
     """
     found = await asyncio.gather(*(_endpoint(connect(url), settings, now_s) for url in settings.rpc_urls))
-    return [finding for findings in found for finding in findings]
+    results = [finding for findings in found for finding in findings]
+    if not any(one.check == "contract" and one.level is Level.OK for one in results):
+        return results
+    try:
+        await check_first_block(settings.rpc_urls, Address(settings.contract), settings.contract_block)
+    except ConfigInvalid as error:
+        wrong = CheckResult("contract", Level.FAIL, error.message, error.hint)
+        return [*(one for one in results if one.check != "contract" or one.level is Level.FAIL), wrong]
+    return results
 
 
 async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[CheckResult]:
@@ -140,38 +150,21 @@ async def _endpoint(rpc: Rpc, settings: NodeSettings, now_s: float) -> list[Chec
         ("eth_getCode", [settings.contract, "latest"]),
         finality.ask("latest"),
         finality.ask(settings.finality),
-        ("eth_getCode", [settings.contract, hex(max(settings.contract_block - 1, 0))]),
     ]
     try:
-        chain_id, code, newest, final, before = await rpc.batch(calls)
+        chain_id, code, newest, final = await rpc.batch(calls)
         number, deployed, block = int(chain_id.value(str), 16), code.value(str) != "0x", newest.value(Header)
     except ChainUnavailable as error:
         return [CheckResult("chain", Level.FAIL, error.message, error.hint)]
     finally:
         await rpc.close()
     found = [CheckResult("chain", Level.OK, f"{rpc.name} answers, chain {number}, block {int(block.number, 16)}")]
-    if deployed and (wrong := _wrong_block(settings.contract_block, int(block.number, 16), before)):
-        found.append(CheckResult("contract", Level.FAIL, wrong, "set it to the block in which the registry was deployed"))
-    elif deployed:
+    if deployed:
         found.append(CheckResult("contract", Level.OK, settings.contract))
     else:
         text = f"there is no contract at {settings.contract} on chain {number}"
         found.append(CheckResult("contract", Level.FAIL, text, "check VEIL_CONTRACT_ADDRESS and VEIL_CHAIN_RPC", untrusted=True))
     return [*found, _finality(settings.finality, final, int(block.number, 16)), _age(now_s - int(block.timestamp, 16))]
-
-
-def _wrong_block(block: int, newest: int, before: RpcAnswer) -> str:
-    """Returns what is wrong with VEIL_CONTRACT_BLOCK.
-
-    ``before``: the registry's code a block earlier, which few endpoints still know.
-    """
-    if block > newest:
-        return f"VEIL_CONTRACT_BLOCK={block} is after the chain's newest block, {newest}"
-    try:
-        is_late = block > 0 and before.value(str) != "0x"
-    except ChainUnavailable:
-        return ""
-    return f"VEIL_CONTRACT_BLOCK={block} is after the registry's first block" if is_late else ""
 
 
 def _finality(level: str, answer: RpcAnswer, newest: int) -> CheckResult:
