@@ -6,7 +6,6 @@ settings, keys, journal, chain and runtime itself, also while the node does not 
 
 import time
 from collections.abc import Iterator
-from contextlib import suppress
 from pathlib import Path
 
 import click
@@ -14,7 +13,7 @@ import click
 from veil.cli.connection import NodeConnection
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.cli.output import columns, dump
-from veil.errors import NodeUnavailable, NotFound, Untrusted, VeilError
+from veil.errors import NodeUnavailable, Untrusted, VeilError
 
 _COLOURS = {Level.OK: "green", Level.WARN: "yellow", Level.FAIL: "red"}
 
@@ -69,16 +68,13 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
     from veil import __version__
     from veil.cli.diagnosis import node_checks
     from veil.client.blocking import BlockingClient, unix_config
-    from veil.client.kinds import KEYEPOCHS, NODES
+    from veil.client.kinds import NODES
 
     try:
         config = connection.config() if directory is None else unix_config(directory.expanduser().resolve() / "api.sock")
         with BlockingClient(config) as client:
             version = client.version()["gitVersion"]
             nodes = client.list(NODES)["items"]
-            epochs = []
-            with suppress(NotFound):  # nodes of the first release have no such kind
-                epochs = client.list(KEYEPOCHS)["items"]
     except VeilError as error:
         yield CheckResult("api", Level.FAIL, error.message, error.hint, isinstance(error, Untrusted))
         return
@@ -90,7 +86,6 @@ def _through_api(connection: NodeConnection, directory: Path | None) -> Iterator
             "version", Level.WARN, f"this is {__version__}, the node is {version}", "use the same version on both sides"
         )
     yield from node_checks.findings(nodes)
-    yield from node_checks.key_holders(nodes, epochs)
 
 
 def _table(found: list[CheckResult]) -> Iterator[str]:

@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from veil.chain.endpoints import finality
-from veil.errors import Untrusted
+from veil.errors import ConfigInvalid, Untrusted
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj
 
@@ -32,11 +32,6 @@ class CheckResult(NamedTuple):
     untrusted: bool = False
 
 
-HOLDER_LEFT = (
-    "make new keys with another committee (docs/how-to/hold-a-ceremony.md): with fewer holders a wrong decryption "
-    "goes unnoticed, and below the threshold nothing is placed"
-)
-
 ADVICE = {
     "Registered": "have the node registered and approved",
     "ChainSynced": "check that the RPC endpoints (VEIL_CHAIN_RPC) answer and their blocks advance; HeadMismatch: use others",
@@ -47,6 +42,8 @@ ADVICE = {
     "Dialled": "open the port in the firewalls of this machine and its network; where others know the machine by another address "
     "(NAT, most clouds), forward the port and name that address in VEIL_LIBP2P_ANNOUNCE. Until then others relay",
     "KeysReady": "start members that have the epoch's blobs; if there is no epoch, hold a key ceremony",
+    "KeyHolders": "rotate the keys with another committee (docs/how-to/hold-a-ceremony.md): with fewer holders a wrong "
+    "decryption goes unnoticed, and below the threshold nothing is placed",
     "NextKeysReady": "do not activate the next epoch yet; check that a running node has its blobs, and see FheReady",
     "FheReady": "see the node's log for what the evaluator printed",
     "BudgetLeft": "rotate the keys soon (docs/how-to/hold-a-ceremony.md): nothing is placed once they are spent",
@@ -97,7 +94,7 @@ ADVICE_BY_REASON = {
 _KINDS: tuple[type[Untrusted], ...] = (Untrusted, *Untrusted.__subclasses__())
 _UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
 _DIALLED = "Dialled"
-_DISPENSABLE = (_DIALLED,)
+_DISPENSABLE = (_DIALLED, "KeyHolders")
 """Holds conditions without which a node does its part all the same."""
 
 _IN_PART = ("BySome", "LoginNotShared")
@@ -138,10 +135,12 @@ def _of_conditions(own: Obj) -> Iterator[CheckResult]:
         else:
             level = Level.WARN if kind in _DISPENSABLE else Level.FAIL
             untrusted = message.startswith(_UNTRUSTED)
-            yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason"))), untrusted)
+            yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason")), message), untrusted)
 
 
-def _advice(kind: str, reason: str) -> str:
+def _advice(kind: str, reason: str, message: str) -> str:
+    if kind == "ChainSynced" and message.startswith(f"{ConfigInvalid.__name__}:"):
+        return "correct that setting in node.env, and restart the node"
     return ADVICE_BY_REASON.get(reason) or ADVICE.get(kind, "see the node's log")
 
 
@@ -168,19 +167,6 @@ def _of_epoch(own: Obj) -> Iterator[CheckResult]:
         )
     else:
         yield CheckResult("KeyEpoch", Level.OK, said)
-
-
-def key_holders(nodes: Sequence[Obj], epochs: Sequence[Obj]) -> Iterator[CheckResult]:
-    """Warns if holders of shares of the key that rounds use are no longer members."""
-    active = next((one for one in epochs if one["status"]["phase"] == "Active" and "committee" in one["spec"]), None)
-    if active is None:
-        return
-    statuses = [node.get("status") or {} for node in nodes]
-    there = {status.get("peerID") for status in statuses if status.get("phase") in ("Active", "Cordoned")}
-    holders = active["spec"]["committee"]
-    if left := [peer for peer in holders if peer not in there]:
-        said = f"{len(left)} of {len(holders)} members that hold a share of the key have left: {', '.join(left)}"
-        yield CheckResult("KeyHolders", Level.WARN, said, HOLDER_LEFT)
 
 
 def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:

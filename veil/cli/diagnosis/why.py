@@ -33,6 +33,8 @@ class Diagnosis(NamedTuple):
     message: str
     since: str
     notes: tuple[str, ...] = ()
+    todo: str = ""
+    """Takes the place of the reason's own advice, where the notes rule that out."""
 
     @property
     def cause(self) -> Cause:
@@ -217,8 +219,19 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         placement, owner = _placement_of(client, where, diagnosis), _owner_of(client, where)
         return diagnosis._replace(notes=tuple(leave_notes(placement, owner, client.list(NODES)["items"])))
     if diagnosis.cause in (Cause.QUORUM_MISSING, Cause.KEYS_MISSING, Cause.DECRYPTION_UNCHECKED):
-        return diagnosis._replace(notes=tuple(node_notes(client.list(NODES)["items"])))
+        return with_node_notes(diagnosis, client.list(NODES)["items"])
     return diagnosis
+
+
+def with_node_notes(diagnosis: Diagnosis, nodes: list[Obj]) -> Diagnosis:
+    """Adds :func:`node_notes`. If the committee is short of a member that has left, the advice is a rotation."""
+    from veil.cli.diagnosis.node_checks import ADVICE
+
+    conditions = [entry for node in nodes for entry in (node.get("status") or {}).get("conditions") or []]
+    has_left = any(entry["type"] == "KeyHolders" and entry["status"] == "False" for entry in conditions)
+    rotate = has_left and diagnosis.cause in (Cause.QUORUM_MISSING, Cause.DECRYPTION_UNCHECKED)
+    todo = f"A committee member has left the cluster, so {ADVICE['KeyHolders']}." if rotate else ""
+    return diagnosis._replace(notes=tuple(node_notes(nodes)), todo=todo)
 
 
 def _workload_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Obj:
@@ -343,7 +356,7 @@ def node_notes(nodes: list[Obj]) -> Iterator[str]:
         for entry in status.get("conditions") or []:
             if entry["type"] == "Reachable" and entry["status"] != "True" and status.get("phase") in ("Active", "Cordoned"):
                 yield f"{name} is not reached from here ({entry.get('reason', '')})"
-            elif entry["type"] in ("KeysReady", "FheReady") and entry["status"] == "False":
+            elif entry["type"] in ("KeysReady", "KeyHolders", "FheReady") and entry["status"] == "False":
                 yield f"{name}: {entry['type']} is False ({entry.get('reason', '')}): {entry.get('message', '')}"
 
 
@@ -359,7 +372,7 @@ def _text(diagnosis: Diagnosis, where: str) -> Iterator[str]:
     code = f" ({diagnosis.reason})" if diagnosis.reason else ""
     yield f"  why     {words.cause}{code}"
     yield f"          {words.meaning}"
-    yield f"  do      {words.todo}"
+    yield f"  do      {diagnosis.todo or words.todo}"
     if diagnosis.message:
         yield f"  said    {diagnosis.message}"
     for note in diagnosis.notes:
@@ -378,7 +391,7 @@ def _as_json(diagnosis: Diagnosis, where: str) -> Obj:
         "class": str(words.cause),
         "reason": diagnosis.reason,
         "meaning": words.meaning,
-        "todo": words.todo,
+        "todo": diagnosis.todo or words.todo,
         "message": diagnosis.message,
         "notes": list(diagnosis.notes),
         "since": diagnosis.since,

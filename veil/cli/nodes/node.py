@@ -18,7 +18,7 @@ from veil.cli.nodes.mark_down import mark_down
 from veil.cli.nodes.node_accounts import set_operator, set_payee
 from veil.cli.registry.administration import directory_option, keystore_option, output_option, registry, registry_read
 from veil.cli.registry.key import node_key
-from veil.cli.registry.registration import holds_a_share, own_peer, registered, show
+from veil.cli.registry.registration import own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, CONTENT, ETHER, PEER, ether
 
 if TYPE_CHECKING:
@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 
 log = logging.getLogger(__name__)
+
+force_option = click.option("--force", is_flag=True, help="go on even if the node is a member of the key committee")
 
 
 @click.group(cls=CommandGroup)
@@ -150,19 +152,22 @@ async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Pat
 
 @node.command(short_help="remove a node, as administrator")
 @click.argument("peer", type=PEER)
+@force_option
 @output_option
 @keystore_option
 @directory_option
-def remove(peer: "PeerId", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def remove(peer: "PeerId", force: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
     """Remove the node PEER from the registry, for example a squatter or a node whose operator is gone. Only an administrator may
     do this.
 
     Its replicas start elsewhere. A member with a stake or an open dispute becomes Leaving. The stake still belongs to its
-    operator, and can be slashed during the unbonding period.
+    operator, and can be slashed during the unbonding period. For a member of the key committee, rotate the keys first.
     """
+    from veil.cli.nodes.key_holders import refuse_holder
 
     async def act() -> dict[str, Any]:
-        async with registry(directory, keystore) as chain:
+        async with registry_read(directory, keystore) as (chain, projection):
+            refuse_holder(directory, projection, peer, force=force)
             await chain.remove_node(peer)
             return await registered(chain, peer)
 
@@ -190,25 +195,27 @@ def stake(amount: int, peer: "PeerId | None", output: str, keystore: "Path | str
 @node.command(short_help="leave the cluster and get the stake back")
 @click.option("--timeout", default="10m", show_default=True, help="how long its replicas may take to move, e.g. 90s, 1h")
 @click.option("--now", is_flag=True, help="stop the replicas at once instead of moving them; other nodes start them again")
+@force_option
 @output_option
 @keystore_option
 @directory_option
-def leave(timeout: str, now: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
+def leave(timeout: str, now: bool, force: bool, output: str, keystore: "Path | str | None", directory: Path) -> None:
     """Take the node in --dir out of the cluster. A member runs the command twice.
 
     The first run drains the node and makes it Leaving. After the unbonding period, the second run makes it Gone and pays the
-    stake to the operator. A payee collects it with `veil node withdraw`. A Pending node is Gone at once.
+    stake to the operator. A payee collects it with `veil node withdraw`. A Pending node is Gone at once. A member of the key
+    committee has the keys rotated first.
     """
     limit_s = None if now else parse_duration(timeout)
-    fields = asyncio.run(_leave(keystore, directory, limit_s))
+    fields = asyncio.run(_leave(keystore, directory, limit_s, force=force))
     fetched = "its payee collects the stake: `veil node withdraw`, signed by that account"
     show(fields, output, fetched if fields["status"] == "Gone" and "payee" in fields else "")
 
 
-async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None) -> dict[str, Any]:
+async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float | None, *, force: bool) -> dict[str, Any]:
     """Takes the next step of leaving. With ``limit_s`` None it does not wait for what the node runs."""
     from veil.chain.ports import NodeStatus
-    from veil.cli.diagnosis.node_checks import HOLDER_LEFT
+    from veil.cli.nodes.key_holders import refuse_holder
     from veil.errors import Conflict, NotFound
 
     peer = own_peer(directory)
@@ -216,12 +223,11 @@ async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float 
         row = projection.node(peer)
         if row is None or row.status == "Gone":
             raise NotFound("the node is not registered", hint="there is nothing to leave")
+        refuse_holder(directory, projection, peer, force=force)
         if limit_s is not None:
             await _empty(chain, row, directory, limit_s)
         if row.status in ("Active", "Cordoned"):
             await chain.set_node_status(peer, NodeStatus.LEAVING)
-            if holds_a_share(directory, projection, peer):
-                click.echo(f"warning: the node holds a share of the key: {HOLDER_LEFT}", err=True)
             return await registered(chain, peer)
         bond = await chain.stake_of(peer)
         if row.status == "Leaving" and bond.disputes:

@@ -12,7 +12,6 @@ from veil.types import rfc3339
 
 if TYPE_CHECKING:
     from veil.chain.client import RegistryChain
-    from veil.store.projection import Projection
     from veil.types import Digest, PeerId
     from veil.wire.nodes import KeyEpoch
 
@@ -67,10 +66,3 @@ def fetched_epoch(directory: Path, digest: "Digest") -> "KeyEpoch | None":
         return decode(BlobStore(directory / "blobs").read(digest), KeyEpoch)
     except NotFound:
         return None
-
-
-def holds_a_share(directory: Path, projection: "Projection", peer: "PeerId") -> bool:
-    """True if ``peer`` is a member of the committee that decrypts decisions now, as far as the node in ``directory`` knows."""
-    row = projection.active_epoch()
-    epoch = fetched_epoch(directory, row.digest) if row is not None else None
-    return epoch is not None and peer in epoch.committee

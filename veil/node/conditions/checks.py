@@ -15,9 +15,11 @@ from veil.mesh.ports import Mesh, PeerState
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.controllers import ControllersChild
 from veil.node.peers.reachability import Reachability
+from veil.placement.ports import EpochParts
 from veil.runtime.ports import Runtime
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.projection import Projection
+from veil.store.rows import MEMBER_STATUSES
 from veil.types import Address, PeerId
 
 
@@ -44,6 +46,13 @@ def registered(projection: Projection, peer: PeerId, operator: Address) -> str |
     if row.status == "Pending":
         return f"it is registered and waits for an administrator: `veil node approve {peer_id_text(peer)} --dir …`"
     return "" if row.status == "Active" else f"the registry says {row.status}"
+
+
+def key_holders(projection: Projection, parts: EpochParts | None) -> str:
+    """Checks that all who hold a share of the active key are still members."""
+    holders = [PeerId(peer) for peer in parts.key_epoch.committee] if parts is not None else []
+    left = [peer_id_text(peer) for peer in holders if (row := projection.node(peer)) is None or row.status not in MEMBER_STATUSES]
+    return f"{len(left)} of {len(holders)} members that hold a share of the key have left: {', '.join(left)}" if left else ""
 
 
 def final(level: str, missing: Container[str]) -> str:

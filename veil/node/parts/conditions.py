@@ -52,6 +52,7 @@ def make_health(
         Condition("MeshJoined", "MembersSeen", "Alone", lambda: checks.joined(state.mesh, peer)),
         Condition("Dialled", "ByPeers", "ByNobody", lambda: judge(state.mesh.reach(), state.viewpoint.name_of)),
         Condition("KeysReady", "EpochComplete", "EpochIncomplete", lambda: epochs.problem or work.placement.pads_problem),
+        Condition("KeyHolders", "AllMembers", "HolderLeft", lambda: checks.key_holders(state.projection, epochs.parts)),
         Condition("NextKeysReady", "Prepared", "NotPrepared", lambda: epochs.prepared),
         Condition("BudgetLeft", "Enough", "NearlySpent", lambda: keys.budget.problem),
         Condition("FheReady", "InClass", "EvaluatorAway", lambda: epochs.fhe),

@@ -7,7 +7,6 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Any, NamedTuple
-from unittest.mock import Mock
 
 import msgspec
 import psutil
@@ -18,20 +17,16 @@ from veil.chain.endpoints.rpc import RpcAnswer, _Response
 from veil.chain.transactions.signer import LocalSigner
 from veil.cli.diagnosis import local_checks
 from veil.cli.diagnosis.doctor import exit_code
-from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, CheckResult, Level, findings, key_holders, own_node
+from veil.cli.diagnosis.node_checks import ADVICE, ADVICE_BY_REASON, CheckResult, Level, findings, own_node
 from veil.cli.main import run
-from veil.cli.registry.registration import holds_a_share
 from veil.client import kinds
 from veil.client.blocking import unix_config
 from veil.client.kubeconfig import write
 from veil.config import load_settings, write_settings
 from veil.errors import ChainUnavailable
 from veil.identity import Identity
-from veil.mesh.blobs import BlobStore
 from veil.node.conditions.disk import FREE_MIN_BYTES
 from veil.store.journal import Journal
-from veil.wire.codec import encode
-from veil.wire.nodes import KeyEpoch
 
 ROOT = Path(__file__).parents[4]
 NOW_S = 1_700_000_000.0
@@ -126,17 +121,17 @@ def test_members_that_depend_on_one_are_named_at_each_of_them() -> None:
     assert {finding.level for finding in old} == {Level.OK}
 
 
-def test_a_key_holder_that_has_left_is_named() -> None:
-    def of(*members: str) -> list[CheckResult]:
-        epoch = {"spec": {"committee": ["a", "b", "c"]}, "status": {"phase": "Active"}}
-        gone = a_node("n9", phase="Leaving", peerID="c")
-        nodes = [gone, *(a_node(f"n{index}", peerID=peer) for index, peer in enumerate(members))]
-        return [*key_holders(nodes, [{"spec": {"epoch": 2}, "status": {"phase": "Next"}}, epoch])]
+def test_a_key_holder_that_has_left_is_a_warning_with_a_rotation_to_do() -> None:
+    left = {"type": "KeyHolders", "status": "False", "reason": "HolderLeft", "message": "1 of 3 have left"}
+    (found,) = [one for one in findings([a_node("n1", HERE, condition("Registered"), left)]) if one.level is not Level.OK]
+    assert (found.check, found.level, found.said) == ("KeyHolders", Level.WARN, "HolderLeft: 1 of 3 have left")
+    assert found.todo.startswith("rotate the keys")
 
-    assert of("a", "b", "c") == []
-    (found,) = of("a", "b")
-    assert (found.level, found.said) == (Level.WARN, "1 of 3 members that hold a share of the key have left: c")
-    assert "hold-a-ceremony" in found.todo
+
+def test_endpoints_are_not_blamed_for_a_wrong_setting() -> None:
+    wrong = {"type": "ChainSynced", "status": "False", "reason": "NotSynced", "message": "ConfigInvalid: VEIL_CONTRACT_BLOCK=9"}
+    (found,) = [one for one in findings([a_node("n1", HERE, condition("Registered"), wrong)]) if one.level is not Level.OK]
+    assert found.todo.startswith("correct that setting")
 
 
 def test_members_of_several_versions_are_named() -> None:
@@ -188,15 +183,11 @@ def test_an_epoch_that_promises_less_is_a_warning(changed: dict[str, Any], said:
 
 
 class FakeRpc:
-    """An endpoint of chain 31337: a contract unless ``code`` is 0x, a newest block of ``age_s``, or none that is ``final``.
+    """An endpoint of chain 31337: a contract unless ``code`` is 0x, a newest block of ``age_s``, or none that is ``final``."""
 
-    ``before``: the code a block before VEIL_CONTRACT_BLOCK."""
-
-    def __init__(
-        self, age_s: float = 1.0, code: str = "0x6080", *, away: bool = False, final: bool = True, before: str | None = "0x"
-    ) -> None:
+    def __init__(self, age_s: float = 1.0, code: str = "0x6080", *, away: bool = False, final: bool = True) -> None:
         header = {"number": "0x10", "hash": "0x00", "parentHash": "0x00", "timestamp": hex(int(NOW_S - age_s))}
-        self.values: Sequence[Any] = ("0x7a69", code, header, header if final else None, before)
+        self.values: Sequence[Any] = ("0x7a69", code, header, header if final else None)
         self.away = away
         self.closed = False
         self.name = "http://chain"
@@ -301,23 +292,6 @@ async def test_the_chain_is_asked_directly(directory: Path) -> None:
     assert (missing.level, missing.untrusted) == (Level.FAIL, True)
 
 
-@pytest.mark.parametrize(
-    ("block", "before", "said"),
-    [
-        (0, "0x6080", ""),
-        (9, "0x", ""),
-        (9, None, ""),
-        (9, "0x6080", "after the registry's first block"),
-        (17, None, "after the chain's newest block, 16"),
-    ],
-)
-async def test_a_first_block_that_is_too_late_is_named(directory: Path, block: int, before: str | None, said: str) -> None:
-    with (directory / "node.env").open("a") as file:
-        file.write(f"VEIL_CONTRACT_BLOCK={block}\n")
-    finding = (await chain(directory, FakeRpc(before=before)))["contract"]
-    assert (finding.level is Level.FAIL, said in finding.said) == (bool(said), True)
-
-
 @pytest.mark.parametrize(("age_s", "said"), [(61, "61 s old"), (-121, "clock is behind")])
 async def test_a_block_that_is_old_or_from_the_future_is_told(directory: Path, age_s: float, said: str) -> None:
     finding = (await chain(directory, FakeRpc(age_s)))["clock"]
@@ -397,25 +371,3 @@ async def test_a_node_of_the_first_release_is_looked_at(veil: Veil, served: Fake
     served.store.put(a_node("n1", HERE, condition("Registered"), keyEpoch=EPOCH))
     code, out, _ = await veil("doctor")
     assert (code, "0 failed" in out) == (0, True), out
-
-
-def test_who_holds_a_share_follows_from_the_epoch_that_was_fetched(tmp_path: Path) -> None:
-    holder, digest = Identity.generate().peer_id, bytes(32)
-    names = ("public_key", "evaluation_keys", "encoding", "known_input")
-    epoch = KeyEpoch(
-        **dict.fromkeys(names, digest),
-        epoch=1,
-        mode="threshold",
-        parameters="flooded",
-        threshold=1,
-        committee=(holder,),
-        circuits=(),
-        classes=(),
-        max_decryptions=1,
-        flooding_bits=1,
-        shares=(),
-    )
-    row = Mock(digest=BlobStore(tmp_path / "blobs").put(encode(epoch)))
-    assert holds_a_share(tmp_path, Mock(active_epoch=lambda: row), holder)
-    assert not holds_a_share(tmp_path, Mock(active_epoch=lambda: row), Identity.generate().peer_id)
-    assert not holds_a_share(tmp_path, Mock(active_epoch=lambda: None), holder)

@@ -11,6 +11,7 @@ import pytest
 from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.syntax import parsed
 from tests.unit.cli.invocation import Veil
+from veil.cli.diagnosis import why
 from veil.cli.diagnosis.explanations import EXPLANATIONS, SILENT, UNKNOWN, Cause, explanation
 from veil.cli.diagnosis.why import (
     data_notes,
@@ -23,6 +24,7 @@ from veil.cli.diagnosis.why import (
     of_workload,
     taint_notes,
     vouch_notes,
+    with_node_notes,
 )
 from veil.identity import Identity, peer_id_text
 from veil.rollout.status import withheld_status
@@ -266,6 +268,15 @@ def test_members_that_are_not_reached_and_keys_that_are_missing_are_named() -> N
         "n1: KeysReady is False (EpochIncomplete): x",
         "n2 is not reached from here (SwimDown)",
     ]
+
+
+def test_a_key_holder_that_has_left_is_replaced_and_not_brought_back() -> None:
+    _, unchecked = of_instance(running("hello-1-0", condition("DecryptionChecked", "DecryptionUnchecked")))
+    assert with_node_notes(unchecked, [a_node("n1", "Active", {}, condition("KeyHolders", "AllMembers", "True"))]) == unchecked
+    found = with_node_notes(unchecked, [a_node("n1", "Active", {}, condition("KeyHolders", "HolderLeft", message="c left"))])
+    assert found.notes == ("n1: KeyHolders is False (HolderLeft): c left",)
+    for shown in ("\n".join(why._text(found, "default")), why._as_json(found, "default")["todo"]):
+        assert ("rotate the keys" in shown, "Bring" in shown) == (True, False)
 
 
 def test_taints_that_are_not_tolerated_are_named() -> None:

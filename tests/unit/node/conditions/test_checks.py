@@ -6,6 +6,7 @@ import pytest
 
 from tests.unit.node.conditions.table import health_of, verdict
 from veil.errors import RuntimeUnavailable
+from veil.identity import Identity, peer_id_text
 from veil.node.conditions.health import ConditionVerdict
 
 
@@ -24,6 +25,16 @@ async def test_no_ether_and_unforeseen_errors_are_conditions() -> None:
     health.funds.problem = "no ether"
     assert await verdict("Funded", health) == (False, "NoEther", "no ether")
     assert await verdict("Working", health) == (False, "UnexpectedError", "KeyError in loop.py:7")
+
+
+@pytest.mark.parametrize(("status", "is_member"), [("Cordoned", True), ("Leaving", False), ("Gone", False), (None, False)])
+async def test_a_key_holder_that_has_left_is_named(status: str | None, is_member: bool) -> None:
+    stays, other = Identity.generate().peer_id, Identity.generate().peer_id
+    keys, rows = MagicMock(), {stays: Mock(status="Active"), other: Mock(status=status) if status else None}
+    keys.epochs.parts.key_epoch.committee = (stays, other)
+    found = await verdict("KeyHolders", health_of(keys=keys, state=Mock(projection=Mock(node=rows.get))))
+    said = f"1 of 2 members that hold a share of the key have left: {peer_id_text(other)}"
+    assert found == ((True, "AllMembers", "") if is_member else (False, "HolderLeft", said))
 
 
 async def test_a_runtime_that_does_not_answer_is_told() -> None:

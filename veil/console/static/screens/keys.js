@@ -12,7 +12,7 @@ const Epoch = ({ epoch: { spec, status }, names }) => html`<section class="card"
     Circuits: spec.circuits.map(({ name }) => name).join(", "),
   }} />` : html`<p class="note">This node does not have the epoch's public keys.</p>`}</section>`;
 
-const OWN = [["KeysReady", "Its keys"], ["NextKeysReady", "Keys of the next epoch"], ["BudgetLeft", "Decisions left"]];
+const OWN = [["KeysReady", "Its keys"], ["KeyHolders", "Key holders"], ["NextKeysReady", "Keys of the next epoch"], ["BudgetLeft", "Decisions left"]];
 
 export const Keys = () => {
   const epochs = useObjects(`${API}/keyepochs`), nodes = useObjects(`${API}/nodes`), own = ownNode(nodes.list);
