@@ -60,6 +60,7 @@ async def test_a_home_node_that_names_another_s_operator_takes_no_seat(world: Wo
     """Of three home nodes one may fail. Named as the first one's operator, the second's account would have its seat there."""
     liar, honest, third, writer = world.nodes
     proof = prove_possession(liar.identity, liar.chain.cluster, honest.signer.address)
+    world.ledger.asks_consent = False  # as released registries
     await liar.chain.set_operator(liar.peer, honest.signer.address, proof)
     await world.settle()
     assert [seat.peer for seat in Authority(writer.projection, writer.projection.cursor().block).seats(HALF)] == [

@@ -204,12 +204,18 @@ _READERS: dict[str, Callable[[RawLog], ChainEvent]] = {
     "PlacementsAppended": _placements,
     "PolicyChanged": lambda log: ports.PolicyChanged(rv=log.rv, policy=_tail(log, 0)),
     "NamespaceOwnerChanged": lambda log: ports.NamespaceOwnerChanged(
-        rv=log.rv, object_id=ObjectId(log.topics[2]), owner=_address(log.topics[3])
+        rv=log.rv,
+        object_id=ObjectId(log.topics[2]),
+        owner=_address(log.topics[3]),
+        role=_word(log, 0) if _number(log, 0) else b"",
+    ),
+    "OrganisationChanged": lambda log: ports.OrganisationChanged(
+        rv=log.rv, operator=_address(log.topics[2]), organisation=_address(log.topics[3])
     ),
     "AccessChanged": lambda log: ports.AccessChanged(
         rv=log.rv, namespace=log.topics[2][:16], account=_address(log.topics[3]), rights=_number(log, 0)
     ),
-    "RightsEnded": lambda log: ports.RightsEnded(rv=log.rv, namespace=log.topics[2][:16]),
+    "RightsEnded": lambda log: ports.RightsEnded(rv=log.rv, namespace=log.topics[2][:16], by=_address(log.topics[3])),
     "RoleChanged": lambda log: ports.RoleChanged(
         rv=log.rv, role=log.topics[2], account=_address(log.topics[3]), held=bool(_number(log, 0))
     ),
@@ -226,7 +232,18 @@ _READERS: dict[str, Callable[[RawLog], ChainEvent]] = {
     "EpochActivated": lambda log: ports.EpochActivated(rv=log.rv, epoch=_epoch(log)),
     "EpochRetired": lambda log: ports.EpochRetired(rv=log.rv, epoch=_epoch(log)),
     "DisputeOpened": lambda log: ports.DisputeOpened(
-        rv=log.rv, dispute=Digest(log.topics[2]), accused=PeerId(log.topics[3]), by=_address(_word(log, 0))
+        rv=log.rv,
+        dispute=Digest(log.topics[2]),
+        accused=PeerId(log.topics[3]),
+        by=_address(_word(log, 0)),
+        evidence=Digest(_word(log, 2)),
+    ),
+    "EvidenceAdded": lambda log: ports.EvidenceAdded(
+        rv=log.rv,
+        dispute=Digest(log.topics[2]),
+        accused=PeerId(log.topics[3]),
+        by=_address(_word(log, 0)),
+        evidence=Digest(_word(log, 1)),
     ),
     "DisputeClosed": lambda log: ports.DisputeClosed(
         rv=log.rv, dispute=Digest(log.topics[2]), accused=PeerId(log.topics[3]), status=DISPUTE_STATUSES[_number(log, 0)]
