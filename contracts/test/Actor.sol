@@ -13,7 +13,7 @@ contract Actor is Watched {
     /// @dev Whose turns there are, by what was asked for.
     mapping(uint8 shard => mapping(uint64 turn => address)) private turns;
     mapping(uint8 shard => uint64) private lastTurn;
-    /// @dev An append in another member's turn.
+    /// @dev An append in another organisation's turn.
     bool public outOfTurn;
     /// @dev When a guardian paused last, 0 when an administrator did or ended it.
     uint256 public guarded;
@@ -79,7 +79,12 @@ contract Actor is Watched {
 
     function setNamespaceOwner(uint256 who, uint256 which, uint256 whom) external {
         (bytes32 id,) = object(which);
-        _do(account(who), 0, abi.encodeCall(extension.setNamespaceOwner, (bytes16(id), account(whom))));
+        _offer(account(who), whom, abi.encodeCall(extension.setNamespaceOwner, (bytes16(id), account(whom))));
+    }
+
+    /// @dev The named account mostly accepts.
+    function _offer(address from, uint256 whom, bytes memory call) private {
+        if (_do(from, 0, call) && whom / ACCOUNTS % 4 != 1) _do(account(whom), 0, call);
     }
 
     function join(uint256 who, uint256 which) external {
@@ -95,6 +100,12 @@ contract Actor is Watched {
 
     function removeNode(uint256 which) external {
         _do(admin, 0, abi.encodeCall(extension.removeNode, (peer(which))));
+    }
+
+    function reassignNode(uint256 which, uint256 whom) external {
+        if (!_do(admin, 0, abi.encodeCall(extension.reassignNode, (peer(which), account(whom))))) return;
+        _do(account(whom), 0, abi.encodeCall(registry.proveNode, (peer(which), new bytes(64))));
+        _do(admin, 0, abi.encodeCall(extension.approveNode, (peer(which))));
     }
 
     function stake(uint256 who, uint256 which, uint64 amount) external {
@@ -131,7 +142,7 @@ contract Actor is Watched {
             appended[shard] += 1;
             address holder = turns[shard][uint64(block.timestamp) / TURN_S];
             (, uint32 own) = registry.memberCount(holder);
-            if (own != 0 && holder != account(who)) outOfTurn = true;
+            if (own != 0 && registry.organisationOf(holder) != registry.organisationOf(account(who))) outOfTurn = true;
         }
     }
 
@@ -161,7 +172,7 @@ contract Actor is Watched {
     function setOperator(uint256 which, uint256 whom) external {
         address payee = extension.payeeOf(peer(which));
         address from = payee == address(0) ? registry.getNode(peer(which)).operator : payee;
-        _do(from, 0, abi.encodeCall(extension.setOperator, (peer(which), account(whom), new bytes(64))));
+        _offer(from, whom, abi.encodeCall(extension.setOperator, (peer(which), account(whom), new bytes(64))));
     }
 
     function dispute(uint256 who, uint256 which, uint8 note, uint64 bond) external {
@@ -172,7 +183,7 @@ contract Actor is Watched {
         bytes memory call = abi.encodeCall(stakes.disputeDeployment, (subject, peer(which), "evidence"));
         if (_do(from, bond, call)) {
             received += bond;
-            disputes.push(stakes.disputeId(subject, peer(which)));
+            disputes.push(stakes.disputeId(stakes.noteSubject(subject), peer(which)));
         }
     }
 
@@ -180,6 +191,11 @@ contract Actor is Watched {
         if (disputes.length == 0) return;
         bytes32 id = disputes[which % disputes.length];
         _do(admin, 0, abi.encodeCall(stakes.resolveDispute, (id, upheld, cut, "reasons")));
+    }
+
+    function addEvidence(uint256 who, uint256 which) external {
+        if (disputes.length == 0) return;
+        _do(account(who), 0, abi.encodeCall(stakes.addEvidence, (disputes[which % disputes.length], "more")));
     }
 
     function lapse(uint256 which) external {

@@ -93,21 +93,58 @@ contract ChannelTest is Accounts {
         require(!done && stakes.stakeOf(PEER).amount == 10 ether, "signed for another contract");
     }
 
-    function test_a_fork_is_judged_once_and_each_new_lie_again() public {
-        (Receipt memory a, Receipt memory b, Receipt memory c) = (_receipt(7, "up"), _receipt(7, "down"), _receipt(7, "off"));
-        _fork(PEER, HOME, a, b);
-        _refused(VeilChannel.NothingAtStake.selector, PEER, HOME, a, c);
-        VM.deal(address(this), 1 ether);
-        stakes.stake{value: 1 ether}(PEER);
-        _refused(VeilChannel.AlreadyJudged.selector, PEER, HOME, b, a);
-        _fork(PEER, HOME, c, a); // else who was judged for a number could lie under it for ever
-        require(stakes.stakeOf(PEER).amount == 0, "another lie");
+    /// @dev It chooses both updates beforehand, is judged for them with one wei, and tells them to the world afterwards.
+    function test_a_lie_is_not_paid_for_in_advance() public {
+        (Receipt memory a, Receipt memory b) = (_receipt(7, "up"), _receipt(7, "down"));
+        VM.deal(VM.addr(OTHER), 33 ether);
+        require(tried(VM.addr(OTHER), abi.encodeCall(registry.registerNodeWithProof, (BAD_PEER, VM.addr(OTHER), new bytes(64)))), "Pending");
+        require(tried(VM.addr(OTHER), 1, abi.encodeCall(stakes.stake, (BAD_PEER))), "one wei");
+        _fork(BAD_PEER, OTHER, a, b);
+        _refused(VeilChannel.NothingAtStake.selector, BAD_PEER, OTHER, a, b);
+        require(tried(VM.addr(OTHER), 32 ether, abi.encodeCall(stakes.stake, (BAD_PEER))), "its real stake");
+        require(tried(ADMIN, abi.encodeCall(extension.approveNode, (BAD_PEER))), "a member");
+        _fork(BAD_PEER, OTHER, a, b);
+        require(stakes.slashedPool() == 32 ether + 1, "the same receipts count again");
+    }
+
+    function test_a_guardian_s_pause_does_not_free_a_former_operator() public {
+        require(hands(VM.addr(HOME), PEER, LIAR), "another operator");
+        VM.warp(block.timestamp + 7 days - 1);
+        guard();
+        _fork(PEER, HOME, _receipt(7, "up"), _receipt(7, "down"));
+        require(stakes.stakeOf(PEER).amount == 0, "judged during the pause");
+    }
+
+    function test_an_administrator_s_pauses_do_not_free_a_former_operator() public {
+        require(hands(VM.addr(HOME), PEER, LIAR), "another operator");
+        VM.warp(block.timestamp + 4 days + 1);
+        _halt(4 days);
+        VM.warp(block.timestamp + 1 days);
+        _halt(30 days);
+        require(extension.answersUntil(PEER, VM.addr(HOME)) == block.timestamp + 3 days, "accusers get a resolve period");
+        _fork(PEER, HOME, _receipt(7, "up"), _receipt(7, "down"));
+        require(stakes.stakeOf(PEER).amount == 0, "the former operator's lie");
+    }
+
+    /// @dev Its key may be the stolen one.
+    function test_a_pause_does_not_make_a_former_operator_liable_again() public {
+        require(hands(VM.addr(HOME), PEER, HONEST), "another operator");
+        VM.warp(block.timestamp + 7 days);
+        _halt(1 days);
+        _refused(Membership.NotOperator.selector, PEER, HOME, _receipt(7, "up"), _receipt(7, "down"));
+    }
+
+    function _halt(uint256 length) private {
+        VM.startPrank(ADMIN);
+        registry.pause();
+        VM.warp(block.timestamp + length);
+        registry.unpause();
+        VM.stopPrank();
     }
 
     function test_who_gave_its_node_away_answers_for_an_unbonding_period() public {
         (Receipt memory a, Receipt memory b) = (_receipt(7, "up"), _receipt(7, "down"));
-        VM.prank(VM.addr(HOME));
-        extension.setOperator(PEER, VM.addr(OTHER), new bytes(64));
+        require(hands(VM.addr(HOME), PEER, VM.addr(OTHER)), "another operator");
         uint256 before = block.timestamp;
         VM.warp(before + 7 days);
         _refused(Membership.NotOperator.selector, PEER, HOME, a, b);
@@ -178,24 +215,27 @@ contract ChannelTest is Accounts {
         require(_anchors(VM.addr(HOME)), "the only operator waits for nobody else");
     }
 
-    /// @dev An operator is not asked whether it wants a node.
-    function test_nobody_makes_a_member_wait_by_giving_it_a_node() public {
+    function test_nobody_makes_a_member_wait_by_offering_it_a_node() public {
         join(BAD_PEER, LIAR);
-        VM.prank(LIAR);
-        extension.setPayee(BAD_PEER, LIAR);
-        for (uint256 i = 0; i < 3; ++i) {
-            VM.startPrank(LIAR);
-            extension.setOperator(BAD_PEER, VM.addr(HOME), new bytes(64));
-            extension.setOperator(BAD_PEER, LIAR, new bytes(64));
-            VM.stopPrank();
-            require(_anchors(VM.addr(HOME)), "it waits for its own anchors alone");
-            require(!_anchors(LIAR), "who was no member in between waits");
-            VM.warp(block.timestamp + 2 * SPACING_S);
-        }
+        require(tried(LIAR, abi.encodeCall(extension.setOperator, (BAD_PEER, VM.addr(HOME), new bytes(64)))), "offered");
+        require(_anchors(VM.addr(HOME)), "it waits for its own anchors alone");
+    }
+
+    /// @dev Each account keeps a node and borrows the others for its anchor, which shortens its wait.
+    function test_nodes_that_go_round_count_for_one_account_at_a_time() public {
+        join(BAD_PEER, LIAR);
+        join("own", STRANGER);
+        for (uint256 i = 1; i <= 7; ++i) join(bytes32(i), LIAR);
+        require(_anchors(LIAR), "with eight nodes of ten");
+        for (uint256 i = 1; i <= 7; ++i) require(hands(LIAR, bytes32(i), STRANGER), "to an account that is an operator already");
+        VM.warp(block.timestamp + SPACING_S * 10 / 8 - 1);
+        require(!_anchors(STRANGER), "the same nodes have just anchored");
+        VM.warp(block.timestamp + 1);
+        require(_anchors(STRANGER), "they have waited");
     }
 
     /// @dev A liar is first in every block, by another account whenever one has to wait, and an honest member comes through all the same.
-    function testFuzz_nobody_takes_every_number(uint8 nodes, bool hands) public {
+    function testFuzz_nobody_takes_every_number(uint8 nodes, bool moves) public {
         uint256 liars = nodes % 8 + 1;
         address[] memory operators = new address[](liars);
         for (uint256 i = 0; i < liars; ++i) {
@@ -204,7 +244,7 @@ contract ChannelTest is Accounts {
         }
         for (uint256 round = 0; round < 3; ++round) {
             uint256 blocks = 1;
-            while (!_come(operators, hands, 100 * (round + 1) + blocks)) {
+            while (!_come(operators, moves, 100 * (round + 1) + blocks)) {
                 VM.warp(block.timestamp + 12);
                 require(++blocks <= 2 * liars, "it comes through");
             }
@@ -213,13 +253,12 @@ contract ChannelTest is Accounts {
     }
 
     /// @dev One block: the liars first.
-    function _come(address[] memory operators, bool hands, uint256 salt) private returns (bool) {
+    function _come(address[] memory operators, bool moves, uint256 salt) private returns (bool) {
         for (uint256 i = 0; i < operators.length; ++i) {
             if (_anchors(operators[i])) return false;
-            if (!hands) continue;
+            if (!moves) continue;
             address next = VM.addr(1000 * salt + i);
-            VM.prank(operators[i]);
-            extension.setOperator(bytes32(i + 1), next, new bytes(64));
+            require(hands(operators[i], bytes32(i + 1), next), "another account");
             operators[i] = next;
             if (_anchors(next)) return false;
         }

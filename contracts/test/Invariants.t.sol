@@ -55,7 +55,7 @@ contract InvariantTest is Fixture {
     function _openBonds() private view returns (uint256 sum) {
         for (uint256 note = 1; note <= 3; ++note) {
             for (uint256 i = 0; i < actor.PEERS(); ++i) {
-                bytes32 id = stakes.disputeId(bytes32(note), actor.peer(i));
+                bytes32 id = stakes.disputeId(stakes.noteSubject(bytes32(note)), actor.peer(i));
                 if (stakes.getDispute(id).status == DisputeStatus.Open) sum += stakes.getDispute(id).bond;
             }
         }
@@ -66,7 +66,7 @@ contract InvariantTest is Fixture {
         for (uint256 i = 0; i < actor.PEERS(); ++i) {
             uint256 open = 0;
             for (uint256 note = 1; note <= 3; ++note) {
-                bytes32 id = stakes.disputeId(bytes32(note), actor.peer(i));
+                bytes32 id = stakes.disputeId(stakes.noteSubject(bytes32(note)), actor.peer(i));
                 if (stakes.getDispute(id).status == DisputeStatus.Open) open += 1;
             }
             require(stakes.stakeOf(actor.peer(i)).disputes == open, "open disputes are counted");
@@ -107,7 +107,7 @@ contract InvariantTest is Fixture {
         require(rv == actor.rv() && acc == actor.acc(), "the head chain is that of the events");
     }
 
-    /// @dev Nothing is written while paused, and everything can be read (the invariants do). A guardian's pause ends.
+    /// @dev A pause refuses the writes that it stops, and everything can be read (the invariants do). A guardian's pause ends.
     function _pause_stops_writes() private view {
         require(actor.slipped() == 0, "pause stops writes");
         bool over = actor.guarded() != 0 && block.timestamp >= actor.guarded() + registry.PAUSE_MAX_S();
@@ -142,12 +142,19 @@ contract InvariantTest is Fixture {
         }
         (uint32 all,) = registry.memberCount(ADMIN);
         require(all == members, "members are counted");
-        uint256 operators = 0;
+        uint256 organisations = 0;
+        for (uint256 i = 0; i < actor.ACCOUNTS(); ++i) {
+            if (_hasMembers(actor.account(i))) organisations += 1;
+        }
+        require(registry.downSigners() == organisations / 2 + 1, "organisations are counted");
+    }
+
+    function _hasMembers(address organisation) private view returns (bool) {
         for (uint256 i = 0; i < actor.ACCOUNTS(); ++i) {
             (, uint32 own) = registry.memberCount(actor.account(i));
-            if (own != 0) operators += 1;
+            if (own != 0 && registry.organisationOf(actor.account(i)) == organisation) return true;
         }
-        require(registry.downSigners() == operators / 2 + 1, "operators are counted");
+        return false;
     }
 
     function _the_log_has_no_gap() private view {

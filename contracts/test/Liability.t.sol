@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.24;
 
+import {Disputes} from "../src/Disputes.sol";
 import {DisputeStatus, NodeStatus, StakeTerms} from "../src/Storage.sol";
 import {Accounts, Renewer} from "./Accounts.sol";
-import {VM} from "./Fixture.sol";
+import {VM, Vm} from "./Fixture.sol";
 
 /// @dev Who answers for what, and for how long: stakes under disputes, pauses and new terms.
 contract LiabilityTest is Accounts {
@@ -57,6 +58,49 @@ contract LiabilityTest is Accounts {
         require(appends(HONEST, 0, 2) && disputes(LIAR, 2, PEER), "and it, of what came since");
     }
 
+    function test_a_newcomer_is_not_accused_of_an_append_through_a_note() public {
+        join(PEER, HONEST);
+        require(appends(HONEST, 0, 1), "long ago");
+        staked("new", OWNER, 10 ether);
+        bytes32 note = keccak256(abi.encode(uint8(0), uint64(1)));
+        require(tried(HONEST, abi.encodeCall(registry.anchorDeployment, (note))), "a note with the append's subject");
+        VM.prank(LIAR);
+        bytes32 id = stakes.disputeDeployment{value: 0.01 ether}(note, "new", "evidence");
+        require(stakes.getDispute(disputeOf(1, "new")).status == DisputeStatus.None, "the append's id is unused");
+        require(id == stakes.disputeId(stakes.noteSubject(note), "new"), "a note has its own");
+    }
+
+    /// @dev One dispute over a lie is open at a time, and the liar is always first.
+    function test_a_liar_does_not_keep_the_proof_out() public {
+        staked(BAD_PEER, LIAR, 10 ether);
+        require(appends(LIAR, 0, 1) && becomes(LIAR, BAD_PEER, NodeStatus.Leaving), "it lies and leaves");
+        require(disputes(LIAR, 1, BAD_PEER) && !disputes(HONEST, 1, BAD_PEER), "its junk is first");
+        bytes32 id = disputeOf(1, BAD_PEER);
+        VM.recordLogs();
+        require(_adds(HONEST, id, "proof"), "the proof is added");
+        Vm.Log memory log = VM.getRecordedLogs()[0];
+        require(log.topics[0] == Disputes.EvidenceAdded.selector && log.topics[2] == id && log.topics[3] == BAD_PEER, "to that dispute");
+        require(keccak256(log.data) == keccak256(abi.encode(HONEST, bytes32("proof"))), "where the arbiter reads it");
+        VM.prank(ADMIN);
+        stakes.resolveDispute(id, false, 0, "the proof was not read yet");
+        require(stakes.slashedPool() == 0.01 ether && HONEST.balance == 100 ether, "only the liar pays");
+        require(!_adds(HONEST, id, "proof") && disputes(HONEST, 1, BAD_PEER), "a closed dispute is opened again");
+    }
+
+    function test_added_junk_changes_nothing_of_a_dispute() public {
+        staked(BAD_PEER, LIAR, 10 ether);
+        require(appends(LIAR, 0, 1) && disputes(HONEST, 1, BAD_PEER), "the proof");
+        bytes32 id = disputeOf(1, BAD_PEER);
+        bytes32 before = keccak256(abi.encode(stakes.getDispute(id), stakes.stakeOf(BAD_PEER)));
+        VM.warp(block.timestamp + 2 days);
+        require(_adds(LIAR, id, "junk") && !_adds(LIAR, id, 0) && !_adds(LIAR, "no dispute", "junk"), "junk");
+        require(keccak256(abi.encode(stakes.getDispute(id), stakes.stakeOf(BAD_PEER))) == before, "same accuser, bond and dates");
+    }
+
+    function _adds(address by, bytes32 id, bytes32 evidence) private returns (bool) {
+        return tried(by, abi.encodeCall(stakes.addEvidence, (id, evidence)));
+    }
+
     function test_a_squatter_can_be_removed() public {
         staked(PEER, HONEST, 1 ether);
         require(appends(HONEST, 0, 1), "an append");
@@ -89,6 +133,35 @@ contract LiabilityTest is Accounts {
         VM.prank(ADMIN);
         stakes.resolveDispute(id, true, 10 ether, "it lied");
         require(stakes.slashedPool() == 10 ether, "the arbiter has its time");
+    }
+
+    function testFuzz_an_administrator_s_pause_of_any_length_frees_no_accused(uint32 before, uint32 length) public {
+        staked(BAD_PEER, LIAR, 10 ether);
+        require(appends(LIAR, 0, 1) && disputes(HONEST, 1, BAD_PEER) && becomes(LIAR, BAD_PEER, NodeStatus.Leaving), "accused");
+        bytes32 id = disputeOf(1, BAD_PEER);
+        VM.warp(block.timestamp + before % 3 days);
+        VM.prank(ADMIN);
+        registry.pause();
+        VM.warp(block.timestamp + length % 60 days);
+        VM.prank(ADMIN);
+        registry.unpause();
+        VM.warp(block.timestamp + 3 days - 1);
+        require(!tried(LIAR, abi.encodeCall(stakes.lapseDispute, (id))) && !becomes(LIAR, BAD_PEER, NodeStatus.Gone), "not free");
+        VM.prank(ADMIN);
+        stakes.resolveDispute(id, true, 10 ether, "in time");
+        require(stakes.slashedPool() == 10 ether, "all of it");
+    }
+
+    function test_a_guardian_s_pause_stops_neither_accusers_nor_arbiters() public {
+        staked(BAD_PEER, LIAR, 10 ether);
+        require(appends(LIAR, 0, 1), "the lie");
+        guard();
+        require(disputes(HONEST, 1, BAD_PEER) && _adds(OWNER, disputeOf(1, BAD_PEER), "more"), "the proof");
+        VM.startPrank(ADMIN);
+        stakes.resolveDispute(disputeOf(1, BAD_PEER), true, 4 ether, "it lied");
+        stakes.slash(BAD_PEER, 6 ether, "twice");
+        VM.stopPrank();
+        require(stakes.slashedPool() == 10 ether, "all of it");
     }
 
     function test_a_stake_is_free_once_the_time_of_a_pause_was_made_up_for() public {
@@ -151,6 +224,22 @@ contract LiabilityTest is Accounts {
         VM.warp(from);
         (unbond, resolve, from) = stakes.stakePeriods();
         require(unbond == 0 && resolve == 0 && from == 0, "the new ones");
+    }
+
+    function test_new_terms_do_not_keep_accusers_out_at_once() public {
+        staked(BAD_PEER, LIAR, 10 ether);
+        require(appends(LIAR, 0, 1), "the lie");
+        VM.startPrank(ADMIN);
+        stakes.setStakeTerms(StakeTerms(0, type(uint128).max, 7 days, 3 days));
+        stakes.setStakeTerms(StakeTerms(0, 50 ether, 7 days, 3 days)); // nor by being set twice
+        VM.stopPrank();
+        VM.warp(block.timestamp + 7 days - 1);
+        require(disputes(HONEST, 1, BAD_PEER), "for the old bond");
+        VM.warp(block.timestamp + 1);
+        require(stakes.disputeBond() == 50 ether, "then the new one");
+        VM.prank(ADMIN);
+        stakes.setStakeTerms(StakeTerms(0, 1, 7 days, 3 days));
+        require(stakes.disputeBond() == 1, "a lower one applies at once");
     }
 
     function test_who_lost_its_stake_does_not_append() public {

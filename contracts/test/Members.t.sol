@@ -2,6 +2,7 @@
 pragma solidity ^0.8.24;
 
 import {Membership} from "../src/Membership.sol";
+import {Nodes} from "../src/Nodes.sol";
 import {PlacementLog} from "../src/PlacementLog.sol";
 import {Signatures} from "../src/Signatures.sol";
 import {NodeStatus} from "../src/Storage.sol";
@@ -28,6 +29,10 @@ contract MembersTest is Accounts {
     function _signature(uint256 key, bytes32 digest) private pure returns (bytes memory) {
         (uint8 v, bytes32 r, bytes32 s) = VM.sign(key, digest);
         return abi.encodePacked(r, s, v);
+    }
+
+    function _turn(address by) private returns (bool) {
+        return tried(by, abi.encodeCall(extension.takeTurn, (0)));
     }
 
     // the placement log
@@ -72,6 +77,53 @@ contract MembersTest is Accounts {
         VM.warp(second + TURN_S);
         require(appends(HONEST, shard, 4) && appends(LIAR, shard, 5), "nobody's");
         require(registry.placementSequence(shard) == 5, "the sequence is what it was");
+    }
+
+    /// @dev Each account takes a turn while it has the node, and has the node again when its turn comes.
+    function test_one_node_does_not_take_every_turn() public {
+        join(PEER, HONEST);
+        join(BAD_PEER, LIAR);
+        VM.prank(LIAR);
+        extension.setPayee(BAD_PEER, LIAR); // so that it can move the node from any account
+        uint256 taken = 0;
+        for (uint160 i = 0; i < 30; ++i) {
+            require(hands(LIAR, BAD_PEER, address(0xA000 + i)), "another account");
+            if (_turn(address(0xA000 + i))) taken += 1;
+        }
+        require(taken == 1, "one turn for all of them");
+        VM.prank(HONEST);
+        uint64 from = extension.takeTurn(0);
+        require(from <= block.timestamp + 2 * TURN_S, "the next turn is the honest member's");
+        VM.warp(from);
+        require(appends(HONEST, 0, 1), "and it appends");
+    }
+
+    function test_a_turn_is_for_all_accounts_of_an_organisation() public {
+        join(PEER, HONEST);
+        join("second", HONEST);
+        join(BAD_PEER, LIAR);
+        require(hands(HONEST, "second", OWNER), "a second account");
+        VM.prank(HONEST);
+        VM.warp(extension.takeTurn(0));
+        require(!_turn(OWNER) && !appends(LIAR, 0, 1) && appends(OWNER, 0, 1), "they share the turn");
+    }
+
+    function testFuzz_members_that_hinder_leave_another_its_turns(uint8 liars) public {
+        liars = liars % 6 + 1;
+        join(PEER, HONEST);
+        for (uint160 i = 0; i < liars; ++i) join(bytes32(500 + uint256(i)), address(0xC000 + i));
+        uint64 seq = 1;
+        uint256 landed = 0;
+        for (uint256 slot = 0; slot < 10 * (uint256(liars) + 1) * 3; ++slot) {
+            VM.warp(block.timestamp + TURN_S / 3);
+            for (uint160 i = 0; i < liars; ++i) {
+                _turn(address(0xC000 + i));
+                if (appends(address(0xC000 + i), 0, seq)) ++seq;
+            }
+            _turn(HONEST);
+            if (appends(HONEST, 0, seq)) (++seq, ++landed);
+        }
+        require(landed >= 9, "one turn in m + 1");
     }
 
     function test_a_turn_ends_with_the_membership() public {
@@ -151,6 +203,46 @@ contract MembersTest is Accounts {
         require(registry.downSigners() == 2, "of the two that are left both");
     }
 
+    function test_one_organisation_does_not_mark_others_down() public {
+        uint256[3] memory keys = [uint256(2), 3, 1]; // in the order of their addresses
+        address lead = VM.addr(keys[0]);
+        for (uint256 i = 0; i < 3; ++i) join(bytes32(100 + i), lead);
+        for (uint160 i = 0; i < 3; ++i) join(bytes32(200 + uint256(i)), address(0x7000 + i));
+        bytes32 victim = bytes32(uint256(200));
+        bytes[] memory signatures = new bytes[](3);
+        for (uint256 i = 0; i < 3; ++i) {
+            require(hands(lead, bytes32(100 + i), VM.addr(keys[i])), "to an account of its own");
+            signatures[i] = _signature(keys[i], _accusation(victim, 1));
+        }
+        VM.expectRevert(abi.encodeWithSelector(Nodes.SameOrganisation.selector, VM.addr(keys[1]), lead));
+        registry.markDown(victim, 1, signatures);
+    }
+
+    /// @dev Else an organisation could make a down mark need more signers than there are organisations.
+    function test_more_accounts_do_not_raise_the_number_of_signers() public {
+        join(PEER, HONEST);
+        for (uint256 i = 1; i <= 3; ++i) join(bytes32(i), LIAR);
+        for (uint256 i = 1; i <= 3; ++i) {
+            require(hands(LIAR, bytes32(i), VM.addr(i)) && registry.downSigners() == 2, "two organisations");
+        }
+        require(hands(VM.addr(1), bytes32(uint256(1)), VM.addr(4)) && registry.organisationOf(VM.addr(4)) == LIAR, "also at second hand");
+        for (uint256 i = 1; i <= 3; ++i) require(tried(ADMIN, abi.encodeCall(extension.removeNode, (bytes32(i)))), "removed");
+        require(registry.downSigners() == 1, "one is left");
+    }
+
+    function test_only_an_approval_makes_an_organisation() public {
+        join(PEER, HONEST);
+        join(BAD_PEER, LIAR);
+        require(hands(LIAR, BAD_PEER, HONEST) && registry.organisationOf(HONEST) == HONEST, "an operator stays what it is");
+        require(registry.downSigners() == 1, "the node counts for its new organisation");
+        require(hands(HONEST, BAD_PEER, LIAR) && registry.organisationOf(LIAR) == HONEST, "the old one does not come back");
+        join("second", LIAR);
+        require(registry.organisationOf(LIAR) == HONEST && registry.downSigners() == 1, "nor with a further node");
+        require(becomes(LIAR, BAD_PEER, NodeStatus.Leaving) && becomes(LIAR, "second", NodeStatus.Leaving), "it has no member");
+        join("third", LIAR);
+        require(registry.organisationOf(LIAR) == LIAR && registry.downSigners() == 2, "approved as a newcomer");
+    }
+
     // admission
 
     function test_an_approval_is_of_the_operator_that_was_looked_at() public {
@@ -172,8 +264,7 @@ contract MembersTest is Accounts {
         VM.expectRevert(abi.encodeWithSelector(Membership.NotOperator.selector, PEER, LIAR));
         VM.prank(LIAR);
         extension.setOperator(PEER, LIAR, new bytes(64));
-        VM.prank(HONEST);
-        extension.setOperator(PEER, STRANGER, new bytes(64));
+        require(hands(HONEST, PEER, STRANGER), "offered and accepted");
         require(registry.getNode(PEER).operator == STRANGER && registry.getNode(PEER).status == NodeStatus.Active, "a member");
         (uint32 all, uint32 own) = registry.memberCount(STRANGER);
         require(all == 2 && own == 1 && stakes.stakeOf(PEER).amount == 1 ether, "with its stake");

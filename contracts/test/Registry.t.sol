@@ -155,6 +155,8 @@ contract RegistryTest is Fixture {
         VM.prank(ADMIN);
         registry.grantRole(role, first);
         VM.prank(first);
+        extension.setNamespaceOwnerRole(SPACE, role);
+        VM.prank(first);
         registry.applyObject(2, idOf(1), 0, "x", 0);
         VM.prank(second);
         VM.expectRevert(abi.encodeWithSelector(Namespaces.NotWriter.selector, SPACE, second));
@@ -304,13 +306,20 @@ contract RegistryTest is Fixture {
         assert(!taken);
     }
 
-    function test_the_extension_alone_does_nothing() public {
+    function test_the_extensions_alone_do_nothing() public {
         address alone = registry.extension();
         VM.prank(OTHER);
         (bool taken,) = alone.call{value: 1}(abi.encodeWithSignature("stake(bytes32)", PEER));
         assert(!taken);
         VM.prank(ADMIN);
         (taken,) = alone.call(abi.encodeWithSignature("setRestricted(bool)", true));
+        assert(!taken);
+        alone = extension.stakesExtension();
+        VM.prank(OTHER);
+        (taken,) = alone.call{value: 1}(abi.encodeCall(stakes.stake, (PEER)));
+        assert(!taken);
+        VM.prank(ADMIN);
+        (taken,) = alone.call(abi.encodeCall(stakes.setStakeTerms, (StakeTerms(0, 0, 0, 0))));
         assert(!taken);
     }
 

@@ -10,7 +10,7 @@ import {Fixture, VM} from "./Fixture.sol";
 /// @dev A cluster of eleven organisations: what its timelock does is decided by vote.
 contract VotesTest is Fixture {
     uint256 private constant ORGANISATIONS = 11;
-    uint256 private constant DELAY_S = 10 days;
+    uint256 private constant DELAY_S = 14 days;
     uint256 private constant VOTING_S = 7 days;
     address private constant OUTSIDER = address(0xBAD);
     uint8 private constant AGAINST = 0;
@@ -201,5 +201,52 @@ contract VotesTest is Fixture {
         uint256 before = gasleft();
         new VeilVotes(address(timelock), _organisations(50));
         assert(before - gasleft() < 5_300_000);
+    }
+
+    function _accepted(bytes memory data) private returns (uint256 id) {
+        id = _propose(address(registry), data);
+        _vote(id, 0, 6, FOR);
+        VM.warp(governor.proposalDeadline(id) + 1);
+    }
+
+    /// @dev A release had a hole, and its successor was accepted in its place.
+    function test_what_was_accepted_long_ago_is_not_scheduled() public {
+        bytes memory holed = abi.encodeCall(registry.upgradeToAndCall, (newCode(), ""));
+        uint256 id = _accepted(holed);
+        _decide(address(registry), abi.encodeCall(registry.upgradeToAndCall, (newCode(), "")));
+        VM.warp(governor.proposalDeadline(id) + 30 days);
+        assert(_is(id, IGovernor.ProposalState.Succeeded));
+        VM.warp(block.timestamp + 1);
+        assert(_is(id, IGovernor.ProposalState.Expired));
+        (address[] memory targets, uint256[] memory values, bytes[] memory calls) = _one(address(registry), holed);
+        VM.expectPartialRevert(IGovernor.GovernorUnexpectedProposalState.selector);
+        governor.queue(targets, values, calls, keccak256("why"));
+    }
+
+    function test_what_was_scheduled_long_ago_is_not_executed() public {
+        bytes memory grant = abi.encodeCall(registry.grantRole, (0, OUTSIDER));
+        uint256 id = _accepted(grant);
+        (address[] memory targets, uint256[] memory values, bytes[] memory calls) = _one(address(registry), grant);
+        governor.queue(targets, values, calls, keccak256("why"));
+        VM.warp(block.timestamp + DELAY_S + 30 days);
+        assert(_is(id, IGovernor.ProposalState.Queued));
+        VM.warp(block.timestamp + 1);
+        VM.expectPartialRevert(IGovernor.GovernorUnexpectedProposalState.selector);
+        governor.execute(targets, values, calls, keccak256("why"));
+    }
+
+    /// @dev An organisation that sees a proposal in the pool makes it first and cancels it, which uses its words up. The commands
+    /// therefore end each reason with its proposer.
+    function test_one_organisation_does_not_keep_others_from_proposing() public {
+        (address[] memory targets, uint256[] memory values, bytes[] memory calls) = _one(address(registry), "");
+        VM.startPrank(_organisation(4));
+        governor.propose(targets, values, calls, "why");
+        governor.cancel(targets, values, calls, keccak256("why"));
+        string memory reason = "why #proposer=0x0000000000000000000000000000000000001001";
+        VM.expectPartialRevert(IGovernor.GovernorRestrictedProposer.selector);
+        governor.propose(targets, values, calls, reason);
+        VM.stopPrank();
+        VM.prank(_organisation(1));
+        assert(_is(governor.propose(targets, values, calls, reason), IGovernor.ProposalState.Pending));
     }
 }
