@@ -408,7 +408,7 @@ class NodeSettings:
     )
     chain_fee_max_wei: int | None = _setting(
         FEE_MAX,
-        "the most that one transaction of the node or of a command may cost, in ether or gwei: 0.05ether; empty for 10,000 gwei "
+        "the most that a transaction of the node or of a command may cost, in ether or gwei: 0.05ether; empty for 10,000 gwei "
         "for each unit of its gas",
         value.fee,
         None,

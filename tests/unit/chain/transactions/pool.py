@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any
 
-import rlp
+import rlp  # type: ignore[import-untyped]
 from eth_hash.auto import keccak
 
 GWEI = 10**9
@@ -31,8 +31,9 @@ class Pooled:
 
     @classmethod
     def of(cls, raw: bytes) -> "Pooled":
-        _, nonce, tip, most, gas, _, _, data, *_ = rlp.decode(raw[1:])
-        return cls("0x" + keccak(raw).hex(), *(int.from_bytes(one, "big") for one in (nonce, tip, most, gas)), data)
+        fields = rlp.decode(raw[1:])
+        nonce, tip, most, gas = (int.from_bytes(one, "big") for one in fields[1:5])
+        return cls("0x" + keccak(raw).hex(), nonce, tip, most, gas, fields[7])
 
 
 @dataclass
