@@ -1,20 +1,23 @@
 """Who may write in a namespace and who signs for it, as of a block: the same answer for every reader, whenever it asks.
 
 An operator signs with one node for each namespace, the first of its home nodes: two nodes that know nothing of each other could
-sign for different updates, and that takes the stake of both. So operators are counted, not nodes.
+sign for different updates, and that takes the stake of both. So operators are counted, not nodes. An operator can hand its nodes
+to other accounts of its own, so those of one organisation have one seat together.
 """
 
 from collections.abc import Collection
 from dataclasses import dataclass
 
-from veil.chain.records import Right, role_address
+from veil.chain.records import Right
 from veil.store.past import Past
 from veil.store.projection import Projection
 from veil.store.rows import MEMBER_STATUSES
-from veil.store.tables import NAMESPACES, NODES, OBJECTS, RIGHTS, ROLES
+from veil.store.tables import NAMESPACES, NODES, OBJECTS, POLICY, RIGHTS, ROLES
 from veil.store.writer import namespace_from, node_from, object_from
 from veil.types import Address, ObjectId, PeerId
+from veil.wire.forms import EXTENSIBLE_SINCE
 from veil.wire.objects import KINDS
+from veil.wire.policy import least_version_in
 
 
 @dataclass(frozen=True, slots=True)
@@ -46,8 +49,14 @@ class Authority:
             node = node_from(found) if found else None
             operator = node.confirmed_operator if node is not None and node.status in MEMBER_STATUSES else None
             if operator is not None:
-                seats.setdefault(operator, Seat(peer, operator))
+                seats.setdefault(self._counted_as(operator), Seat(peer, operator))
         return tuple(seats.values())
+
+    def _counted_as(self, operator: Address) -> Address:
+        """Returns its organisation, once all members count those: older ones would accept other majorities."""
+        organisation = self._past.organisation_of(operator)
+        policy = self._past.read(POLICY, 1) if organisation != operator else None
+        return organisation if policy is not None and least_version_in(policy[1]) >= EXTENSIBLE_SINCE else operator
 
     def may_write(self, namespace: bytes, account: Address, kinds: Collection[int]) -> bool:
         """As the registry would decide."""
@@ -63,7 +72,6 @@ class Authority:
 
     def _holds_role(self, owner: Address, account: Address) -> bool:
         """Whether ``owner`` stands for a role that ``account`` held."""
-        known = {row[0] for row in self._past.now(ROLES)}
-        role = next((role for role in known if role_address(role) == owner), None)
-        found = self._past.read(ROLES, role, account) if role is not None else None
+        role = self._past.owner_role(owner)
+        found = self._past.read(ROLES, role, account) if role else None
         return found is not None and bool(found[2])

@@ -1,5 +1,5 @@
 """Receipts that exclude each other: proof that an operator signed for two updates with one number. The contract takes its stake
-for it."""
+for it, also a stake that comes later. A node reports each fork once."""
 
 import logging
 from collections import OrderedDict
@@ -14,6 +14,11 @@ log = logging.getLogger(__name__)
 
 REMEMBERED = 4096
 """Receipts, the newest ones: an update is contested when it is new."""
+
+TAKE_ANOTHER_ACCOUNT = (
+    "that is this node's operator: its key was stolen, or the node runs twice or on an old journal. Every later stake of this "
+    "account can be taken too, so move the node to another account before you stake again: `veil node set-operator`"
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,6 +58,8 @@ class Forks:
             before = self._seen.setdefault(key, receipt)
             if digest(before.update) != digest(update) and key not in self._told:
                 log.error("%s signed for two updates with number %d: its stake is liable", operator, update.number)
+                if operator == self._signatures.account:
+                    log.error(TAKE_ANOTHER_ACCOUNT)
                 self._told.add(key)
                 self.found.append(Fork(operator, before, receipt))
         while len(self._seen) > REMEMBERED:

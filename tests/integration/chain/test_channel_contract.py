@@ -85,3 +85,8 @@ async def test_what_an_operator_signed_twice_takes_its_stake(deployed: Any, addr
     assert (await client.stake_of(liar)).amount_wei == 10**18
     await accuser.fork(liar, *receipts[0])
     assert (await client.stake_of(liar)).amount_wei == 0
+    with pytest.raises(Conflict, match="no stake"):
+        await accuser.fork(liar, *receipts[0])
+    await client.stake(liar, 10**18)
+    await accuser.fork(liar, *receipts[0])
+    assert (await client.stake_of(liar)).amount_wei == 0, "a lie is not paid for in advance"

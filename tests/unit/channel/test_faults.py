@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from msgspec.structs import replace
 
+from tests.doubles.chain.registry import FakeChain
 from tests.unit.channel.world import API, HALF, WEB, WORKLOAD, Node, World, cluster, envelope
 from veil.chain.transactions.signer import LocalSigner
 from veil.channel.authority import Authority
@@ -14,11 +15,13 @@ from veil.channel.drafting import ObjectChange, draft
 from veil.channel.home import Reasons
 from veil.channel.signatures import ChannelSignatures
 from veil.mesh.ports import PeerState
-from veil.types import Generation, ObjectId
+from veil.types import Address, Generation, ObjectId
 from veil.wire.channel import Attested, Update
-from veil.wire.codec import digest
+from veil.wire.codec import digest, encode
+from veil.wire.forms import EXTENSIBLE_SINCE
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id
+from veil.wire.policy import changed, read_policy
 
 pytestmark = pytest.mark.looptime
 
@@ -70,6 +73,28 @@ async def test_a_home_node_that_names_another_s_operator_takes_no_seat(world: Wo
     before = writer.channel.ledgers.of(HALF).number
     await writer.apply(WEB, envelope(replicas=2))
     assert writer.channel.ledgers.of(HALF).number > before
+
+
+async def test_an_organisation_has_one_seat_whichever_accounts_operate_its_nodes(world: World) -> None:
+    """While the policy admits older members, which count accounts, all count as they do."""
+    first, second, third, writer = world.nodes
+    await hand_over(second, second.chain, first.signer.address)
+    await hand_over(second, first.chain, LocalSigner.generate().address)
+    await world.settle()
+    before = writer.projection.cursor().block
+    policy = changed(read_policy(writer.projection.policy()), {"least_version": EXTENSIBLE_SINCE})
+    await first.chain.set_policy(encode(policy))
+    await world.settle()
+    seats = Authority(writer.projection, writer.projection.cursor().block).seats(HALF)
+    assert [seat.peer for seat in seats] == [first.peer, third.peer]
+    assert len(Authority(writer.projection, before).seats(HALF)) == 3
+
+
+async def hand_over(node: Node, giver: FakeChain, account: Address) -> None:
+    node.chain = FakeChain(giver.ledger, account)
+    for caller in (giver, node.chain):
+        await caller.set_operator(node.peer, account, prove_possession(node.identity, giver.cluster, account))
+    await node.publish()
 
 
 async def test_a_home_node_that_ends_between_storing_and_signing_signs_for_nothing_else(world: World) -> None:
@@ -149,8 +174,21 @@ async def test_two_receipts_for_one_number_are_shown_to_the_contract(world: Worl
     assert peer == liar.peer
     assert {digest(a.update), digest(b.update)} == {digest(first.update), digest(second.update)}
     assert {a.signature, b.signature} == set(receipts)
+    for one, receipt in zip((first, second), receipts, strict=True):
+        await honest.channel.home.judge(writer.peer, replace(one, receipts=(receipt,)))
     await honest.channel.anchoring.sync()
-    assert len(world.contract.accused) == 1, "once"
+    assert len(world.contract.accused) == 1, "once, though the contract would judge them again"
+
+
+async def test_an_operator_whose_key_signed_twice_is_told_to_take_another_account(
+    world: World, caplog: pytest.LogCaptureFixture
+) -> None:
+    robbed, writer = world.nodes[0], world.nodes[3]
+    proposals = [await proposal_of(writer), await proposal_of(writer, API)]
+    for node in (world.nodes[1], robbed):
+        for one in proposals:
+            node.channel.forks.see(replace(one, receipts=(await signatures(robbed).receive(one.update),)))
+        assert ("veil node set-operator" in caplog.text) == (node is robbed)
 
 
 async def test_an_update_without_a_majority_counts_nowhere(world: World) -> None:
