@@ -7,9 +7,11 @@ from eth_account.messages import encode_typed_data
 
 from tests.integration.cli.multisig import Multisig, compiled
 from tests.integration.cli.registry_place import Place
+from veil.chain.client import RegistryChain
 from veil.chain.transactions.signer import LocalSigner
 from veil.config import read_env_file, write_settings
 from veil.identity import Identity, peer_id_text
+from veil.wire.nodes import prove_possession
 
 pytestmark = pytest.mark.chain
 
@@ -36,6 +38,9 @@ async def test_a_multisig_and_an_account_mark_a_node_down(place: Place) -> None:
     payer = LocalSigner.load(place.home / "operator.key")
     safe = await Multisig.deploy(place.chain.rpc_url, compiled(place.root / "made"), owners, payer)
     await place.told("node", "operator", safe.address, "--dir", safe_s)
+    accepts = await place.veil("node", "operator", safe.address, "--print-call", "--from", safe.address, "--dir", safe_s)
+    (place.root / "accept.json").write_text(accepts.out)
+    await safe.make(place.root / "accept.json", *owners[:2])
 
     mark = ("node", "mark-down", dead)
     await place.refused(1, "no operator of a member", *mark, "--keystore", str(place.admin))
@@ -57,3 +62,24 @@ async def test_a_multisig_and_an_account_mark_a_node_down(place: Place) -> None:
     marked = await place.node(*mark, *enough)
     assert (marked["marked"], set(marked["operators"])) == (True, {payer.address, safe.address})
     await place.refused(1, "marked down already", *mark)
+
+
+async def test_two_accounts_of_one_organisation_count_once(place: Place) -> None:
+    await place.node("node", "register")
+    await place.as_admin("node", "approve", place.peer)
+    dead, _ = await join(place, "dead")
+    second, other = Identity.generate(), LocalSigner.generate()
+    other.save(place.root / "other.key")
+    await place.chain.fund(other.address)
+    async with place.chain_of_operator() as own:
+        await own.register_node_with_proof(second.peer_id, own.operator, prove_possession(second, own.cluster, own.operator))
+        await place.as_admin("node", "approve", peer_id_text(second.peer_id))
+        taker = RegistryChain(place.chain.rpc_url, own.registry, other)
+        await taker.start()
+        for caller in (own, taker):
+            await caller.set_operator(second.peer_id, other.address, prove_possession(second, own.cluster, other.address))
+        await taker.close()
+    mark = ("node", "mark-down", dead)
+    first = await place.node(*mark)
+    both = await place.node(*mark, "--signature", *first["signatures"], "--keystore", str(place.root / "other.key"))
+    assert (both["marked"], both["needed"], len(both["operators"])) == (False, 2, 1)

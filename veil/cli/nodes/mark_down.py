@@ -67,8 +67,8 @@ def mark_down(
         click.echo(f"{more} more must sign. The next one: veil node mark-down {fields['peer']} {given}", err=True)
 
 
-def _operators(projection: "Projection", peer: "PeerId") -> "set[Address]":
-    """Returns the operators that may sign that ``peer`` is dead. Raises NotFound, Conflict."""
+def _operators(projection: "Projection", peer: "PeerId") -> "dict[Address, Address]":
+    """Returns the operators that may sign that ``peer`` is dead, each with its organisation. Raises NotFound, Conflict."""
     from veil.errors import Conflict, NotFound
     from veil.store.rows import MEMBER_STATUSES
 
@@ -77,7 +77,7 @@ def _operators(projection: "Projection", peer: "PeerId") -> "set[Address]":
         raise NotFound("no such node is a member", hint="`veil get nodes -o json` has the peer IDs")
     if members[peer].down_incarnation is not None:
         raise Conflict("the node is marked down already", hint="it comes back by itself once it sees most members")
-    return {row.operator for row in members.values()}
+    return {row.operator: row.organisation for row in members.values()}
 
 
 async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> dict[str, Any]:
@@ -89,7 +89,7 @@ async def _message(chain: "RegistryChain", peer: "PeerId", incarnation: int) -> 
 
 
 async def _mark(
-    chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "set[Address]"
+    chain: "RegistryChain", peer: "PeerId", incarnation: int, signatures: Sequence[bytes], operators: "dict[Address, Address]"
 ) -> dict[str, Any]:
     """Collects the signatures, with that of the command's own account unless it prints a call, and marks if they are enough."""
     from veil.chain.contract import contract_of
@@ -109,6 +109,8 @@ async def _mark(
         found[chain.operator] = await chain.sign_mark_down(peer, incarnation)
     if not found:
         raise Forbidden("no operator of a member signs", hint="name an operator's key with --keystore, or add --signature")
+    counted = {operators[signer]: signer for signer in found}  # the registry accepts one signer of each organisation
+    found = {signer: found[signer] for signer in counted.values()}
     needed = await chain.down_signers()
     if marked := len(found) >= needed:
         await chain.mark_down(peer, incarnation, list(found.values()))
