@@ -73,6 +73,7 @@ class FakeAdministration(FakeLiability):
         state.objects[NAMESPACE, object_id] = replace(state.live_object(NAMESPACE, object_id), owner=owner)
         if role:
             state.owner_roles[owner] = role
+        role = state.owner_roles.get(owner, b"")
         events = [state.emit(lambda rv: ports.NamespaceOwnerChanged(rv=rv, object_id=object_id, owner=owner, role=role))]
         events.append(state.end_rights(namespace, self.operator))
         if state.home_peers.pop(namespace, None):

@@ -6,7 +6,7 @@ A bench gives clients of one fresh registry: ``client(i)`` is account i, account
 from collections.abc import Awaitable, Callable
 from typing import Any
 
-from tests.integration.chain.conformance import following, members, money, objects, rights
+from tests.integration.chain.conformance import consent, following, leaving, members, money, objects, rights
 
 CASES: list[Callable[[Any], Awaitable[None]]] = [
     objects.object_lifecycle,
@@ -24,11 +24,25 @@ CASES: list[Callable[[Any], Awaitable[None]]] = [
     members.down_marks,
     members.turns_in_the_log,
     members.another_operator,
+    consent.a_node_is_offered_and_accepted,
+    consent.an_offer_of_a_node_ends,
+    consent.a_node_in_another_name_awaits_its_operator,
+    consent.a_squatter_is_replaced_in_one_step,
+    consent.a_namespace_is_offered_and_accepted,
+    consent.a_role_accepts_a_namespace_by_a_holder,
+    consent.accounts_count_for_the_organisation_they_came_from,
+    consent.an_organisation_has_one_turn,
     money.stakes_and_payments,
     money.disputes,
     money.an_append_is_disputed_as_a_whole,
     money.what_a_stake_waits_for,
     money.whom_nobody_can_accuse,
+    money.junk_keeps_no_proof_out,
+    money.a_note_does_not_pass_for_an_append,
+    leaving.a_guardian_holds_no_leaver,
+    leaving.an_administrator_pauses_everything,
+    leaving.disputes_hold_a_leaver_for_one_resolve_period,
+    leaving.harder_terms_wait,
     rights.rights_owners_and_limits,
     rights.a_pause,
     rights.a_guardian_pauses_once,

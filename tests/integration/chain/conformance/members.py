@@ -186,6 +186,7 @@ async def another_operator(bench: Bench) -> None:
         await payee.set_operator(node, second.operator, b"short")
     await admin.set_node_labels(node, digest("labels"))
     await payee.set_operator(node, second.operator, PROOF)
+    await second.set_operator(node, second.operator, PROOF)
     assert await admin.node_labels(node) == bytes(32)
     with pytest.raises(Forbidden):
         await first.publish_node_info(node, b"no longer")

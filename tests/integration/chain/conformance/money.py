@@ -4,18 +4,21 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from eth_abi.abi import encode as abi_encode
+from eth_hash.auto import keccak
 
 from tests.integration.chain.conformance.setting import PROOF, TERMS, Bench, digest, join, peer, replay
 from veil.chain.governance.disputes import read_disputes
 from veil.chain.ports import (
     DisputeClosed,
     DisputeOpened,
+    EvidenceAdded,
     NodeStatus,
     NodeStatusChanged,
 )
-from veil.chain.records import DisputeStatus
+from veil.chain.records import DisputeStatus, note_subject
 from veil.errors import Conflict, Forbidden, InvalidInput, LimitExceeded, NotFound
-from veil.types import Shard
+from veil.types import Digest, Shard
 from veil.wire.merkle import proof_of, root_of
 
 
@@ -172,3 +175,40 @@ async def whom_nobody_can_accuse(bench: Bench) -> None:
     await bench.advance(TERMS.unbond_period_s + 1)
     with pytest.raises(Conflict):
         await other.dispute_append(Shard(7), 1, accused=accused, **about)
+
+
+async def junk_keeps_no_proof_out(bench: Bench) -> None:
+    """A liar accuses itself first. The honest accuser adds its proof for nothing, and moves no date."""
+    accused = await join(bench, 1)
+    admin, liar, honest = await bench.client(0), await bench.client(1), await bench.client(2)
+    await admin.set_stake_terms(TERMS)
+    await liar.append_placements(Shard(7), 1, digest("root"), 3, digest("data"))
+    dispute = await liar.dispute_append(Shard(7), 1, accused=accused, evidence=digest("junk"), bond_wei=10)
+    before = await honest.get_dispute(dispute)
+    with pytest.raises(InvalidInput):
+        await honest.add_evidence(dispute, Digest(bytes(32)))
+    with pytest.raises(Conflict):
+        await honest.add_evidence(digest("no dispute"), digest("proof"))
+    await honest.add_evidence(dispute, digest("proof"))
+    assert await honest.get_dispute(dispute) == before
+    await admin.resolve_dispute(dispute, upheld=True, slash_wei=0, reason=digest("why"))
+    with pytest.raises(Conflict):
+        await honest.add_evidence(dispute, digest("late"))
+    told = [event for event in (await replay(admin)).events if isinstance(event, DisputeOpened | EvidenceAdded)]
+    assert [(event.dispute, event.accused, event.by, event.evidence) for event in told] == [
+        (dispute, accused, liar.operator, digest("junk")),
+        (dispute, accused, honest.operator, digest("proof")),
+    ]
+
+
+async def a_note_does_not_pass_for_an_append(bench: Bench) -> None:
+    """A member chooses a note's hash, and takes the subject of an append."""
+    accused = await join(bench, 1)
+    admin, operator = await bench.client(0), await bench.client(1)
+    await admin.set_stake_terms(TERMS)
+    await operator.append_placements(Shard(7), 1, digest("root"), 3, digest("data"))
+    subject = Digest(bytes(keccak(abi_encode(["uint8", "uint64"], [7, 1]))))
+    await operator.anchor_deployment(subject)
+    about: dict[str, Any] = {"accused": accused, "evidence": digest("evidence"), "bond_wei": 10}
+    assert await admin.dispute_deployment(subject, **about) == keccak(note_subject(subject) + accused)
+    assert await admin.dispute_append(Shard(7), 1, **about) == keccak(subject + accused)

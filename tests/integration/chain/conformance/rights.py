@@ -14,9 +14,9 @@ from veil.chain.ports import (
     OtherEvent,
     RoleChanged,
 )
-from veil.chain.records import Right, role_id
+from veil.chain.records import Right, role_address, role_id
 from veil.errors import Forbidden, LimitExceeded, NotFound, Refused
-from veil.types import Address, Generation
+from veil.types import Generation
 from veil.wire.objects import KINDS, object_id
 
 
@@ -38,7 +38,9 @@ async def rights_owners_and_limits(bench: Bench) -> None:
         await owner.set_home_peers(space, [node] * 4)
     with pytest.raises(Forbidden):
         await other.set_namespace_owner(space, other.operator)
+    await admin.grant_role("TEAM", owner.operator)
     await owner.set_namespace_owner_role(space, team)
+    await admin.revoke_role("TEAM", owner.operator)
     assert (await admin.namespace_owner(space)).role == team
     assert await admin.rights_of(space, other.operator) == Right.NONE, "rights end with their owner"
     assert not any(await admin.home_peers_digest(space)), "and so do its home nodes"
@@ -73,7 +75,7 @@ async def rights_owners_and_limits(bench: Bench) -> None:
         DecisionLimitChanged(rv=0, namespace=space, per_epoch=5),
     ]
     moved = [event for event in events if isinstance(event, NamespaceOwnerChanged)]
-    assert [(event.object_id, event.owner) for event in moved] == [(SPACE, (await admin.namespace_owner(space)).address)]
+    assert [(event.object_id, event.owner, event.role) for event in moved] == [(SPACE, role_address(team), team)]
 
 
 async def a_pause(bench: Bench) -> None:
@@ -132,15 +134,17 @@ async def a_guardian_pauses_once(bench: Bench) -> None:
 
 
 async def a_namespace_is_not_lost(bench: Bench) -> None:
-    """Its owner is nobody: an administrator finds it another one. What the first one gave does not come back with it."""
-    admin, owner, friend = await bench.client(0), await bench.client(1), await bench.client(2)
+    """Its owner has lost its key: an administrator finds it another one. What the first one gave does not come back with it."""
+    admin, owner, friend, lost = [await bench.client(index) for index in range(4)]
     space = SPACE[:16]
     await owner.apply_object(NAMESPACE, SPACE, Generation(0), b"space")
     await owner.set_access(space, friend.operator, Right.ALL)
-    await owner.set_namespace_owner(space, Address("0x" + "de" * 20))
+    await owner.set_namespace_owner(space, lost.operator)
+    await lost.set_namespace_owner(space, lost.operator)
     with pytest.raises(Forbidden):
         await owner.set_namespace_owner(space, owner.operator)
     await admin.set_namespace_owner(space, owner.operator)
+    await owner.set_namespace_owner(space, owner.operator)
     assert await admin.rights_of(space, friend.operator) == Right.NONE
     with pytest.raises(Forbidden):
         await friend.apply_object(WORKLOAD, WEB, Generation(0), b"x")
