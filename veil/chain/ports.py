@@ -181,7 +181,7 @@ class RightsEnded:
 
     rv: int
     namespace: bytes
-    by: Address = Address("")
+    by: Address
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -67,7 +67,9 @@ _MEANINGS: dict[str, Meaning] = {
     "StakeTooLow": Meaning(Conflict, "node {0} has a stake of {1} wei, {2} are needed", "its operator must stake more"),
     "StillBonded": Meaning(Conflict, "node {0} is bonded until {1} (Unix time), {2} disputes are open", "wait until it is over"),
     "WrongDisputeStatus": Meaning(
-        Conflict, "dispute {0} has status {1}, which does not allow this step", "check the dispute's status"
+        Conflict,
+        "dispute {0} has status {1}, which does not allow this step",
+        "check its status; `veil dispute add-evidence` adds to an open one",
     ),
     "NotLapsed": Meaning(Conflict, "dispute {0} may be decided until {1} (Unix time)", "wait until then"),
     "NotInLog": Meaning(NotFound, "leaf {2} is not in append {1} of shard {0}", "check the proof with `veil audit`"),
@@ -82,7 +84,11 @@ _MEANINGS: dict[str, Meaning] = {
     "UnknownRights": Meaning(InvalidInput, "{0} has unknown bits", "EDIT is 1, VIEW 2, REQUEST 4"),
     "NotRequester": Meaning(Forbidden, "{0} may not create namespaces here: it does not hold the role REQUESTER", _ASK),
     "KindHasOwnFunctions": Meaning(InvalidInput, "{0} has functions of its own", "see docs/reference/contract.md"),
-    "NodeExists": Meaning(AlreadyExists, "node {0} is already registered", "an administrator can remove a squatter"),
+    "NodeExists": Meaning(
+        AlreadyExists,
+        "node {0} is already registered",
+        "against a squatter, an administrator runs `veil node reassign PEER ACCOUNT`",
+    ),
     "AlreadyAnchored": Meaning(AlreadyExists, "assignment {0} is already anchored", "it needs no second note"),
     "UnknownNode": Meaning(NotFound, "node {0} is not registered", "register it first"),
     "UnknownObject": Meaning(NotFound, "object {1} of kind {0} does not exist", "it was never created, or is deleted"),

@@ -1,6 +1,6 @@
-"""On a real registry: an account is a node's operator to readers once it has published the node's info itself.
+"""On a real registry: readers give a node an account's rights, and a namespace an account's privileges, only by its own word.
 
-The contract lets a node's operator, and an administrator, name any account, and does not ask it.
+Released registries ask no account: tests/unit/chain/events has the readers' side of those.
 """
 
 import pytest
@@ -10,7 +10,9 @@ from veil.access.access import Access
 from veil.access.table import Party
 from veil.chain.client import RegistryChain
 from veil.chain.events.history import read_registry
+from veil.chain.records import role_address, role_id
 from veil.channel.authority import Authority
+from veil.errors import Conflict
 from veil.identity import Identity
 from veil.types import Generation
 from veil.wire.codec import encode
@@ -50,8 +52,9 @@ async def test_a_member_does_not_see_an_owner_s_secrets_by_naming_it_as_its_oper
     await owner.apply_object(KINDS["Namespace"], SPACE, Generation(0), b"team")
     await owner.set_home_peers(HALF, [home.peer_id])
     assert not await may_view(stranger, other)
-    await stranger.set_operator(other.peer_id, owner.operator, prove_possession(other, stranger.cluster, owner.operator))
-    assert not await may_view(stranger, other)
+    for client in (stranger, owner):
+        await client.set_operator(other.peer_id, owner.operator, prove_possession(other, stranger.cluster, owner.operator))
+        assert not await may_view(stranger, other)
     await publish(owner, other)
     assert await may_view(stranger, other)
 
@@ -63,7 +66,9 @@ async def test_an_administrator_does_not_see_an_owner_s_secrets_by_registering_a
     await owner.set_home_peers(HALF, [home.peer_id])
     proof = prove_possession(other, admin.cluster, owner.operator)
     await admin.register_node_with_proof(other.peer_id, owner.operator, proof)
-    await admin.approve_node(other.peer_id)
+    with pytest.raises(Conflict) as refused:
+        await admin.approve_node(other.peer_id)
+    assert "veil node register" in refused.value.hint
     assert not await may_view(admin, other)
 
 
@@ -77,4 +82,22 @@ async def test_a_home_node_does_not_take_another_s_seat_by_naming_its_operator(d
     projection = await read_registry(clients[0])
     tip = projection.tip()
     assert tip is not None
-    assert [seat.peer for seat in Authority(projection, tip.number).seats(HALF)] == [one.peer_id for one in homes[1:]]
+    assert [seat.peer for seat in Authority(projection, tip.number).seats(HALF)] == [one.peer_id for one in homes]
+
+
+async def test_the_registry_and_its_readers_agree_who_owns_a_namespace(deployed: Deployed) -> None:
+    """It is offered to a role's address, and accepted by a holder of the role."""
+    node, team = Identity.generate(), role_id("TEAM")
+    admin, holder = await deployed.client(), await joined(deployed, 1, node)
+    await admin.apply_object(KINDS["Namespace"], SPACE, Generation(0), b"team")
+    await admin.grant_role("TEAM", holder.operator)
+
+    async def owns() -> set[bool]:
+        access = Access(await read_registry(admin))
+        on_chain = bool(await admin.rights_of(HALF, holder.operator))
+        return {on_chain, access.may_view(holder.operator, HALF), access.is_own(node.peer_id, HALF)}
+
+    await admin.set_namespace_owner(HALF, role_address(team))
+    assert await owns() == {False}
+    await holder.set_namespace_owner_role(HALF, team)
+    assert await owns() == {True}

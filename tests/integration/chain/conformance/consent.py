@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.integration.chain.conformance.setting import NAMESPACE, PROOF, SPACE, Bench, digest, join, peer, replay
+from tests.integration.chain.conformance.setting import NAMESPACE, PROOF, SPACE, Bench, advance_to, digest, join, peer, replay
 from veil.chain.administration import TURN_S
 from veil.chain.ports import NodeRegistered, NodeStatus, OrganisationChanged, OtherEvent, RightsEnded
 from veil.chain.records import NamespaceOwner, Right, role_address, role_id
@@ -163,7 +163,7 @@ async def an_organisation_has_one_turn(bench: Bench) -> None:
         await second.take_turn(shard)
     assert refused.value.at_s == begins_s
     assert await other.take_turn(shard) == begins_s + TURN_S
-    await bench.advance(TURN_S)
+    await advance_to(bench, begins_s)
     with pytest.raises(NotYet):
         await other.append_placements(shard, 1, *rows)
     await second.append_placements(shard, 1, *rows)

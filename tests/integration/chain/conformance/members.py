@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from tests.integration.chain.conformance.setting import PROOF, Bench, digest, join, peer, replay
+from tests.integration.chain.conformance.setting import PROOF, Bench, advance_to, digest, join, peer, replay
 from veil.chain.administration import TURN_S
 from veil.chain.ports import (
     NodeMarkedDown,
@@ -155,7 +155,7 @@ async def turns_in_the_log(bench: Bench) -> None:
     assert await faster.take_turn(shard) == first_s + TURN_S
     with pytest.raises(Conflict):
         await hindered.take_turn(shard)
-    await bench.advance(TURN_S)
+    await advance_to(bench, first_s)
     with pytest.raises(Conflict):
         await faster.append_placements(shard, 1, *rows)
     await hindered.append_placements(shard, 1, *rows)

@@ -109,6 +109,12 @@ async def replay(chain: Registry) -> View:
     return view
 
 
+async def advance_to(bench: Bench, at_s: int) -> None:
+    """Lets time pass until ``at_s``, counted from the registry's newest event: a real chain's clock runs meanwhile."""
+    newest = (await replay(await bench.client())).known[-1]
+    await bench.advance(max(0, at_s - newest.timestamp_s))
+
+
 async def fill(chain: Registry, count: int) -> None:
     await chain.apply_object(NAMESPACE, SPACE, Generation(0), b"space")
     for index in range(count):

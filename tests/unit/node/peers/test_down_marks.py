@@ -165,6 +165,28 @@ async def test_one_transaction_marks_the_dead_and_the_node_comes_back_by_itself(
         assert len(scene.marks()) == 2
 
 
+async def test_accounts_that_got_their_node_from_one_organisation_sign_once() -> None:
+    """The registry refuses a mark with two of their signatures, so a collector that counts accounts marks nobody."""
+    async with Scene(7) as scene:
+        admin, (giver, *takers), lost = FakeChain(scene.ledger, ADMIN), scene.members[:5], scene.members[6]
+        for taker in takers:
+            await admin.remove_node(taker.peer)
+            await giver.chain.register_node_with_proof(taker.peer, giver.operator, bytes(64))
+            await admin.approve_node(taker.peer)
+            for chain in (giver.chain, taker.chain):
+                await chain.set_operator(
+                    taker.peer, taker.operator, prove_possession(taker.identity, chain.cluster, taker.operator)
+                )
+        assert await admin.down_signers() == 2
+        scene.members[5].leases.add(lost.peer)
+        await scene.kill(lost)
+        await asyncio.sleep(10 * LEASE_S)
+        assert sum(member.sent for member in scene.members) == 0, "five accounts see it dead, and are one organisation"
+        scene.members[5].leases.clear()
+        await asyncio.sleep(3 * LEASE_S)
+        assert scene.marks() == [("down", lost.peer, 1)]
+
+
 async def test_the_next_rank_takes_over_a_lease_later() -> None:
     async with Scene() as scene:
         lost = scene.members[4]

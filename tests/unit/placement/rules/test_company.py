@@ -8,7 +8,7 @@ from tests.unit.placement.simulator.doubles import node_row
 from tests.unit.placement.simulator.table import Asked, Table
 from veil.placement import reasons
 from veil.placement.ports import Asker
-from veil.placement.rules.company import has_company, strangers_of
+from veil.placement.rules.company import has_company, keeps_company, strangers_of
 from veil.placement.rules.eligibility import anchored, beacon_order
 from veil.store.journal import Journal
 from veil.types import Generation, ReplicaKey, RoundId
@@ -77,6 +77,18 @@ def test_own_nodes_need_no_leave_and_are_no_company(table):
     assert suffices(table)
     label(table, 0, 1, 2, zone="b")
     assert not suffices(table), "the owner knows what its own node would answer: two are asked, not three"
+
+
+@pytest.mark.parametrize(("selected", "enough"), [((0, 1, 2), False), ((2, 3), True), ((0, 1, 2, 3), True), ((0,), False)])
+def test_nodes_that_the_owner_handed_on_are_no_company_and_have_given_no_permission(table, selected, enough):
+    table.view.of = Asker(frozenset({OWNER}), organisations=frozenset({OWNER}))
+    for number in (0, 1):
+        table.view.node_rows[number] = replace(table.view.node_rows[number], origin=OWNER)
+    label(table, *selected, zone="b")
+    assert suffices(table) is enough
+    label(table, 0, 1, 2, 3, zone="b")
+    found, asked = anchored(table.view, table.workload.id), [table.peers[number] for number in selected]
+    assert keeps_company(table.view, found, asked, (), most=4) is enough
 
 
 @pytest.mark.parametrize(

@@ -1,5 +1,7 @@
 """Rounds in which a coordinator chooses nothing: not their name, not whom they ask, not who is first where nodes tie."""
 
+from dataclasses import replace
+
 import msgspec
 import pytest
 
@@ -110,8 +112,13 @@ def many(table, count, own):
     return peers
 
 
-def test_every_draw_asks_strangers_together(table):
+@pytest.mark.parametrize("handed_on", [False, True])
+def test_every_draw_asks_strangers_together(table, handed_on):
+    """Also if the asker has handed its nodes to other accounts."""
     peers = many(table, 64, 40)
+    if handed_on:
+        table.view.node_rows[:40] = [replace(row, origin="0xowner") for row in table.view.node_rows[:40]]
+        table.view.of = Asker(frozenset({"0xowner"}), organisations=frozenset({"0xowner"}))
     found, circuit = anchored(table.view, table.workload.id), circuit_of(table.key_epoch, "default-choose-4")
     circuit = msgspec.structs.replace(circuit, candidates=16)
     asked = [drawn(table.view, found, table.term, number, peers, circuit) for number in range(100)]
