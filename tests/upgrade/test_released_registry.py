@@ -22,7 +22,7 @@ from veil.chain.contract import calldata
 from veil.chain.devchain import DevChain
 from veil.chain.events.pace import PollIntervals
 from veil.chain.governance.deploy import deploy_code, sending
-from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade
+from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade, status
 from veil.chain.records import Right, StakeTerms, role_id
 from veil.chain.transactions.signer import LocalSigner
 from veil.errors import Conflict
@@ -220,6 +220,19 @@ async def refuses_what_came_later(client: RegistryChain) -> None:
             await newer
 
 
+async def serves_the_earlier_stack(client: RegistryChain, name: str) -> None:
+    """Its clients know three functions, by these signatures and no artifact."""
+
+    def call(signature: str, *arguments: Any) -> bytes:
+        types = [one for one in signature.partition("(")[2][:-1].split(",") if one]
+        return keccak(signature.encode())[:4] + abi_encode(types, arguments)
+
+    await client.sender.send(client.registry, call("registerNode(bytes32,address)", hashed(name), client.operator))
+    await client.sender.send(client.registry, call("anchorDeployment(bytes32)", hashed(name)))
+    assert (await client.read("getNode", hashed(name)))[0] == await client.read("anchoredBy", hashed(name)) == client.operator
+    assert await client._ask(call("getClusterPolicy()")) == abi_encode(["bytes"], [b"policy"])
+
+
 async def answers(client: RegistryChain) -> dict[str, bytes]:
     """Byte for byte."""
     asked = [(name, calldata(name, *arguments)) for name, arguments in VIEWS]
@@ -237,6 +250,8 @@ async def test_everything_is_there_after_an_upgrade_through_the_timelock(old: Ol
     assert made.contract is not None
     await client.grant_role("DEFAULT_ADMIN_ROLE", made.contract)
     await client.revoke_role("DEFAULT_ADMIN_ROLE", who)
+    assert old.release in (await status(client)).earlier_release
+    await serves_the_earlier_stack(client, "before")
     before = await answers(client)
     code, operation = await schedule_upgrade(client)
     assert operation is not None
@@ -246,6 +261,9 @@ async def test_everything_is_there_after_an_upgrade_through_the_timelock(old: Ol
     await client.endpoints.current().find(object, "anvil_mine", "0x1")
     await execute_upgrade(client, code)
     assert await answers(client) == before
+    now = await status(client)
+    assert ("implementation" in now.released, now.earlier_release) == (True, "")
+    await serves_the_earlier_stack(client, "after")
 
     # it goes on from there, by the new rules
     assert not await client.payee_of(PEER)
@@ -253,7 +271,10 @@ async def test_everything_is_there_after_an_upgrade_through_the_timelock(old: Ol
     assert await client.dispute_append(Shard(7), 2, accused=PEER, evidence=hashed("proof"), bond_wei=10**16) == disputed(2)
     await client.resolve_dispute(disputed(3), upheld=True, slash_wei=10**17, reason=hashed("reason"))
     await client.set_namespace_owner(SPACE[:16], FRIEND)
-    assert await client.rights_of(SPACE[:16], who) == Right.NONE
+    assert (await client.offered_owner(SPACE[:16]), (await client.namespace_owner(SPACE[:16])).address) == (FRIEND, who)
+    await client.add_evidence(disputed(2), hashed("more"))
+    await client.set_operator(PEER, FRIEND, bytes(64))
+    assert (await client.offered_operator(PEER), await client.organisation_of(who)) == (FRIEND, who)
     await client.take_turn(Shard(7))
     await client.close()
     assert old.read() == {WEB.hex(): (1, "web")}, "a released node follows the new events"

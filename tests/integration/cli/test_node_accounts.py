@@ -1,6 +1,7 @@
 """Who operates a node and who is paid its stake, changed with `veil` on a real anvil."""
 
 import json
+import shlex
 from pathlib import Path
 
 import pytest
@@ -8,12 +9,15 @@ import pytest
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.integration.cli.registry_place import Place, make
 from veil.chain.client import RegistryChain
+from veil.chain.contract import calldata
+from veil.chain.governance.deploy import sending
 from veil.chain.transactions.signer import LocalSigner
+from veil.config import load_settings
 from veil.identity import Identity
 from veil.store.journal import Journal
 from veil.types import Address, Digest, Epoch
 from veil.wire.codec import encode
-from veil.wire.nodes import NodeInfo
+from veil.wire.nodes import NodeInfo, prove_possession
 from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 
@@ -56,7 +60,15 @@ async def test_a_node_goes_on_with_another_operator_s_key(place: Place) -> None:
     await place.refused(1, "the node is Pending", "node", "operator", following)
     await place.as_admin("node", "approve", place.peer)
     await place.node("node", "stake", "1")
-    code, _, err = await place.veil("node", "operator", following, "--dir", str(place.home))
+    former, as_following = registered["operator"], ("--keystore", str(following_key))
+    await place.refused(1, f"the node's operator {former} does", "node", "operator", following, *as_following)
+    offer = await place.node("node", "operator", following)
+    assert (offer["state"], offer["operator"], offer["offeredTo"]) == ("Offered", former, following)
+    assert (await place.node("node", "operator", former))["state"] == "Withdrawn"
+    await place.refused(1, f"the node's operator {former} does", "node", "operator", following, *as_following)
+    _, _, err = await place.veil("node", "operator", following, "--dir", str(place.home))
+    assert ("only an offer" in err, "start the node again" in err) == (True, False)
+    code, _, err = await place.veil(*shlex.split(err.split("`")[1])[1:-1], str(following_key))
     assert (code, f"with the key of {following}" in err) == (0, True), err
 
     await place.refused(1, "does not operate node", "node", "leave", "--now")
@@ -68,7 +80,7 @@ async def test_a_node_goes_on_with_another_operator_s_key(place: Place) -> None:
 
 
 async def test_a_multisig_that_is_paid_names_the_operator(place: Place) -> None:
-    safe, following = await place.account(), await place.account()
+    safe, (following, following_key) = await place.account(), await an_account(place, "following.key")
     await place.node("node", "register")
     await place.as_admin("node", "approve", place.peer)
     await place.node("node", "payee", safe)
@@ -77,15 +89,16 @@ async def test_a_multisig_that_is_paid_names_the_operator(place: Place) -> None:
     assert (code, f"payee {safe} does" in err) == (1, True), err
     for who in ((), ("--from", safe)):
         code, out, err = await place.veil(*change, *who)
-        assert (code, "nothing was sent" in err) == (0, True), err
+        assert (code, "nothing was sent" in err, "only an offer" in err) == (0, True, True), err
     assert json.loads(out)["meta"]["description"].startswith(f"setOperator(peerID: {place.peer}, operator: {following}")
     await make(place, json.loads(out))
+    await place.node("node", "operator", following, "--keystore", str(following_key))
     assert (await place.node("node", "payee", "--peer", place.peer))["operator"] == following
 
 
 async def test_a_journal_that_was_lost_does_not_get_the_key_share_back(place: Place) -> None:
     """The registry forgets which journal has it when the operator changes."""
-    following, journal = await place.account(), Journal(place.home / "journal.db")
+    (following, following_key), journal = await an_account(place, "following.key"), Journal(place.home / "journal.db")
     await place.node("node", "register")
     await place.as_admin("node", "approve", place.peer)
     identity = Identity.load(place.home / "peer.key")
@@ -100,5 +113,42 @@ async def test_a_journal_that_was_lost_does_not_get_the_key_share_back(place: Pl
     lost.rename(place.root / "lost.db")
     await place.refused(1, "belongs to another journal", "node", "operator", following)
     (place.root / "lost.db").rename(lost)
-    assert (await place.node("node", "operator", following))["operator"] == following, "beside the node that uses it"
+    both = await place.node("node", "operator", following, "--accept-with", str(following_key))
+    assert both["operator"] == following, "beside the node that uses it"
     journal.close()
+
+
+async def test_an_administrator_gives_a_squatted_node_to_its_operator(place: Place) -> None:
+    operator, peer = LocalSigner.load(place.home / "operator.key").address, Identity.load(place.home / "peer.key").peer_id
+    squatter = LocalSigner.generate()
+    await place.chain.fund(squatter.address)
+    async with sending([place.chain.rpc_url], squatter) as sender:
+        await sender.send(Address(load_settings(place.home).contract), calldata("registerNode", peer, squatter.address))
+    await place.refused(1, f"veil node reassign {place.peer} {operator}", "node", "register")
+    await place.refused(1, "NODE_ADMIN", "node", "reassign", place.peer, operator)
+    assert (await place.as_admin("node", "reassign", place.peer, operator))["operator"] == operator
+    await place.node("node", "register")
+    assert (await place.as_admin("node", "approve", place.peer))["status"] == "Active"
+
+
+async def test_a_node_that_an_administrator_registered_waits_for_its_operator(place: Place) -> None:
+    identity = Identity.load(place.home / "peer.key")
+    async with place.chain_of_operator() as chain, sending([place.chain.rpc_url], place.admin_signer()) as sender:
+        proof = prove_possession(identity, chain.cluster, chain.operator)
+        await sender.send(chain.registry, calldata("registerNodeWithProof", identity.peer_id, chain.operator, proof))
+    await place.refused(1, "veil node register", "node", "approve", place.peer, "--keystore", str(place.admin))
+    await place.node("node", "register")
+    assert (await place.as_admin("node", "approve", place.peer))["status"] == "Active"
+
+
+async def test_a_payee_leaves_with_the_stake_during_a_guardian_s_pause(place: Place) -> None:
+    cold, cold_key = await an_account(place, "cold.key")
+    await place.node("node", "register")
+    await place.as_admin("node", "approve", place.peer)
+    await place.node("node", "set-payee", cold)
+    await place.node("node", "stake", "1")
+    await place.as_admin("registry", "pause")
+    leave = ("node", "leave", "--now", "--keystore", str(cold_key))
+    assert (await place.node(*leave))["status"] == "Leaving"
+    await place.wait(7 * DAY_S + 1)
+    assert (await place.node(*leave))["paidOutEther"] == "1"

@@ -175,6 +175,8 @@ async def test_an_account_of_which_the_chain_knows_nothing_gets_nothing(place: P
     ):
         await place.refused(1, said, *command)
         await place.node(*command, "--allow-unused")
+    await place.refused(1, said, "node", "withdraw", "--to", nobody)
+    await place.refused(1, said, "node", "reassign", place.peer, nobody, *admin)
     contract = (await place.node("registry", "status"))["timelock"]
     assert (await place.as_admin("registry", "role", "grant", "NODE_ADMIN", contract))["state"] == "Scheduled"
     assert (await place.as_admin("registry", "role", "revoke", "NODE_ADMIN", nobody))["state"] == "Scheduled"
@@ -349,11 +351,54 @@ async def test_a_namespace_is_given_away(place: Place) -> None:
     await place.node("rights", "grant", "team", who, "view")
     await place.refused(1, "one new owner", "rights", "transfer", "team")
     await place.refused(1, "no such right in namespace team", "rights", "transfer", "team", who, "--keystore", str(place.admin))
-    given = await place.node("rights", "transfer", "team", "--role", "NODE_ADMIN")
+    to_role = ("rights", "transfer", "team", "--role", "NODE_ADMIN")
+    assert (await place.node(*to_role))["state"] == "Offered"
+    given = await place.as_admin(*to_role)
     assert (given["role"], given["owner"]) == ("NODE_ADMIN", role_address(role_id("NODE_ADMIN")))
     assert (await place.node("rights", "list", "team"))["rights"] == {}
     await place.refused(1, "no such right in namespace team", "rights", "transfer", "team", who)
-    assert (await place.as_admin("rights", "transfer", "team", who))["owner"] == who, "the administrator holds NODE_ADMIN"
+    assert (await place.as_admin("rights", "transfer", "team", who))["offeredTo"] == who, "the administrator holds NODE_ADMIN"
+
+
+async def test_a_namespace_is_only_offered_until_its_new_owner_accepts(place: Place) -> None:
+    safe, admin, transfer = await place.account(), place.admin_signer().address, ("namespace", "rights", "transfer", "team")
+    async with place.chain_of_operator() as chain:
+        await chain.apply_object(1, object_id("team", ""), Generation(0), b"team")
+    first = chain.operator
+    await place.refused(1, "--accept-with needs", *transfer, admin, "--accept-with", str(place.admin), "--print-call")
+    assert await place.node(*transfer, admin) == {"namespace": "team", "owner": first, "state": "Offered", "offeredTo": admin}
+    assert (await place.node("namespace", "rights", "list", "team"))["offeredTo"] == admin
+    assert await place.node(*transfer, first) == {"namespace": "team", "owner": first, "state": "Withdrawn"}
+    await place.refused(1, "no such right", *transfer, admin, "--keystore", str(place.admin))
+    both = await place.node(*transfer, admin, "--accept-with", str(place.admin))
+    assert both == {"namespace": "team", "owner": admin, "state": "Done"}
+
+    _, _, err = await place.veil(*transfer, safe, "--dir", str(place.home), "--keystore", str(place.admin))
+    accepting = err.split("`")[1].split()[1:]
+    _, out, err = await place.veil(*accepting, "--dir", str(place.home), "--print-call", "--from", safe)
+    assert "only an offer" not in err
+    await make(place, json.loads(out))
+    assert (await place.node("namespace", "rights", "list", "team"))["owner"] == safe
+
+
+async def test_the_timelock_recovers_a_namespace_and_accepts_one(place: Place) -> None:
+    admin, timelock = place.admin_signer().address, (await place.node("registry", "status"))["timelock"]
+    async with place.chain_of_operator() as chain:
+        await chain.apply_object(1, object_id("team", ""), Generation(0), b"team")
+    for owner, more in ((timelock, ()), (admin, ("--accept-with", str(place.admin)))):
+        transfer = ("namespace", "rights", "transfer", "team", owner, "--timelock")
+        scheduled = await place.as_admin(*transfer)
+        assert (scheduled["state"], scheduled["owner"] == owner) == ("Scheduled", False)
+        await place.wait(DELAY_S + 1)
+        assert await place.as_admin(*transfer, "--execute", *more) == {"namespace": "team", "owner": owner, "state": "Done"}
+
+
+async def test_no_command_pays_more_than_the_ceiling(place: Place, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("VEIL_CHAIN_FEE_MAX", "1gwei")
+    deploy = ("registry", "deploy", "--rpc", place.chain.rpc_url, "--keystore", str(place.admin))
+    for command in (deploy, ("node", "register", "--dir", str(place.home))):
+        code, _, err = await place.veil(*command)
+        assert (code != 0, "VEIL_CHAIN_FEE_MAX" in err) == (True, True), err
 
 
 async def test_who_creates_namespaces_is_restricted(place: Place) -> None:
@@ -393,13 +438,19 @@ async def test_a_dispute_is_opened_decided_and_paid_out(place: Place) -> None:
     assert [one["dispute"] for one in await place.node("dispute", "list")] == [which, noted["dispute"], whole["dispute"]]
     rule = ("dispute", "resolve", whole["dispute"], "--uphold", "--reason", str(reason))
     assert (await place.as_admin(*rule))["stakeEther"] == "1"
-    assert await place.node("dispute", "show", which) == opened
+    proof = place.root / "proof"
+    proof.write_text("what the first file lacks")
+    added = await place.node("dispute", "add-evidence", which, str(proof))
+    assert await place.node("dispute", "show", which) == added == {**opened, "evidence": added["evidence"]}
+    kept = [BlobStore(place.home / "blobs").read(Digest(bytes.fromhex(one["digest"]))) for one in added["evidence"]]
+    assert (kept, [one["by"] for one in added["evidence"]]) == ([b"{}", proof.read_bytes()], [opened["by"], chain.operator])
     resolve = ("dispute", "resolve", which, "--uphold", "--slash", "0.25", "--reason", str(reason))
     await place.refused(1, "ARBITER", *resolve)
     await place.refused(1, "who is right", *resolve[:3], "--reject", "--slash", "1", "--reason", str(reason))
     decided = await place.as_admin(*resolve)
     assert (decided["status"], decided["stakeEther"]) == ("Upheld", "0.75")
     await place.refused(1, "status Upheld", *resolve, "--keystore", str(place.admin))
+    await place.refused(1, "status Upheld", "dispute", "add-evidence", which, str(proof))
     await place.refused(1, "may be decided until", "dispute", "lapse", noted["dispute"])
     await place.wait(4 * DAY_S)
     assert (await place.node("dispute", "lapse", noted["dispute"]))["status"] == "Lapsed"

@@ -168,6 +168,22 @@ async def test_another_organisation_cannot_make_a_proposal_first(voters: Voters)
     assert [one["reason"] for one in (made, *await place.node("registry", "proposals"))] == ["more time"] * 2
 
 
+async def test_an_accepted_proposal_expires(voters: Voters) -> None:
+    place, made = voters.place, []
+    for reason in ("never scheduled", "never executed"):
+        made.append((await voters.by(0, "registry", "propose", "--reason", reason, "--expel", voters.accounts[10]))["proposal"])
+        await place.wait(1)
+        await voters.vote(made[-1], 0, 6, "for")
+    await place.wait(VOTING_S + 1)
+    operation = (await voters.by(0, "registry", "schedule", made[1]))["operation"]
+    await place.wait(DELAY_S + EXPIRY_S + 1)
+    assert [one["state"] for one in await place.node("registry", "proposals")] == ["Expired"] * 2
+    assert await place.node("registry", "changes") == []
+    await place.refused(1, "has expired", "registry", "schedule", made[0])
+    await place.refused(1, "has expired", "registry", "execute", operation)
+    await place.refused(1, "nothing to replace", "registry", "governor")
+
+
 async def test_a_registry_without_votes_says_so(place: Place) -> None:
     await place.refused(1, "has no Governor", "cluster", "proposals")
     one = await place.account()

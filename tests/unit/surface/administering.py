@@ -90,6 +90,7 @@ class _Registry(FakeChain):
 
     registry = FAKE_REGISTRY
     endpoints = Mock(complaints=["an endpoint lags"])
+    sender = Mock()
 
     async def read(self, function: str, *arguments: PeerId) -> Any:
         if function == "paused":
@@ -170,6 +171,7 @@ def _nodes(place: _Place) -> None:
     asyncio.run(chain.register_node(squatted, place.operator))
     place.told("node", "mark-down", place.peer)
     asyncio.run(chain.mark_up(peer, 2))
+    place.told("node", "reassign", peer_id_text(squatted), SOMEBODY)
     place.told("node", "remove", peer_id_text(squatted))
 
 
@@ -178,6 +180,7 @@ def _disputes(place: _Place) -> None:
     why = str(place.home / "node.env")
     opened = place.told("dispute", "open", "--note", NOTE, "--accused", place.peer, "--evidence", why)["dispute"]
     place.told("dispute", "list", "--all")
+    place.told("dispute", "add-evidence", opened, why)
     place.told("dispute", "show", opened)
     place.ledger.advance(MONTH_S)
     place.told("dispute", "lapse", opened)

@@ -29,8 +29,8 @@ _EFFECTS = {
     "revokeRole": "{account} loses the role {role}",
     "setRoleAdmin": "holders of {adminRole} grant and revoke the role {role}",
     "unpause": "the pause ends",
-    "setNamespaceOwner": "{owner} owns the namespace {namespace}",
-    "setNamespaceOwnerRole": "holders of {role} own the namespace {namespace}",
+    "setNamespaceOwner": "the namespace {namespace} goes to {owner}, once that account agrees",
+    "setNamespaceOwnerRole": "the namespace {namespace} goes to the holders of {role}, once one of them agrees",
     "payPool": "{to} is credited with {amount} wei from the pool of forfeited stakes and bonds",
     "updateDelay": "changes that are scheduled afterwards wait {newDelay} s",
 }

@@ -17,6 +17,7 @@ from veil.chain.records import role_id
 from veil.chain.transactions.receipts import SentReceipt
 from veil.chain.transactions.sender import Sender
 from veil.chain.transactions.signer import Signer
+from veil.config import fee_max_of_environment
 from veil.errors import ChainUnavailable, ConfigInvalid
 from veil.types import Address
 from veil.wire.policy import NEW_CLUSTER, changed, write_policy
@@ -139,7 +140,7 @@ async def _deploy_governor(sender: Sender, payer: Address, timelock: Address, vo
 async def sending(rpc: Sequence[str], signer: Signer) -> AsyncIterator[Sender]:
     """Opens a sender that needs no registry."""
     endpoints = Endpoints(rpc, registry=NOWHERE)
-    sender = Sender(endpoints, signer)
+    sender = Sender(endpoints, signer, fee_max_wei=fee_max_of_environment())
     try:
         yield sender
     finally:

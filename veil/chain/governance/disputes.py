@@ -3,10 +3,12 @@
 import asyncio
 
 from veil.chain.events.history import READ_TIMEOUT_S
-from veil.chain.ports import EMPTY_HEAD, BlockEvents, Chain, DisputeClosed, DisputeOpened, Rollback
+from veil.chain.ports import EMPTY_HEAD, BlockEvents, Chain, DisputeClosed, DisputeOpened, EvidenceAdded, Rollback
 from veil.chain.records import DisputeStatus
 from veil.errors import DeadlineExceeded
 from veil.types import Digest
+
+DisputeEvent = DisputeOpened | EvidenceAdded | DisputeClosed
 
 
 async def read_disputes(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> dict[Digest, DisputeStatus]:
@@ -14,9 +16,28 @@ async def read_disputes(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> d
 
     Raises ChainUnavailable, HeadMismatch, DeadlineExceeded.
     """
+    found: dict[Digest, DisputeStatus] = {}
+    for event in await _events(chain, timeout_s):
+        if isinstance(event, DisputeOpened):
+            found[event.dispute] = DisputeStatus.OPEN
+        elif isinstance(event, DisputeClosed):
+            found[event.dispute] = event.status
+    return found
+
+
+async def read_evidence(chain: Chain, dispute: Digest) -> list[DisputeOpened | EvidenceAdded]:
+    """Returns the events with evidence for ``dispute``, oldest first, also from times that it was rejected or lapsed.
+
+    Raises as :func:`read_disputes` does.
+    """
+    events = await _events(chain, READ_TIMEOUT_S)
+    return [event for event in events if event.dispute == dispute and not isinstance(event, DisputeClosed)]
+
+
+async def _events(chain: Chain, timeout_s: float) -> list[DisputeEvent]:
     head = await chain.head()
     if head == EMPTY_HEAD:
-        return {}
+        return []
     blocks: list[BlockEvents] = []
     try:
         async with asyncio.timeout(timeout_s):
@@ -24,7 +45,7 @@ async def read_disputes(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> d
                 if isinstance(change, Rollback):
                     blocks = [block for block in blocks if block.block.number <= change.to_block]
                 elif isinstance(change, BlockEvents):
-                    if any(isinstance(event, DisputeOpened | DisputeClosed) for event in change.events):
+                    if any(isinstance(event, DisputeEvent) for event in change.events):
                         blocks.append(change)
                     if change.head.rv >= head.rv:
                         break
@@ -32,10 +53,4 @@ async def read_disputes(chain: Chain, *, timeout_s: float = READ_TIMEOUT_S) -> d
         raise DeadlineExceeded(
             f"the registry's history was not read in {timeout_s:g} s", hint="see whether the RPC endpoint answers (`veil doctor`)"
         ) from error
-    found: dict[Digest, DisputeStatus] = {}
-    for event in (event for block in blocks for event in block.events):
-        if isinstance(event, DisputeOpened):
-            found[event.dispute] = DisputeStatus.OPEN
-        elif isinstance(event, DisputeClosed):
-            found[event.dispute] = event.status
-    return found
+    return [event for block in blocks for event in block.events if isinstance(event, DisputeEvent)]

@@ -17,6 +17,21 @@ ANYBODY = Address("0x" + "11" * 20)
 """This account goes to constructors that take one and keep it elsewhere than in the code."""
 
 
+EARLIER = {
+    "fd0d686346795c3fc1ef0e00a7ec0f3db0961443a6a49f8981beaaf26b98cd90": "0.1.0",
+    "1e6b97d89ede7329bac508a5aa6f0e9f183cdda75644221ecc76be4d9c7cf7c0": "0.2.0 or 0.3.0",
+}
+"""Names the releases before this one by the :func:`fingerprint` of their implementation."""
+
+
+async def fingerprint(endpoints: Endpoints, code: Address, extension: Address) -> str:
+    """Returns the hash of an implementation and its extension, without the two addresses that are written into the code."""
+    found = await _code_at(endpoints, code)
+    for address, mark in ((code, b"\xaa"), (extension, b"\xbb")):
+        found = found.replace(bytes.fromhex(address[2:]), mark * 20)
+    return bytes(keccak(keccak(found) + keccak(await _code_at(endpoints, extension)))).hex()
+
+
 async def check_code(endpoints: Endpoints, code: Address) -> None:
     """Checks that the implementation at ``code`` and its extensions are this release's. Raises Untrusted, NotFound."""
     if not await _code_at(endpoints, code):

@@ -14,7 +14,7 @@ from veil.chain.endpoints.endpoint import reach
 from veil.chain.events.history import read_registry
 from veil.chain.governance.deploy import ADMIN, NOWHERE, deploy_code
 from veil.chain.governance.governor import Governor, governor_among
-from veil.chain.governance.released_code import check_code, released_parts
+from veil.chain.governance.released_code import EARLIER, check_code, fingerprint, released_parts
 from veil.chain.governance.timelock import ContractCall, Operation, Timelock
 from veil.chain.governance.timelock_events import TimelockState, read_timelock
 from veil.chain.governance.unsigned import sender_of
@@ -47,6 +47,8 @@ class Status:
     governor: Address | None = None
     voters: tuple[Address, ...] = ()
     """These accounts decide by vote what the timelock does, if there is a Governor."""
+    earlier_release: str = ""
+    """Names the release before this one whose code the implementation has, if any."""
     has_stakes: bool = False
     """True if nodes need a stake, or the registry holds ether."""
 
@@ -105,6 +107,7 @@ async def status(chain: RegistryChain, near_block: int = 0) -> Status:
         ),
         governor=governor.address if governor is not None else None,
         voters=tuple(await governor.voters(near_block)) if governor is not None else (),
+        earlier_release=EARLIER.get(await fingerprint(chain.endpoints, code, extension), ""),
         has_stakes=bool(terms.min_stake_wei or int(balance, 16)),
     )
 
@@ -192,9 +195,17 @@ async def unpause(chain: RegistryChain, *, execute: bool) -> Operation | None:
 async def change_delay(chain: RegistryChain, delay_s: int, *, execute: bool) -> Operation | None:
     """Changes the timelock's delay, which takes the present delay. As :func:`change_role`."""
     timelock = await the_timelock(chain)
-    call = timelock.update_delay(delay_s)
+    return await _by(chain, timelock, timelock.update_delay(delay_s), f"change of the delay to {delay_s} s", execute)
+
+
+async def call_by_timelock(chain: RegistryChain, call: bytes, what: str, *, execute: bool) -> Operation | None:
+    """Has the timelock make a call of the registry, as its administrator or as an owner. As :func:`change_role`."""
+    return await _by(chain, await the_timelock(chain), ContractCall(chain.registry, call), what, execute)
+
+
+async def _by(chain: RegistryChain, timelock: Timelock, call: ContractCall, what: str, execute: bool) -> Operation | None:
     if execute:
-        return await _execute_in(chain, timelock, call, f"change of the delay to {delay_s} s")
+        return await _execute_in(chain, timelock, call, what)
     if sender_of(chain) == timelock.address:  # the call is printed for a vote
         await chain.sender.send(call.to, call.data)
         return None

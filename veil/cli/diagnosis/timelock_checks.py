@@ -17,6 +17,8 @@ from veil.types import Address
 
 TODO = "if you disagree, leave before then: `veil node leave`"
 
+HOLDS_LEAVERS = "the registry's code is of an earlier release: a pause or disputes can keep you from leaving before an upgrade"
+
 
 def findings(directory: Path) -> list[CheckResult]:
     """Returns the results, which are none for a registry without a timelock, as in a development cluster."""
@@ -52,5 +54,7 @@ async def _checked(chain: RegistryChain, near_block: int) -> AsyncIterator[Check
     periods = terms.unbond_period_s, terms.resolve_period_s
     if problem := too_short(await governing.timelock.delay_s(), *periods):
         yield CheckResult("registry", Level.WARN, problem, f"a proposer runs `veil registry set-delay {safe_delay_s(*periods)}`")
+    if not await chain.asks_consent():
+        yield CheckResult("registry", Level.WARN, HOLDS_LEAVERS, "a proposer runs `veil registry upgrade`")
     for contract in await superseded(chain, governing):
         yield CheckResult("registry", Level.WARN, contract.said, contract.todo)

@@ -15,8 +15,16 @@ from veil.cli.nodes.cordon import cordon, drain, uncordon
 from veil.cli.nodes.evict import evict
 from veil.cli.nodes.init import init
 from veil.cli.nodes.mark_down import mark_down
-from veil.cli.nodes.node_accounts import set_operator, set_payee
-from veil.cli.registry.administration import directory_option, keystore_option, output_option, registry, registry_read
+from veil.cli.nodes.node_accounts import reassign, set_operator, set_payee
+from veil.cli.registry.administration import (
+    allow_unused_option,
+    check_used,
+    directory_option,
+    keystore_option,
+    output_option,
+    registry,
+    registry_read,
+)
 from veil.cli.registry.key import node_key
 from veil.cli.registry.registration import own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, CONTENT, ETHER, PEER, ether
@@ -40,7 +48,7 @@ def node() -> None:
     """
 
 
-for command in (init, cordon, uncordon, drain, evict, mark_down, node_key, set_operator, set_payee):
+for command in (init, cordon, uncordon, drain, evict, mark_down, node_key, reassign, set_operator, set_payee):
     node.add_command(command)
 node.add_old_name("operator", set_operator)
 node.add_old_name("payee", set_payee)
@@ -97,15 +105,15 @@ async def _run(settings: object) -> None:
 def register(output: str, keystore: "Path | str | None", directory: Path) -> None:
     """Register the node in --dir, with a proof that its key and its operator's account belong together.
 
-    The node becomes a member once an administrator approves it. If it is already registered without a proof, the command adds
-    one.
+    The node becomes a member once an administrator approves it. If an administrator registered it for this account, the command
+    confirms that and adds the proof.
     """
     show(asyncio.run(_register(keystore, directory)), output, "an administrator approves it: `veil node approve PEER --dir …`")
 
 
 async def _register(keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
     from veil.errors import Conflict
-    from veil.identity import Identity
+    from veil.identity import Identity, peer_id_text
     from veil.wire.nodes import prove_possession
 
     identity = Identity.load(directory / "peer.key")
@@ -115,11 +123,12 @@ async def _register(keystore: "Path | str | None", directory: Path) -> dict[str,
         if row is None or row.status == "Gone":
             await chain.register_node_with_proof(identity.peer_id, chain.operator, proof)
         elif row.operator != chain.operator:
+            mend = f"veil node reassign {peer_id_text(identity.peer_id)} {chain.operator}"
             raise Conflict(
                 f"the node is registered with the operator {row.operator}, this account is {chain.operator}",
-                hint="sign with that account, or have an administrator remove a squatter",
+                hint=f"sign with that account. If it is a squatter's, an administrator runs `{mend}`",
             )
-        elif not row.proven:
+        elif not row.proven or await chain.awaits_operator(identity.peer_id):
             await chain.prove_node(identity.peer_id, proof)
         return await registered(chain, identity.peer_id)
 
@@ -144,7 +153,7 @@ async def _approve(peer: "PeerId", keystore: "Path | str | None", directory: Pat
         if not row.proven:
             raise SignatureInvalid(
                 "the node has no valid proof that its key and its operator's account belong together",
-                hint="its operator runs `veil node register`; remove it if it is a squatter",
+                hint="its operator runs `veil node register`; against a squatter, run `veil node reassign PEER ACCOUNT`",
             )
         await chain.approve_node_of(peer, row.operator)
         return await registered(chain, peer)
@@ -243,13 +252,17 @@ async def _leave(keystore: "Path | str | None", directory: Path, limit_s: float 
 
 async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_s: float) -> None:
     """Nothing runs on the node any more when this returns. Raises Conflict, DeadlineExceeded."""
+    from veil.chain.governance.unsigned import sender_of
     from veil.chain.ports import NodeStatus
     from veil.cli.nodes import before_leave
+    from veil.errors import Conflict
 
     if not await asyncio.to_thread(before_leave.is_running, directory):
         before_leave.refuse_with_remains(directory)
         return
     if row.status == "Active":
+        if sender_of(chain) not in (None, row.operator) or await chain.read("paused"):
+            raise Conflict("only the operator can drain the node, and not during a pause", hint="add --now to leave undrained")
         await chain.set_node_status(row.peer, NodeStatus.CORDONED)
     if row.status != "Pending":
         await asyncio.to_thread(before_leave.wait_until_empty, directory, row.name, limit_s)
@@ -311,6 +324,7 @@ def slash(peer: "PeerId", amount: int, reason: bytes, output: str, keystore: "Pa
 
 @node.command(short_help="collect what the registry owes you")
 @click.option("--to", type=ADDRESS, help="the account to pay (default: the signing one)")
+@allow_unused_option
 @output_option
 @keystore_option
 @directory_option
@@ -319,6 +333,8 @@ def withdraw(to: "Address | None", output: str, keystore: "Path | str | None", d
 
     async def act() -> dict[str, Any]:
         async with registry(directory, keystore) as chain:
+            if to is not None:
+                await check_used(chain.endpoints, to)
             owed = await chain.credit_of(chain.operator)
             await chain.withdraw(to or chain.operator)
             return {"account": chain.operator, "to": to or chain.operator, "paidOutEther": ether(owed)}

@@ -1,6 +1,7 @@
-"""Implements `veil node set-operator` and `set-payee`: which account speaks for a node, and which one is paid its stake."""
+"""Implements `veil node set-operator`, `reassign` and `set-payee`: which account speaks for a node, and which one is paid."""
 
 import asyncio
+import shlex
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -15,6 +16,7 @@ from veil.cli.registry.administration import (
     registry,
     registry_read,
 )
+from veil.cli.registry.offers import accept_option, announce, check_accept_with
 from veil.cli.registry.registration import own_peer, registered, show
 from veil.cli.registry.values import ADDRESS, PEER
 
@@ -53,39 +55,87 @@ def set_payee(
     show(asyncio.run(act()), output, "", with_stake=True)
 
 
-@click.command(short_help="change the account that operates a node")
+@click.command(short_help="offer a node to another account, or accept it")
 @click.argument("account", type=ADDRESS)
+@accept_option
+@allow_unused_option
 @output_option
 @keystore_option
 @directory_option
-def set_operator(account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
+def set_operator(
+    account: "Address", accept_with: "Path | str | None", output: str, keystore: "Path | str | None", directory: Path
+) -> None:
     """Make ACCOUNT the operator of the node in --dir, to change a key or to hand the node over. Its workloads keep running.
 
-    The node's payee signs this, or the operator if there is no payee. Then restart the node with the key of ACCOUNT. A multisig
-    has no key and cannot be the operator: make it the payee.
+    The node's payee offers the node, or the operator if there is no payee. ACCOUNT accepts with the same command, signed with its
+    own key. Then restart the node with that key. Naming the present operator withdraws an offer.
+
+    A multisig has no key and cannot be the operator: make it the payee.
+    """
+    check_accept_with(accept_with)
+    fields = asyncio.run(_hand_over(account, keystore, directory))
+    if accept_with is not None and "offeredTo" in fields:
+        fields = asyncio.run(_hand_over(account, accept_with, directory))
+    restart = f"start the node again with the key of {account}: in {directory}/operator.key, or named by VEIL_OPERATOR_KEYSTORE"
+    offered = f"this is only an offer. {account} accepts it with its key: `{_accepting(account, directory)}`"
+    show(fields, output, {"Offered": offered, "Withdrawn": ""}.get(fields.get("state", ""), restart))
+
+
+def _accepting(account: "Address", directory: Path) -> str:
+    return f"veil node set-operator {account} --dir {shlex.quote(str(directory))} --keystore KEY"
+
+
+async def _hand_over(account: "Address", keystore: "Path | str | None", directory: Path) -> dict[str, Any]:
+    """Offers the node, accepts it or withdraws an offer, which all are one call. Returns the node as it is afterwards."""
+    from veil.chain.governance.unsigned import sender_of
+    from veil.errors import Conflict
+    from veil.identity import Identity
+    from veil.wire.nodes import prove_possession
+
+    identity = Identity.load(directory / "peer.key")
+    peer = identity.peer_id
+    async with registry_read(directory, keystore) as (chain, projection):
+        offered = await chain.offered_operator(peer)
+        accepts = offered == account == sender_of(chain)
+        found = await _decided(chain, peer, to_change=not accepts)
+        if account == found["operator"] and offered is None:
+            return found
+        if found["status"] == "Pending":
+            raise Conflict(
+                "the node is Pending: nobody has approved it yet",
+                hint="take it out with `veil node leave`, and register it with the other account",
+            )
+        if account != found["operator"]:
+            _keep_the_share(projection, peer, directory)
+            await announce(chain, account, _accepting(account, directory))
+        if not await chain.asks_consent():
+            await check_used(chain.endpoints, account)
+        await chain.set_operator(peer, account, prove_possession(identity, chain.cluster, account))
+        if await chain.offered_operator(peer) == account:
+            return found | {"state": "Offered", "offeredTo": account}
+        return await registered(chain, peer) | ({"state": "Withdrawn"} if account == found["operator"] else {})
+
+
+@click.command(short_help="replace a squatter's registration, as administrator")
+@click.argument("peer", type=PEER)
+@click.argument("account", type=ADDRESS)
+@allow_unused_option
+@output_option
+@keystore_option
+@directory_option
+def reassign(peer: "PeerId", account: "Address", output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Register the node PEER for ACCOUNT, in place of a Pending registration by another account. Only an administrator may.
+
+    Both happen in one transaction, so a squatter cannot register the node again in between.
     """
 
     async def act() -> dict[str, Any]:
-        from veil.errors import Conflict
-        from veil.identity import Identity
-        from veil.wire.nodes import prove_possession
+        async with registry(directory, keystore) as chain:
+            await check_used(chain.endpoints, account)
+            await chain.reassign_node(peer, account)
+            return await registered(chain, peer)
 
-        identity = Identity.load(directory / "peer.key")
-        async with registry_read(directory, keystore) as (chain, projection):
-            found = await _decided(chain, identity.peer_id, to_change=True)
-            if account == found["operator"]:
-                return found
-            if found["status"] == "Pending":
-                raise Conflict(
-                    "the node is Pending: nobody has approved it yet",
-                    hint="take it out with `veil node leave`, and register it with the other account",
-                )
-            _keep_the_share(projection, identity.peer_id, directory)
-            await chain.set_operator(identity.peer_id, account, prove_possession(identity, chain.cluster, account))
-            return await registered(chain, identity.peer_id)
-
-    next_step = f"start the node again with the key of {account}: in DIR/operator.key, or named by VEIL_OPERATOR_KEYSTORE"
-    show(asyncio.run(act()), output, next_step.replace("DIR", str(directory)))
+    show(asyncio.run(act()), output, f"{account} confirms it with `veil node register`; then run `veil node approve PEER`")
 
 
 async def _decided(chain: "RegistryChain", peer: "PeerId", *, to_change: bool) -> dict[str, Any]:

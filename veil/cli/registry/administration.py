@@ -188,6 +188,7 @@ async def registry(directory: Path, keystore: Path | str | None) -> "AsyncIterat
     configured = keystore or settings.operator_keystore
     signer = signer_of(configured, settings.passphrase_file, default=settings.directory / "operator.key")
     chain = RegistryChain(settings.rpc_urls, Address(settings.contract), signer, deploy_block=settings.contract_block)
+    chain.sender.limit_fees(settings.chain_fee_max_wei)
     try:
         await chain.start()
         yield chain

@@ -63,7 +63,7 @@ def open_(
     not among the first ranks.
 
     You get the bond back unless the arbiter rejects the dispute. The registry stores the digest of the evidence. The node in
-    --dir keeps the file for the arbiter.
+    --dir keeps the file for the arbiter. If the dispute is open already, use `veil dispute add-evidence`.
     """
     from veil.errors import ConfigInvalid
 
@@ -90,7 +90,7 @@ async def _open(
 
     blobs = BlobStore(directory / "blobs")
     async with registry_read(directory, keystore) as (chain, projection):
-        bond = (await chain.stake_terms()).dispute_bond_wei if bond_wei is None else bond_wei
+        bond = await chain.dispute_bond() if bond_wei is None else bond_wei
         about: dict[str, Any] = {"accused": accused, "evidence": blobs.put(evidence), "bond_wei": bond}
         if note is not None:
             return await _fields(chain, await chain.dispute_deployment(note, **about))
@@ -176,13 +176,35 @@ def list_(every: bool, output: str, directory: Path) -> None:
 @output_option
 @directory_option
 def show(which: "Digest", output: str, directory: Path) -> None:
-    """Show one dispute: the accuser, the accused, the bond and the deadline."""
+    """Show one dispute: the accuser, the accused, the bond, the deadline and the digests of the evidence."""
 
     async def read() -> dict[str, Any]:
         async with registry(directory, None) as chain:
-            return await _fields(chain, which)
+            return await _with_evidence(chain, which)
 
     _show(asyncio.run(read()), output)
+
+
+@dispute.command(short_help="add evidence to an open dispute")
+@click.argument("which", metavar="DISPUTE", type=DIGEST)
+@click.argument("file", type=CONTENT)
+@output_option
+@keystore_option
+@directory_option
+def add_evidence(which: "Digest", file: bytes, output: str, keystore: "Path | str | None", directory: Path) -> None:
+    """Add FILE to the evidence of an open DISPUTE. Any account may do this, without a bond. The deadline stays.
+
+    The registry stores the digest of the file. The node in --dir keeps the file for the arbiter.
+    """
+
+    async def act() -> dict[str, Any]:
+        from veil.mesh.blobs import BlobStore
+
+        async with registry(directory, keystore) as chain:
+            await chain.add_evidence(which, BlobStore(directory / "blobs").put(file))
+            return await _with_evidence(chain, which)
+
+    _show(asyncio.run(act()), output)
 
 
 @dispute.command(short_help="decide a dispute, as arbiter")
@@ -256,8 +278,16 @@ async def _fields(chain: "RegistryChain", which: "Digest") -> dict[str, Any]:
     }
 
 
+async def _with_evidence(chain: "RegistryChain", which: "Digest") -> dict[str, Any]:
+    from veil.chain.governance.disputes import read_evidence
+
+    fields = await _fields(chain, which)
+    return fields | {"evidence": [{"digest": one.evidence.hex(), "by": one.by} for one in await read_evidence(chain, which)]}
+
+
 def _show(fields: dict[str, Any], output: str) -> None:
     if output == "json":
         click.echo(json.dumps(fields, indent=2))
-    else:
-        print_fields(fields)
+        return
+    evidence = [f"{one['digest']} by {one['by']}" for one in fields.get("evidence", ())]
+    print_fields(fields | {"evidence": evidence} if evidence else fields)

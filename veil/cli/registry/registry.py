@@ -192,7 +192,8 @@ def _show_deployment(done: "Deployment", rpc: str, finality: str, output: str) -
 def status(output: str, directory: Path) -> None:
     """Show the registry's code, the holders of each role, and whether it is paused.
 
-    codeOfThisRelease lists the contracts whose code on the chain matches this release byte for byte.
+    codeOfThisRelease lists the contracts whose code on the chain matches this release byte for byte. implementationOfRelease
+    names the earlier release whose code a registry still runs.
     """
     from veil.chain.governance import upgrades
     from veil.config import load_settings
@@ -224,6 +225,7 @@ def status(output: str, directory: Path) -> None:
         **({"governor": found.governor, "voters": list(found.voters)} if found.governor is not None else {}),
         "codeOfThisRelease": found.released,
         **channel,
+        **({"implementationOfRelease": found.earlier_release} if found.earlier_release else {}),
         "endpointComplaints": chain.endpoints.complaints,
     }
     if output == "json":

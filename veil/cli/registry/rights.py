@@ -16,6 +16,7 @@ from veil.cli.registry.administration import (
     registry,
     registry_read,
 )
+from veil.cli.registry.transfer import transfer
 from veil.cli.registry.values import ADDRESS
 
 if TYPE_CHECKING:
@@ -26,7 +27,7 @@ NAMES = ("edit", "request", "view")
 RIGHTS = click.argument("rights", type=click.Choice(NAMES), nargs=-1, required=True)
 
 
-@click.group(cls=CommandGroup, short_help="show and change other accounts' rights")
+@click.group(cls=CommandGroup, commands=[transfer], short_help="show and change other accounts' rights")
 def rights() -> None:
     """Show and change what other accounts may do in a namespace. Only its owner may change this.
 
@@ -47,13 +48,15 @@ def list_(namespace: str, output: str, directory: Path) -> None:
         from veil.errors import NotFound
         from veil.wire.objects import KINDS, object_id
 
-        async with registry_read(directory, None) as (_, projection):
+        async with registry_read(directory, None) as (chain, projection):
             where = object_id(namespace, "")
             space = projection.object(KINDS["Namespace"], where)
             if space is None:
                 raise NotFound(f"there is no namespace {namespace}", hint="see `veil get namespaces`")
             given = projection.rights_given(where[:16], space.owner)
-            return {"namespace": namespace, "owner": space.owner, "rights": {a: _names(Right(r)) for a, r in given.items()}}
+            offered = await chain.offered_owner(where[:16])
+            owners = {"owner": space.owner, **({"offeredTo": offered} if offered else {})}
+            return {"namespace": namespace, **owners, "rights": {a: _names(Right(r)) for a, r in given.items()}}
 
     found = asyncio.run(read())
     if output == "json":
@@ -98,47 +101,6 @@ def revoke(
 ) -> None:
     """Take rights in NAMESPACE from ACCOUNT."""
     _show(asyncio.run(_change(namespace, account, rights, False, keystore, directory)), output)
-
-
-@rights.command(short_help="give a namespace to a new owner")
-@click.argument("namespace")
-@click.argument("account", type=ADDRESS, required=False)
-@click.option("--role", help="make the holders of this registry role the owners")
-@output_option
-@keystore_option
-@directory_option
-def transfer(
-    namespace: str,
-    account: "Address | None",
-    role: str | None,
-    output: str,
-    keystore: "Path | str | None",
-    directory: Path,
-) -> None:
-    """Give NAMESPACE to ACCOUNT or to a role. You cannot undo this, and all rights that you granted end."""
-    from veil.errors import ConfigInvalid
-
-    if (account is None) == (role is None):
-        raise ConfigInvalid("name exactly one new owner", hint="name an account, or a role with --role")
-    _show(asyncio.run(_transfer(namespace, account, role, keystore, directory)), output)
-
-
-async def _transfer(
-    namespace: str, account: "Address | None", role: str | None, keystore: "Path | str | None", directory: Path
-) -> dict[str, Any]:
-    from veil.chain.records import role_id
-    from veil.objects.naming import named
-    from veil.wire.objects import object_id
-
-    half = object_id(namespace, "")[:16]
-    with named(namespace):
-        async with registry(directory, keystore) as chain:
-            if account is not None:
-                await chain.set_namespace_owner(half, account)
-            else:
-                await chain.set_namespace_owner_role(half, role_id(role or ""))
-            owner = await chain.namespace_owner(half)
-            return {"namespace": namespace, "owner": owner.address, **({"role": role} if role else {})}
 
 
 async def _change(

@@ -23,14 +23,15 @@ if TYPE_CHECKING:
     from veil.types import Digest
 
 
-@click.command(short_help="stop all writes in an emergency")
+@click.command(short_help="stop writes in an emergency")
 @output_option
 @keystore_option
 @directory_option
 def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
-    """Stop all writes to the registry in an emergency. Only a guardian may do this. Workloads keep running.
+    """Stop writes to the registry in an emergency. Only a guardian may do this. Workloads keep running.
 
-    The pause ends by itself after three days. A guardian can pause once, and then needs the role granted again.
+    Leaving, disputes and withdrawals stay possible. The pause ends by itself after three days. A guardian can pause once, and
+    then needs the role granted again.
     """
 
     async def act() -> bool:

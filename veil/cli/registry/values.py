@@ -1,6 +1,6 @@
 """Parses values as people write them on the command line: accounts, peers, amounts of ether, digests."""
 
-from decimal import Decimal, InvalidOperation
+from decimal import Decimal
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -69,14 +69,12 @@ class _Ether(click.ParamType[int]):
         self._least_wei = least_wei
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        from veil.setting_values import wei
+
         try:
-            amount = Decimal(value) * WEI_PER_ETHER
-        except InvalidOperation:
-            self.fail(f"{value!r} is not an amount of ether, such as 0.5", param, ctx)
-        if not amount.is_finite() or amount < self._least_wei or amount != int(amount):
-            least = "more than 0" if self._least_wei else "0 or more"
-            self.fail(f"{value!r}: {least}, at most 18 decimals", param, ctx)
-        return int(amount)
+            return wei(value, least=self._least_wei)
+        except ValueError as error:
+            self.fail(f"{value!r} {error}", param, ctx)
 
 
 class _Digest(click.ParamType["Digest"]):

@@ -1,0 +1,30 @@
+"""Provides what the commands share that hand something to another account: it is an offer until that account accepts it."""
+
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+import click
+
+from veil.cli.registry.administration import KEYSTORE, prints_call
+
+if TYPE_CHECKING:
+    from veil.chain.client import RegistryChain
+    from veil.types import Address
+
+accept_option = click.option("--accept-with", type=KEYSTORE, help="also accept the offer, with this key of the new account")
+
+
+def check_accept_with(accept_with: Path | str | None, *, is_scheduled: bool = False) -> None:
+    """Raises ConfigInvalid if an offer is to be accepted that this command does not send."""
+    from veil.errors import ConfigInvalid
+
+    if accept_with is not None and (is_scheduled or prints_call()):
+        raise ConfigInvalid("--accept-with needs an offer that is sent now", hint="accept it with a second command")
+
+
+async def announce(chain: "RegistryChain", account: "Address", accepting: str) -> None:
+    """Tells the signers of a printed call that it may be only an offer, which the command ``accepting`` completes."""
+    from veil.chain.governance.unsigned import sender_of
+
+    if prints_call() and sender_of(chain) != account and await chain.asks_consent():
+        click.echo(f"unless the new account makes it, this call is only an offer. To accept it: `{accepting}`", err=True)
