@@ -19,7 +19,7 @@ from pathlib import Path
 import psutil
 
 from veil.errors import ConfigInvalid, RuntimeUnavailable
-from veil.runtime.containerd.shims import known_sockets
+from veil.runtime.containerd.shims import known_sockets, socket_of
 from veil.runtime.machine import leftovers
 from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
 from veil.runtime.machine.disk_use import remove_tree
@@ -151,7 +151,7 @@ class PrivateContainerd:
         (self.directory / "config.toml").write_text(self._config())
 
     def _config(self) -> str:
-        """JSON's strings and lists of strings are TOML's too."""
+        """containerd 1.6 and 2 both read version 2. JSON's strings and lists of strings are TOML's too."""
         settings = {"root": self.directory / "root", "state": self._state.resolve()}
         lines = ["version = 2", *(f"{key} = {_toml(path)}" for key, path in settings.items())]
         lines += ["oom_score = 0", f"disabled_plugins = {json.dumps(_PLUGINS_OFF)}"]
@@ -204,12 +204,9 @@ class PrivateContainerd:
         return [process for process in found if process is not None]
 
     def _shim_sockets(self) -> list[Path]:
-        """A shim notes its socket, which is outside our directory, in the bundle of its task. Bundles go while we look."""
-        found = []
-        for file in (self._state / _TASKS).glob("*/*/address"):
-            with contextlib.suppress(FileNotFoundError):
-                found.append(Path(file.read_text().removeprefix("unix://")))
-        return found
+        """Each task has a bundle here, and its shim a socket outside. A bundle that is being removed has a dot in front."""
+        bundles = (self._state / _TASKS).glob("*/*")
+        return [socket_of(self.socket, bundle.parent.name, bundle.name.removeprefix(".")) for bundle in bundles]
 
 
 def _accepts(path: Path) -> bool:

@@ -445,7 +445,6 @@ class ContainerdRuntime:
         raise ContainerFailed(f"container {id} cannot be killed", hint="it hangs in the kernel; look at its processes with ps")
 
     async def _remove_task(self, id: str) -> None:
-        """A task that was made and never started is no RUNNING one and containerd deletes it as it is."""
         async for attempt in _while_cleaning_up():
             with attempt:
                 await self._end(id, signal.SIGKILL, KILL_DEADLINE_S)
@@ -482,12 +481,19 @@ class ContainerdRuntime:
             await asyncio.to_thread(set_up_network_of, pid)
 
     async def _delete_task(self, id: str) -> None:
+        """A task that was never started holds its output open, and containerd 2 would wait 10 s for that: it is killed first."""
+        if (task := await self._tasks.get(id)) is not None and task.state is ContainerState.CREATED:
+            with contextlib.suppress(ContainerFailed, Conflict, NotFound):  # not every runtime can signal such a task
+                await self._kill_task(id)
         try:
             await self._tasks.delete(id)
         except Conflict:
-            await self._tasks.kill(id, signal.SIGKILL)
-            await self._tasks.wait(id, timeout_s=KILL_DEADLINE_S)
+            await self._kill_task(id)
             await self._tasks.delete(id)
+
+    async def _kill_task(self, id: str) -> None:
+        await self._tasks.kill(id, signal.SIGKILL)
+        await self._tasks.wait(id, timeout_s=KILL_DEADLINE_S)
 
     async def _running(self, id: str) -> Task:
         task = await self._tasks.get(id)

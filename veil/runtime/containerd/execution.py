@@ -23,6 +23,10 @@ from veil.runtime.containerd.tasks import Tasks
 from veil.runtime.ports import ExecResult
 
 KILL_DEADLINE_S = 10.0
+OUTPUT_DEADLINE_S = 3.0
+"""How long a child that outlives the command may hold its output open. containerd 1.6 waits 2 s for it; containerd 2 waits 10 s,
+which would hold up a probe."""
+
 _CHUNK_BYTES = 1 << 16
 
 
@@ -41,7 +45,7 @@ async def execute(
             code = await _wait(tasks, id, exec_id, command, timeout_s)
         finally:
             with contextlib.suppress(NotFound, RuntimeUnavailable, ContainerFailed):
-                await tasks.delete_process(id, exec_id)
+                await tasks.delete_process(id, exec_id, deadline_s=OUTPUT_DEADLINE_S)
         output.read()
         return ExecResult(exit_code=code, output=bytes(output.kept))
 

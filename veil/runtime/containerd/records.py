@@ -58,6 +58,8 @@ def view(record: Any, task: Task | None) -> Container:
     """Returns what record and task say of a container. One that was started and has no task is UNKNOWN: its end was not seen."""
     started = record.labels.get(STARTED, "")
     state = task.state if task is not None else ContainerState.UNKNOWN if started else ContainerState.CREATED
+    if state is ContainerState.EXITED and not started:  # its task was killed before anything of the image ran
+        state = ContainerState.CREATED
     ended = task if task is not None and state is ContainerState.EXITED else None
     return Container(
         id=record.id,

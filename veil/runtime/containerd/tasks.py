@@ -114,9 +114,9 @@ class Tasks:
         """Closes an exec's input, which the shim holds open until it is told so."""
         await self._call("CloseIO", container_id=id, exec_id=exec_id, stdin=True)
 
-    async def delete_process(self, id: str, exec_id: str) -> None:
-        """Remove an ended exec; its output has been written when this returns."""
-        await self._call("DeleteProcess", container_id=id, exec_id=exec_id)
+    async def delete_process(self, id: str, exec_id: str, *, deadline_s: float = CALL_DEADLINE_S) -> None:
+        """Remove an ended exec; its output has been written when this returns. At the deadline the shim stops waiting for it."""
+        await self._call("DeleteProcess", deadline_s=deadline_s, container_id=id, exec_id=exec_id)
 
     async def update(self, id: str, resources: dict[str, Any]) -> None:
         await self._call("Update", container_id=id, resources=_json_any("LinuxResources", resources))

@@ -83,9 +83,11 @@ def test_who_names_no_processor_has_what_others_leave() -> None:
     assert create_body(changed(PLAIN, cpu_milli=250), "n")["HostConfig"]["CpuShares"] == 256
 
 
-@pytest.mark.parametrize(("inherited", "limited"), [(20_000, False), (FILES_MAX, False), (1 << 30, True), (-1, True)])
-def test_open_files_are_limited_where_the_daemon_has_no_limit(inherited: int, limited: bool) -> None:
-    assert limit_of(inherited) == ([{"type": "RLIMIT_NOFILE", "hard": FILES_MAX, "soft": FILES_MAX}] if limited else [])
+@pytest.mark.parametrize(
+    ("inherited", "files"), [(20_000, 20_000), (FILES_MAX, FILES_MAX), (1 << 30, FILES_MAX), (-1, FILES_MAX)]
+)
+def test_open_files_are_the_daemons_hard_limit_up_to_a_maximum(inherited: int, files: int) -> None:
+    assert limit_of(inherited) == [{"type": "RLIMIT_NOFILE", "hard": files, "soft": files}]
 
 
 def test_nothing_limits_how_fast_it_reads_and_writes() -> None:

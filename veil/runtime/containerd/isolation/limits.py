@@ -131,5 +131,9 @@ def files_limit(socket: Path) -> list[dict[str, Any]]:
 
 
 def limit_of(inherited: int) -> list[dict[str, Any]]:
-    """Returns the ``rlimits`` for a process that would inherit this limit of open files, -1 for none. Pure."""
-    return [] if 0 <= inherited <= FILES_MAX else [{"type": "RLIMIT_NOFILE", "hard": FILES_MAX, "soft": FILES_MAX}]
+    """Returns the ``rlimits`` for a process that would inherit this hard limit of open files, -1 for none. Pure.
+
+    The soft limit is always set: containerd 2 hands on the one that it was started with, which is 1,024 under its systemd unit.
+    """
+    files = inherited if 0 <= inherited <= FILES_MAX else FILES_MAX
+    return [{"type": "RLIMIT_NOFILE", "hard": files, "soft": files}]
