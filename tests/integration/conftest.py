@@ -1,6 +1,7 @@
 """A private containerd and an image for the tests that want the real thing."""
 
 import asyncio
+import os
 from collections.abc import AsyncIterator, Iterator
 from pathlib import Path
 
@@ -10,6 +11,17 @@ from tests.integration.runtime.image_registry import Registry, serving
 from veil.runtime import daemon
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
+
+
+@pytest.fixture(scope="session", autouse=True)
+def _given_containerd() -> Iterator[None]:
+    """VEIL_TEST_CONTAINERD names a folder whose containerd and shim run instead of the machine's."""
+    with pytest.MonkeyPatch.context() as patch:
+        if given := os.environ.get("VEIL_TEST_CONTAINERD"):
+            for program in ("containerd", "containerd-shim-runc-v2"):
+                assert Path(given, program).is_file(), f"{given} has no {program}: `make test-containerd` builds it"
+            patch.setenv("PATH", str(Path(given).absolute()), prepend=os.pathsep)
+        yield
 
 
 @pytest.fixture(scope="session")

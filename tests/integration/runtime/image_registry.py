@@ -35,7 +35,9 @@ class Registry:
     """How often the first token is good; later ones are for good, as downloads beside each other share one."""
     tokens: int = 0
     uses: int = 0
-    slow_s: float = 0.0
+    silent: bool = False
+    """Whether it leaves requests without an answer."""
+    closing: asyncio.Event = field(default_factory=asyncio.Event)
     seen: list[tuple[str, str]] = field(default_factory=list)
     """Path and Authorization of every request."""
     failures: list[int] = field(default_factory=list)
@@ -67,7 +69,8 @@ class Registry:
     async def handle(self, request: web.Request) -> web.StreamResponse:
         self.asked.append(request.path)
         self.seen.append((request.path, request.headers.get("Authorization", "")))
-        await asyncio.sleep(self.slow_s)
+        if self.silent:
+            await self.closing.wait()
         if self.wants_basic and request.headers.get("Authorization") != self.wants_basic:
             return web.Response(status=401, headers={"WWW-Authenticate": 'Basic realm="test"'})
         self.uses += 1
@@ -162,6 +165,7 @@ async def serving(archive: Path) -> AsyncIterator[Registry]:
     try:
         yield one
     finally:
+        one.closing.set()
         await runner.cleanup()
 
 

@@ -77,7 +77,7 @@ async def test_nobody_waits_long_for_a_registry(
     runtime: FakeRuntime, registry: Registry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(builds_module, "ASK_TIMEOUT_S", 0.2)
-    registry.slow_s = 1.0
+    registry.silent = True
     assert await Builds(runtime, Registries()).of(template(f"{registry.address}/a/b:1"), {}, confidential=False, own=True) == {}
 
 

@@ -4,14 +4,14 @@ import asyncio
 import contextlib
 import os
 import socket
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator, Callable
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import TypeVar
 
 import pytest
 
 from tests.doubles.runtime import Behaviour, FakeMachine, FakeRuntime
+from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import ContainerFailed, DeadlineExceeded, ImageUnavailable, LimitExceeded, NotFound, VeilError
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import Container, ContainerSpec, ContainerState, EventKind, ExecResult, Runtime, RuntimeEvent
@@ -20,7 +20,6 @@ from veil.types import SystemClock
 
 pytestmark = pytest.mark.runtime
 
-T = TypeVar("T")
 TERM_LOOP = "while :; do sleep 0.05; done"
 SCRIPTS: dict[str, Behaviour] = {
     f"trap 'exit 143' TERM; {TERM_LOOP}": Behaviour(),
@@ -31,8 +30,9 @@ SCRIPTS: dict[str, Behaviour] = {
     "echo out; echo err >&2": Behaviour(stdout=b"out\n", stderr=b"err\n", exit_code=0),
     f"trap 'exit 7' TERM; echo up; {TERM_LOOP}": Behaviour(stdout=b"up\n", on_sigterm=7),
     f"trap '' TERM; echo up; {TERM_LOOP}": Behaviour(stdout=b"up\n", on_sigterm=None),
+    f"trap 'echo heard' TERM; echo up; {TERM_LOOP}": Behaviour(stdout=b"up\nheard\n", on_sigterm=None),
 }
-FOREVER, OK, WRITE, THREE, KILLED, TALK, POLITE, DEAF = SCRIPTS
+FOREVER, OK, WRITE, THREE, KILLED, TALK, POLITE, DEAF, STUBBORN = SCRIPTS
 EXECS = {
     ("sh", "-c", "echo in; echo err >&2; exit 4"): ExecResult(exit_code=4, output=b"in\nerr\n"),
     ("sh", "-c", "head -c 100000 /dev/zero"): ExecResult(exit_code=0, output=bytes(100000)),
@@ -81,13 +81,6 @@ class Bench:
             return line in (self.directory / f"{id}.out").read_text()
 
         await eventually(check)
-
-
-async def eventually(check: Callable[[], Awaitable[T | None]], timeout_s: float = 10.0) -> T:
-    async with asyncio.timeout(timeout_s):
-        while not (found := await check()):
-            await asyncio.sleep(0.01)
-    return found
 
 
 def _fake() -> Callable[[], Runtime]:
@@ -144,7 +137,7 @@ async def watching(runtime: Runtime) -> AsyncIterator[list[RuntimeEvent]]:
     seen: list[RuntimeEvent] = []
     subscribed = asyncio.Event()
     task = asyncio.create_task(collect(runtime, seen, subscribed))
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         await subscribed.wait()
     try:
         yield seen
@@ -162,7 +155,7 @@ async def test_life_cycle(bench: Bench) -> None:
     assert started.pid > 0
     assert started.started_s > 1e9
     await bench.said("life", "up")  # before that a shell has no trap yet
-    stopped = await runtime.stop("life", grace_s=5)
+    stopped = await runtime.stop("life", grace_s=PATIENCE_S)
     assert (stopped.state, stopped.exit_code, stopped.pid) == (ContainerState.EXITED, 7, 0)
     assert stopped.finished_s >= started.started_s - 0.02
     await runtime.delete("life")
@@ -175,8 +168,8 @@ async def test_repeating_changes_nothing(bench: Bench) -> None:
     first = await bench.run("again")
     assert (await runtime.create(bench.spec("again", OK))).state is ContainerState.RUNNING
     assert (await runtime.start("again")).pid == first.pid
-    stopped = await runtime.stop("again", grace_s=5)
-    assert await runtime.stop("again", grace_s=5) == stopped
+    stopped = await runtime.stop("again", grace_s=PATIENCE_S)
+    assert await runtime.stop("again", grace_s=PATIENCE_S) == stopped
     await runtime.delete("again")
     await runtime.delete("again")
     await runtime.delete("never-was")
@@ -288,21 +281,24 @@ async def test_a_socket_needs_a_running_container(bench: Bench) -> None:
 async def test_stop_gives_the_time_to_say_goodbye(bench: Bench) -> None:
     await bench.run("polite", POLITE)
     await bench.said("polite", "up")
-    assert (await bench.runtime.stop("polite", grace_s=5)).exit_code == 7
+    assert (await bench.runtime.stop("polite", grace_s=PATIENCE_S)).exit_code == 7
 
 
 async def test_stop_kills_who_ignores_sigterm(bench: Bench) -> None:
-    await bench.run("deaf", DEAF)
-    await bench.said("deaf", "up")
-    before = asyncio.get_running_loop().time()
-    assert (await bench.runtime.stop("deaf", grace_s=0.4)).exit_code == 137
-    assert asyncio.get_running_loop().time() - before >= 0.4
+    await bench.run("stubborn", STUBBORN)
+    await bench.said("stubborn", "up")
+    patient = asyncio.create_task(bench.runtime.stop("stubborn", grace_s=3600))
+    await bench.said("stubborn", "heard")
+    assert (await bench.runtime.state("stubborn")).state is ContainerState.RUNNING
+    assert patient.cancel(), "it still waits"
+    await asyncio.gather(patient, return_exceptions=True)
+    assert (await bench.runtime.stop("stubborn", grace_s=0.1)).exit_code == 137
 
 
 async def test_restart_in_place(bench: Bench) -> None:
     runtime = bench.runtime
     first = await bench.run("restart")
-    await runtime.stop("restart", grace_s=5)
+    await runtime.stop("restart", grace_s=PATIENCE_S)
     second = await runtime.start("restart")
     assert second.state is ContainerState.RUNNING
     assert second.pid != first.pid
@@ -347,7 +343,7 @@ async def test_an_exec_is_no_event(bench: Bench) -> None:
     await bench.run("quiet")
     async with watching(bench.runtime) as seen:
         await bench.runtime.exec("quiet", TALKING_EXEC)
-        await bench.runtime.stop("quiet", grace_s=5)
+        await bench.runtime.stop("quiet", grace_s=PATIENCE_S)
 
         async def check() -> bool:
             return len(seen) >= 2
@@ -367,7 +363,7 @@ async def test_a_second_driver_adopts(bench: Bench) -> None:
         assert (found.id, found.pid, found.state, dict(found.labels)) == ("heir", first.pid, first.state, {"k": "v"})
         assert abs(found.started_s - first.started_s) < 0.05
         async with watching(second) as seen:
-            assert (await second.stop("heir", grace_s=5)).exit_code == 7
+            assert (await second.stop("heir", grace_s=PATIENCE_S)).exit_code == 7
 
             async def check() -> bool:
                 return len(seen) >= 2

@@ -1,27 +1,33 @@
 """containerd dies, its shim dies, the container dies in between: nothing runs twice, nothing is forgotten, nothing is left."""
 
 import asyncio
+import json
 import os
+import resource
 import shutil
 import signal
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
+from typing import Any
 
 import psutil
 import pytest
 
 from tests.first_process import first_process
-from veil.errors import RuntimeUnavailable
+from tests.integration.runtime.waiting import PATIENCE_S, eventually
+from veil.errors import NotFound, RuntimeUnavailable
 from veil.runtime import daemon
 from veil.runtime.containerd import ContainerdRuntime, driver
+from veil.runtime.containerd.connection import BundleLeft
 from veil.runtime.containerd.driver import Confinement
+from veil.runtime.containerd.isolation.limits import FILES_MAX
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.machine import leftovers
 from veil.runtime.machine.detached import identify
 from veil.runtime.machine.mounts import mount_tmpfs, unmount
 from veil.runtime.machine.userns import FIRST
-from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, RuntimeEvent
+from veil.runtime.ports import ContainerSpec, ContainerState, EventKind, ExecResult, RuntimeEvent
 
 pytestmark = pytest.mark.runtime
 
@@ -89,12 +95,6 @@ async def node(tmp_path: Path, archive: Path) -> AsyncIterator[Node]:
         await one.daemon.stop()
 
 
-async def until(check: Callable[[], Awaitable[bool]], timeout_s: float = 10.0) -> None:
-    async with asyncio.timeout(timeout_s):
-        while not await check():
-            await asyncio.sleep(0.02)
-
-
 async def test_containers_outlive_containerd(node: Node) -> None:
     pid = await node.run("alive")
     await node.run("dies")
@@ -109,7 +109,7 @@ async def test_containers_outlive_containerd(node: Node) -> None:
 
     watcher = asyncio.create_task(watch())
     try:
-        await until(lambda: resyncs(1))
+        await eventually(lambda: resyncs(1))
         await node.kill_daemon()
         with pytest.raises(RuntimeUnavailable):
             await node.runtime.list()
@@ -119,9 +119,9 @@ async def test_containers_outlive_containerd(node: Node) -> None:
         async def talked() -> bool:
             return node.said("alive") > before + 2
 
-        await until(talked)
+        await eventually(talked)
         await node.daemon.start()
-        await until(lambda: resyncs(2))
+        await eventually(lambda: resyncs(2))
     finally:
         watcher.cancel()
         await asyncio.gather(watcher, return_exceptions=True)
@@ -129,7 +129,7 @@ async def test_containers_outlive_containerd(node: Node) -> None:
     assert (found["alive"].state, found["alive"].pid) == (ContainerState.RUNNING, pid)
     assert found["dies"].state in (ContainerState.EXITED, ContainerState.UNKNOWN)
     assert found["dies"].exit_code in (137, None)
-    assert (await node.runtime.stop("alive", grace_s=5)).exit_code == 143
+    assert (await node.runtime.stop("alive", grace_s=PATIENCE_S)).exit_code == 143
 
 
 def _pid_of(node: Node, id: str) -> int:
@@ -149,12 +149,12 @@ async def test_a_killed_shim_takes_its_container_along(node: Node) -> None:
     async def ended() -> bool:
         return (await node.runtime.state("orphan")).state is not ContainerState.RUNNING
 
-    await until(ended)
+    await eventually(ended)
 
     async def gone() -> bool:
         return identify(pid) is None
 
-    await until(gone)
+    await eventually(gone)
     assert (await node.runtime.start("orphan")).pid != pid
 
 
@@ -169,7 +169,7 @@ async def test_a_killed_shim_leaves_no_socket(node: Node, end: str) -> None:
     async def forgotten() -> bool:
         return not node.daemon._shim_sockets()
 
-    await until(forgotten)
+    await eventually(forgotten)
     assert socket.exists()
     if end == "delete":
         await node.runtime.delete("orphan")
@@ -183,18 +183,62 @@ async def test_a_task_s_directory_that_is_left_is_not_in_the_way_for_ever(
     node: Node, monkeypatch: pytest.MonkeyPatch, goes: bool
 ) -> None:
     """containerd was killed with the task half made; or it is still removing what a dead shim left."""
-    monkeypatch.setattr(driver, "CLEANUP_DEADLINE_S", 30.0 if goes else 0.3)
+    monkeypatch.setattr(driver, "CLEANUP_DEADLINE_S", PATIENCE_S if goes else 0)
     state = node.daemon.directory / "state" / "io.containerd.runtime.v2.task" / "faults" / "left"
     rootfs = state / "rootfs"
     rootfs.mkdir(parents=True)
     mount_tmpfs(rootfs, 1 << 16)
     (rootfs / "file").touch()
-    loop = asyncio.get_running_loop()
-    if goes:
-        loop.call_later(0.5, unmount, rootfs)
-        loop.call_later(0.6, shutil.rmtree, state)
+    create, refusals = node.runtime._tasks.create, []
+
+    async def create_or_refuse(*arguments: Any) -> int:
+        try:
+            return await create(*arguments)
+        except BundleLeft as left:
+            refusals.append(left.bundle.name)
+            if goes:
+                unmount(rootfs)
+                shutil.rmtree(state)
+            raise
+
+    monkeypatch.setattr(node.runtime._tasks, "create", create_or_refuse)
     assert await node.run("left") > 0
+    assert refusals == ["left"]
     assert (await node.runtime.state("left")).state is ContainerState.RUNNING
+
+
+@pytest.mark.short
+async def test_a_task_that_was_never_started_is_killed_before_it_is_deleted(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise containerd 2 waits 10 s for the end of its output. The container does not look as if it had run."""
+    logs = {"stdout": node.directory / "out", "stderr": node.directory / "err"}
+    await node.runtime.create(ContainerSpec(id="idle", image=BUSYBOX_IMAGE, command=("true",), **logs))
+    tasks, found = node.runtime._tasks, []
+    delete = tasks.delete
+
+    async def look_and_delete(id: str) -> None:
+        found.append(((await tasks.list())[id].state, (await node.runtime.state(id)).state))
+        await delete(id)
+
+    monkeypatch.setattr(tasks, "delete", look_and_delete)
+    await node.runtime.delete("idle")
+    assert found == [(ContainerState.EXITED, ContainerState.CREATED)]
+
+
+async def test_a_command_whose_child_keeps_the_output_open_ends_and_is_forgotten(
+    node: Node, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("veil.runtime.containerd.execution.secrets.token_hex", lambda _: "parent")
+    await node.run("host")
+    assert await node.runtime.exec("host", ["sh", "-c", "sleep 600 & echo done"]) == ExecResult(exit_code=0, output=b"done\n")
+
+    async def forgotten() -> bool:
+        try:
+            await node.runtime._tasks.wait("host", timeout_s=PATIENCE_S, exec_id="exec-parent")
+        except NotFound:
+            return True
+        return False
+
+    await eventually(forgotten)
 
 
 async def test_an_init_killed_from_outside_is_an_exit(node: Node) -> None:
@@ -202,7 +246,7 @@ async def test_an_init_killed_from_outside_is_an_exit(node: Node) -> None:
     events = node.runtime.events()
     assert (await anext(events)).kind is EventKind.RESYNC
     os.kill(pid, signal.SIGKILL)
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         assert await anext(events) == RuntimeEvent(kind=EventKind.EXITED, id="shot", exit_code=137)
     await events.aclose()  # type: ignore[attr-defined]
 
@@ -212,7 +256,7 @@ async def test_out_of_memory_is_announced(node: Node) -> None:
     assert (await anext(events)).kind is EventKind.RESYNC
     await node.run("glutton", "x=a; while :; do x=$x$x$x$x; done", memory_bytes=24 << 20)
     kinds: list[EventKind] = []
-    async with asyncio.timeout(15):
+    async with asyncio.timeout(PATIENCE_S):
         while EventKind.EXITED not in kinds or EventKind.OOM not in kinds:
             kinds.append((await anext(events)).kind)
     assert (await node.runtime.state("glutton")).exit_code == 137
@@ -227,7 +271,7 @@ async def test_restart_in_place_keeps_the_files(node: Node) -> None:
         async def ended() -> bool:
             return (await node.runtime.state("count")).state is ContainerState.EXITED
 
-        await until(ended)
+        await eventually(ended)
     assert (node.directory / "count.out").read_text().split() == ["1", "2", "3"]
 
 
@@ -260,6 +304,7 @@ def _traces(one: PrivateContainerd, pids: set[int]) -> dict[str, list[str]]:
 one_sockets: dict[Path, list[Path]] = {}
 
 
+@pytest.mark.short
 @pytest.mark.parametrize("dead", [False, True], ids=["running", "killed"])
 async def test_stop_leaves_no_trace(node: Node, dead: bool) -> None:
     pids = {await node.run(f"trace-{i}") for i in range(2)}
@@ -273,6 +318,27 @@ async def test_stop_leaves_no_trace(node: Node, dead: bool) -> None:
     await node.daemon.stop()
     assert _traces(node.daemon, pids) == {"processes": [], "mounts": [], "cgroups": [], "sockets": []}
     await node.daemon.stop()
+
+
+async def test_containers_may_open_as_many_files_as_the_daemon(node: Node) -> None:
+    """containerd 2's systemd unit sets no limit, so it starts with a soft one of 1,024, and hands that on.
+
+    runc 1.1 raises it by itself and 1.4 does not, so the specification has to.
+    """
+    await node.runtime.close()
+    await node.daemon.stop()
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (1024, hard))
+    try:
+        await node.daemon.start()
+    finally:
+        resource.setrlimit(resource.RLIMIT_NOFILE, (soft, hard))
+    node.runtime = node.driver()
+    await node.runtime.start_driver()
+    await node.run("files")
+    files, process = min(hard, FILES_MAX), json.loads((await node.runtime._get_record("files")).spec.value)["process"]
+    assert int((await node.runtime.exec("files", ["sh", "-c", "ulimit -Sn"])).output) == files
+    assert {"type": "RLIMIT_NOFILE", "hard": files, "soft": files} in process["rlimits"]
 
 
 async def test_start_again_adopts_the_running_daemon(node: Node) -> None:
@@ -297,7 +363,7 @@ async def test_a_container_is_started_again_after_its_daemon_was_stopped(node: N
     async def counted() -> bool:
         return (await node.runtime.exec("back", ["wc", "-l", "/count"])).output == b"2 /count\n"
 
-    await until(counted)
+    await eventually(counted)
 
 
 async def test_a_daemon_of_an_earlier_release_gets_user_namespaces_once_all_has_ended(tmp_path: Path, archive: Path) -> None:

@@ -14,6 +14,7 @@ from pathlib import Path
 import psutil
 import pytest
 
+from tests.integration.runtime.waiting import PATIENCE_S
 from veil.agent.machine.capacity import SYSTEM_RESERVE
 from veil.agent.machine.own_use import OwnUse
 from veil.cli.diagnosis import container_checks
@@ -166,7 +167,7 @@ async def test_limits_are_the_kernels(runtime: ContainerdRuntime, spec: Containe
     await runtime.update("jail", memory_bytes=96 << 20, cpu_milli=500, pids=33)
     wanted = {"memory": str(96 << 20), "cpu": "50000", "pids": "33"}
     assert limits(private) == wanted
-    await runtime.stop("jail", grace_s=5)
+    await runtime.stop("jail", grace_s=PATIENCE_S)
     await runtime.start("jail")
     assert limits(private) == wanted
 
@@ -193,7 +194,7 @@ def limits(private: PrivateContainerd, id: str = "jail", files: Mapping[str, str
 
 async def test_a_fork_bomb_stays_inside(runtime: ContainerdRuntime, spec: ContainerSpec) -> None:
     await started(runtime, replace(spec, pids=20))
-    code, text = await ask(runtime, "i=0; while [ $i -lt 40 ]; do sleep 5 & i=$((i+1)); done; exit 0")
+    code, text = await ask(runtime, "i=0; while [ $i -lt 40 ]; do sleep 600 >/dev/null 2>&1 & i=$((i+1)); done; exit 0")
     assert "can't fork" in text or code != 0
     assert (await runtime.stats("jail")).pids <= 20
 
@@ -215,7 +216,7 @@ async def test_environment_workdir_and_arguments(runtime: ContainerdRuntime, spe
             workdir="/tmp",
         ),
     )
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while not spec.stdout.read_text():
             await asyncio.sleep(0.02)
     assert spec.stdout.read_text() == "hello /bin /tmp\n"
@@ -332,7 +333,7 @@ async def test_an_image_is_stopped_by_its_own_signal(
     await runtime.import_image("veil.dev/user:1", with_config(archive, tmp_path / "user.tar", StopSignal="SIGUSR1"))
     command = ("sh", "-c", "trap 'exit 7' USR1; echo ready; while :; do sleep 0.1; done")
     await started(runtime, replace(spec, image="veil.dev/user:1", command=command))
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while not spec.stdout.read_text():
             await asyncio.sleep(0.02)
     assert (await runtime.stop("jail", grace_s=30)).exit_code == 7
@@ -374,8 +375,10 @@ async def test_all_containers_together_leave_something_to_the_machine(
     try:
         await one.import_image(BUSYBOX_IMAGE, archive)
         await started(one, spec)
-        _, said = await ask(one, "i=0; while [ $i -lt 60 ]; do sleep 5 & i=$((i+1)); done")
+        _, said = await ask(one, "i=0; while [ $i -lt 60 ]; do sleep 600 >/dev/null 2>&1 & i=$((i+1)); done")
         assert "can't fork" in said
+        await one.stop(spec.id, grace_s=0)
+        await one.start(spec.id)
         code, _ = await ask(one, "dd if=/dev/zero of=/dev/shm/x bs=1M count=60")
         assert code != 0, "60 MB are over the limit of all"
     finally:
@@ -432,7 +435,7 @@ async def test_root_is_nobody_outside(
     assert outside == FIRST
     assert ((shared / "file").stat().st_uid, (shared / "closed").stat().st_uid) == (1234, 0), "as a later container needs them"
     assert mounted(private) == []
-    await runtime.stop("jail", grace_s=5)
+    await runtime.stop("jail", grace_s=PATIENCE_S)
     await runtime.start("jail")
     assert await ask(runtime, "stat -c %u /own /") == (0, "0\n0")
 
@@ -458,7 +461,7 @@ async def test_what_was_made_before_there_were_user_namespaces_goes_on(
     for _ in range(2):
         assert await ask(runtime, "cat /file; stat -c %u /file") == (0, "kept\n0")
         assert os.stat(f"/proc/{(await runtime.state('jail')).pid}").st_uid == 0
-        await runtime.stop("jail", grace_s=5)
+        await runtime.stop("jail", grace_s=PATIENCE_S)
         await runtime.start("jail")
 
 
@@ -480,7 +483,7 @@ async def test_a_network_that_containers_share(
             assert os.stat(f"/proc/{(await runtime.state(id)).pid}").st_uid == outside
             assert (await runtime.exec(id, ["ls", "/sys/class/net"])).output == b"lo\n"
             assert (await runtime.exec(id, ["mkdir", "/sys/fs/cgroup/memory/x"])).exit_code != 0
-        await runtime.stop("jail", grace_s=5)
+        await runtime.stop("jail", grace_s=PATIENCE_S)
         await runtime.start("jail")
     finally:
         await runtime.delete("jail")
@@ -536,7 +539,7 @@ async def test_nothing_is_left_of_a_container_that_was_half_made(
         killed.setattr(driver, "clear", lambda home: None)
         await runtime.start("jail")
     assert mounted(private)
-    await runtime.stop("jail", grace_s=5)
+    await runtime.stop("jail", grace_s=PATIENCE_S)
     await runtime.start("jail")
     assert mounted(private) == []
 

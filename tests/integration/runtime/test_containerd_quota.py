@@ -168,7 +168,7 @@ async def test_a_container_of_the_first_release_keeps_its_quota(watched: Watched
 async def test_a_container_that_is_never_started_leaves_nothing(watched: Watched, private: PrivateContainerd) -> None:
     runtime = await watched.driver()
     await runtime.create(watched.spec(command=("sh", "-c", "echo ran")))
-    await asyncio.sleep(0.2)
+    assert [task.state for task in (await runtime._tasks.list()).values()] == [ContainerState.CREATED]
     await runtime.delete("one")
     assert (watched.quota(), private._shims(), await runtime.list()) == ("no cgroup", [], [])
     assert (await asyncio.to_thread(watched.spec().stdout.read_text)) == ""

@@ -8,6 +8,7 @@ import pytest
 
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths
 from tests.integration.runtime.private_dockerd import PrivateDockerd
+from tests.integration.runtime.waiting import PATIENCE_S
 from veil.errors import ImageUnavailable
 from veil.runtime.docker import DockerRuntime
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -33,7 +34,7 @@ def spec(directory: Path, id: str, script: str) -> ContainerSpec:
 
 
 async def ended(runtime: DockerRuntime, id: str) -> None:
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(PATIENCE_S):
         while (await runtime.state(id)).state is ContainerState.RUNNING:
             await asyncio.sleep(0.05)
 
@@ -77,12 +78,12 @@ async def test_the_daemon_is_killed_and_comes_back(
             seen.append(event)
 
     hearing = asyncio.create_task(hear())
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(PATIENCE_S):
         while not seen:
             await asyncio.sleep(0.02)
     await asyncio.to_thread(dockerd.kill)
     await asyncio.to_thread(dockerd.start)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(PATIENCE_S):
         while [event.kind for event in seen].count(EventKind.RESYNC) < 2:
             await asyncio.sleep(0.05)
     assert {view.id for view in await runtime.list()} == {"kept"}

@@ -10,6 +10,7 @@ import pytest
 
 from tests.integration.runtime import private_dockerd
 from tests.integration.runtime.private_dockerd import PrivateDockerd
+from tests.integration.runtime.waiting import PATIENCE_S
 from veil.agent.network.networks import bridge_name
 from veil.errors import ContainerFailed
 from veil.runtime.docker import DockerRuntime
@@ -71,7 +72,7 @@ def serving(id: str, tmp_path: Path, port: int) -> ContainerSpec:
 
 
 async def fetched(port: int) -> bytes:
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(PATIENCE_S):
         while True:
             try:
                 reader, writer = await asyncio.open_connection("127.0.0.1", port)

@@ -7,11 +7,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import ContainerFailed
+from veil.runtime.containerd.sessions import ContainerdSession
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 from veil.runtime.ports import ContainerSpec, ContainerState, ExecSession, Runtime
 
-pytestmark = [pytest.mark.runtime, pytest.mark.timeout(60)]
+pytestmark = pytest.mark.runtime
 
 
 @pytest.fixture(params=["containerd", "docker"])
@@ -35,7 +37,7 @@ async def runtime(connect: Callable[[], Runtime], archive: Path, tmp_path: Path)
 
 async def until(session: ExecSession, wanted: bytes) -> bytes:
     said = b""
-    async with asyncio.timeout(15):
+    async with asyncio.timeout(PATIENCE_S):
         while wanted not in said:
             piece = await session.read()
             assert piece is not None, said
@@ -45,7 +47,7 @@ async def until(session: ExecSession, wanted: bytes) -> bytes:
 
 async def rest(session: ExecSession) -> list[tuple[int, bytes]]:
     pieces = []
-    async with asyncio.timeout(15):
+    async with asyncio.timeout(PATIENCE_S):
         while (piece := await session.read()) is not None:
             pieces.append(piece)
     return pieces
@@ -60,9 +62,8 @@ async def test_a_terminal_has_a_size_and_an_echo(runtime: Runtime) -> None:
     await session.resize(80, 24)
     await session.write(b"stty size\n")
     await until(session, b"24 80")
-    await session.write(b"sleep 60\n")
-    await until(session, b"sleep 60")
-    await asyncio.sleep(0.2)
+    await session.write(b"echo follows $((6 * 7)) > /followed; busybox tail -f /followed\n")
+    await until(session, b"follows 42")
     await session.write(b"\x03")
     await session.write(b"exit 5\n")
     await rest(session)
@@ -105,7 +106,11 @@ async def test_what_is_no_program_is_said(runtime: Runtime) -> None:
 async def test_output_that_nobody_reads_waits(runtime: Runtime) -> None:
     """A flood does not fill this process's memory; it goes on when somebody reads."""
     session = await runtime.open_exec("there", ["sh", "-c", "head -c 3000000 /dev/zero"])
-    await asyncio.sleep(0.5)
+
+    async def is_held_up() -> bool:
+        return not isinstance(session, ContainerdSession) or session._pieces.full()
+
+    await eventually(is_held_up)
     assert sum(len(data) for _, data in await rest(session)) == 3_000_000
     assert await session.wait() == 0
     await session.close()

@@ -8,6 +8,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.integration.runtime.waiting import PATIENCE_S
 from veil.errors import Conflict, ContainerFailed
 from veil.runtime.classes import GVISOR_OVERHEAD_BYTES
 from veil.runtime.containerd import ContainerdRuntime
@@ -96,7 +97,7 @@ async def test_who_takes_more_memory_than_allowed_is_ended(runtime: ContainerdRu
 async def until_answered(runtime: ContainerdRuntime) -> None:
     """As a probe is: through a socket in the container's network."""
     loop = asyncio.get_running_loop()
-    async with asyncio.timeout(30):
+    async with asyncio.timeout(PATIENCE_S):
         while True:
             with await runtime.open_socket("inside") as made:
                 try:

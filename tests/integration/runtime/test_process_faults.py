@@ -1,16 +1,16 @@
 """Plain processes outlive whoever started them, and are known again; a killed shim is an end nobody saw."""
 
-import asyncio
 import os
 import signal
 import subprocess
 import sys
 import textwrap
-from collections.abc import AsyncIterator, Awaitable, Callable
+from collections.abc import AsyncIterator
 from pathlib import Path
 
 import pytest
 
+from tests.integration.runtime.waiting import PATIENCE_S, eventually
 from veil.errors import ContainerFailed
 from veil.runtime.machine.detached import ProcessId, identify, read_record
 from veil.runtime.ports import ContainerSpec, ContainerState
@@ -37,12 +37,6 @@ def spec(tmp_path: Path, script: str = LOOP) -> ContainerSpec:
     )
 
 
-async def until(check: Callable[[], Awaitable[bool]], timeout_s: float = 5.0) -> None:
-    async with asyncio.timeout(timeout_s):
-        while not await check():
-            await asyncio.sleep(0.01)
-
-
 async def test_kill_of_the_node_is_no_event_for_its_containers(runtime: ProcessRuntime, tmp_path: Path) -> None:
     program = f"""
         import asyncio, os, signal
@@ -61,7 +55,7 @@ async def test_kill_of_the_node_is_no_event_for_its_containers(runtime: ProcessR
 
         asyncio.run(main())
     """
-    parent = subprocess.run([sys.executable, "-c", textwrap.dedent(program)], start_new_session=True, timeout=20)
+    parent = subprocess.run([sys.executable, "-c", textwrap.dedent(program)], start_new_session=True, timeout=PATIENCE_S)
     assert parent.returncode == -signal.SIGKILL
     (found,) = await runtime.list()
     assert found.state is ContainerState.RUNNING
@@ -70,8 +64,8 @@ async def test_kill_of_the_node_is_no_event_for_its_containers(runtime: ProcessR
     async def grows() -> bool:
         return (tmp_path / "out").stat().st_size > before
 
-    await until(grows)
-    assert (await runtime.stop("a", grace_s=5)).exit_code == 7
+    await eventually(grows)
+    assert (await runtime.stop("a", grace_s=PATIENCE_S)).exit_code == 7
 
 
 async def test_a_killed_shim_is_an_unseen_end(runtime: ProcessRuntime, tmp_path: Path) -> None:
@@ -87,7 +81,7 @@ async def test_a_killed_shim_is_an_unseen_end(runtime: ProcessRuntime, tmp_path:
     async def unknown() -> bool:
         return (await runtime.state("a")).state is ContainerState.UNKNOWN
 
-    await until(unknown)
+    await eventually(unknown)
     assert (await runtime.start("a")).state is ContainerState.RUNNING
 
 
@@ -98,7 +92,7 @@ async def test_delete_takes_the_children_along(runtime: ProcessRuntime, tmp_path
     async def said() -> bool:
         return bool((tmp_path / "out").read_text().strip())
 
-    await until(said)
+    await eventually(said)
     child = identify(int((tmp_path / "out").read_text()))
     assert child is not None
     shim = read_record(tmp_path / "run" / "a" / "shim")
@@ -110,7 +104,7 @@ async def test_delete_takes_the_children_along(runtime: ProcessRuntime, tmp_path
     async def gone() -> bool:
         return not child.alive()
 
-    await until(gone)
+    await eventually(gone)
     assert not (tmp_path / "run" / "a").exists()
 
 

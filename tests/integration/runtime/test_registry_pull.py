@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.integration.runtime.image_registry import LOGIN, Registry, auths, serving
+from tests.integration.runtime.waiting import PATIENCE_S
 from veil.errors import DigestMismatch, ImageUnavailable
 from veil.runtime.containerd import ContainerdRuntime
 from veil.runtime.containerd.images import store
@@ -232,10 +233,11 @@ async def test_a_registry_that_takes_too_long(
     runtime: ContainerdRuntime, registry: Registry, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(registry_module, "READ_TIMEOUT_S", 0.2)
-    registry.slow_s = 5
+    registry.silent = True
     with pytest.raises(ImageUnavailable, match="Timeout"):
         await runtime.pull(f"{registry.address}/a/b:1")
-    registry.slow_s = 0.1
+    monkeypatch.setattr(registry_module, "READ_TIMEOUT_S", PATIENCE_S)
+    registry.silent = False
     await runtime.pull(f"{registry.address}/a/b:1")
 
 
@@ -395,7 +397,7 @@ async def test_a_registry_that_gives_nothing(
     registry.push("latest", "new")
     if silent:
         monkeypatch.setattr(store, "ASK_TIMEOUT_S", 0.2)
-        registry.slow_s = 2
+        registry.silent = True
     else:
         registry.failures = [500] * 6
     assert await runtime.pull(name) == old
