@@ -28,16 +28,20 @@ def steps(tag: str, *, peer: bytes, note: bytes, space: bytes, account: str) -> 
     """About an Active node ``peer`` and an anchored ``note``; ``account`` signs and holds every role."""
     first = FIRST_EPOCHS[tag]
     parts = (*(_hash(name) for name in ("key", "evaluation", "circuits", "committee")), 3, 2)
-    dispute = keccak(abi_encode(["bytes32", "bytes32"], [note, peer]))
+    subject = keccak(abi_encode(["string", "bytes32"], ["note", note]))
+    dispute = keccak(abi_encode(["bytes32", "bytes32"], [subject, peer]))
+    successor = "0x" + _hash(f"successor {tag}").hex()[:40]
     return [
         Step("stake", (peer,), "stake", "`stake`: a node's first stake", ETHER),
         Step("slash", (peer, 10**16, _hash("reason"))),
         Step("slash", (peer, 10**16, _hash("reason")), "slash", "`slash`: a part of a stake"),
         Step("disputeDeployment", (note, peer, _hash("evidence")), "dispute", "`disputeDeployment`, with a bond", BOND_WEI),
+        Step("addEvidence", (dispute, _hash("more evidence")), "add_evidence", "`addEvidence` to an open dispute"),
         Step(
             "resolveDispute", (dispute, True, 10**16, _hash("why")), "resolve_dispute", "`resolveDispute`: upheld, with a slash"
         ),
         Step("withdraw", (account,), "withdraw", "`withdraw`: a returned bond"),
+        Step("setOperator", (peer, successor, bytes(range(1, 65))), "offer_node", "`setOperator`: an offer to another account"),
         Step("publishEpoch", (first, _hash("epoch"), parts)),
         Step("publishEpoch", (first + 1, _hash("epoch"), parts), "publish_epoch", "`publishEpoch` while another is active"),
         Step("activateEpoch", (first + 1,), "activate_epoch", "`activateEpoch`: retires all before it"),
