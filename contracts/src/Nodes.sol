@@ -109,7 +109,7 @@ abstract contract Nodes is Membership, EIP712Upgradeable {
         return (nodesStorage().members, nodesStorage().membersOf[operator]);
     }
 
-    /// @notice When `operator` last took over a node from another account, in seconds; 0 for never.
+    /// @notice When `operator` last took over a node or handed a member on, in seconds; 0 for never.
     function tookOverAt(address operator) external view returns (uint64) {
         return nodesStorage().tookOver[operator];
     }

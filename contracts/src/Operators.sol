@@ -69,6 +69,8 @@ abstract contract Operators is Admission {
         s.answers[peerID][former] = uint64(block.timestamp) + unbond;
         s.tookOver[msg.sender] = uint64(block.timestamp);
         if (_isMember(n.status)) {
+            // Else it keeps the short wait for its next anchor that it had with more nodes (VeilChannel).
+            s.tookOver[former] = uint64(block.timestamp);
             _count(former, false);
             _enrol(msg.sender, _organisation(former));
             _count(msg.sender, true);

@@ -55,7 +55,7 @@ struct Node {
 
 /// @dev `further`: members beyond the first of their organisation, as far as they came since this is counted, so that `members` less
 /// these is never less than there are organisations. `answers`: until when a node answers for what a former operator signed; `tookOver`:
-/// when an account last became a node's operator in place of another. Both in seconds. `offers`: the account that may take a node over.
+/// when an account last took over a node or handed a member on. Both in seconds. `offers`: the account that may take a node over.
 /// `organisations`: 0 for an account that is its own. `handedOn`: an organisation's members that other accounts than the organisation's
 /// own address operate. `unconfirmed`: an administrator registered the node, and its operator has not agreed yet.
 struct NodesStorage {

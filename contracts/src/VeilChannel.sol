@@ -65,7 +65,7 @@ contract VeilChannel is EIP712("Veil channel", "1") {
         if (own == 0) revert Membership.NotMember(msg.sender);
         uint64 pause = uint64(uint256(SPACING_S) * all / own);
         uint64 free = freeAt[msg.sender];
-        // An account waits after each node that it takes over, so a node counts for one account at a time.
+        // An account waits after each node that it takes over or hands on, so a node counts for one account at a time.
         uint64 tookOver = REGISTRY.tookOverAt(msg.sender);
         if (tookOver != 0 && tookOver + pause > free) free = tookOver + pause;
         if (block.timestamp < free) revert TooSoon(msg.sender, free);
