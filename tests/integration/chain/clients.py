@@ -1,7 +1,7 @@
 """What other clients and providers answer where anvil answers otherwise, each put before a real anvil.
 
-From their source and documentation; none of them was run. A profile is data: whoever learns of another answer adds it to the
-profile of the client that gives it, and every test over PROFILES meets it.
+From their source and documentation; only geth was run (tests/integration/geth/test_refusals.py). A profile is data: add another
+answer to the profile of the client that gives it, and every test over PROFILES meets it.
 """
 
 import collections
@@ -75,10 +75,12 @@ PROFILES = [
     Profile(
         "geth",
         no_level=Refusal(-32000, "finalized block not found"),
-        no_state=Refusal(-32000, "missing trie node 5c1b (path ) state 0x5c1b is not available, not found"),
+        no_state=Refusal(-32000, "historical state 5c1b is not available"),
+        too_wide=Refusal(-32602, "exceed maximum block range {limit}"),
         says={
             "already imported": Refusal(-32000, "already known"),
             "insufficient funds": Refusal(-32000, "insufficient funds for gas * price + value: balance 0, tx cost 1, overshot 1"),
+            "nonce too low": Refusal(-32000, "nonce too low: next nonce 1, tx nonce 0"),
         },
     ),
     Profile(

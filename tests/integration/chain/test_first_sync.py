@@ -7,7 +7,8 @@ from typing import Any
 
 import pytest
 
-from tests.integration.chain.clients import PROFILES, Endpoint, answering
+from tests.integration.chain.clients import PROFILES, Endpoint, Refusal, answering
+from tests.integration.chain.liar import Answer, liar
 from veil.chain.client import RegistryChain
 from veil.chain.ports import EMPTY_HEAD, BlockEvents
 from veil.types import Generation
@@ -68,3 +69,18 @@ async def test_a_restart_goes_on(deployed: Any, tmp_path: Path, damage: str) -> 
         assert await read(chain, rv) == list(range(1, rv + 1))
         assert (min(endpoint.searched) > deployed.block + 100) == (damage in ("", "cut off"))
         assert not kept.exists(), "it is all proven now"
+
+
+async def test_a_server_that_lags_is_not_taken_for_one_that_limits_ranges(deployed: Any) -> None:
+    lags = [Refusal(-32602, "block range extends beyond current head block")]
+
+    def twist(method: str, _params: list[Any], answer: Answer) -> Answer:
+        return lags.pop().to(answer) if method == "eth_getLogs" and lags else answer
+
+    await deployed.mine(5)
+    async with liar(deployed.chain.rpc_url, twist) as url:
+        chain = await deployed.client(rpc_url=url)
+        rv = (await chain.head()).rv
+        assert await read(chain, rv) == list(range(1, rv + 1))
+        assert not lags
+        assert chain.endpoints.current().log_blocks_refused is None

@@ -20,7 +20,7 @@ _TOO_OFTEN = re.compile(
 
 _BEHIND = re.compile(
     "blockoutofrange"  # anvil
-    "|header not found|missing trie node|state .*not available"  # geth, Erigon
+    "|header (for hash )?not found|beyond current head|missing trie node|state .*not available"  # geth, Erigon
     "|world state unavailable"  # Besu
     "|no state available"  # Nethermind
     "|beyond head block|block not found|unknown block|state .*pruned",  # reth, and others

@@ -55,7 +55,7 @@ class PlainLogs:
         try:
             entries = await reach(self._endpoints, lambda rpc: rpc.call(list[LogEntry], "eth_getLogs", where))
         except RpcRefused as error:
-            if first == last:
+            if first == last or refusals.is_behind(error.said):
                 raise
             asked = last - first + 1
             self._blocks = refusals.blocks_granted(error.said, asked) or asked // 2

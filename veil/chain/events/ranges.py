@@ -168,7 +168,7 @@ class Ranges:
         try:
             found = _logs_in(answer)
         except RpcRefused as error:
-            if blocks == 1:
+            if blocks == 1 or refusals.is_behind(error.said):
                 raise
             self._refused(blocks, error.said)
             logger.info("%s; now %d blocks at a time", error.message, self._blocks)
