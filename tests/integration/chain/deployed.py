@@ -1,10 +1,12 @@
 """A fresh registry on a chain that obeys its tests: the conformance suite and the tests of this folder run on it."""
 
-from collections.abc import AsyncIterator
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass
 from typing import Any, TypeVar
 
+from veil.chain.administration import TURN_S
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.rpc import Header, Rpc
 from veil.chain.events.pace import PollIntervals
@@ -69,6 +71,13 @@ class Deployed:
         await self.rpc.find(object, "evm_increaseTime", seconds)
         await self.mine()
 
+    async def play(self, case: Callable[[Any], Awaitable[None]]) -> None:
+        """Turns in the placement log go by the clock, so a case about them begins when a turn does."""
+        if "turn" in case.__name__:
+            newest = await self.rpc.call(Header, "eth_getBlockByNumber", "latest", False)
+            await self.advance(TURN_S - int(newest.timestamp, 16) % TURN_S)
+        await case(self)
+
 
 OnChain = TypeVar("OnChain", bound=Deployed)
 
@@ -77,8 +86,7 @@ OnChain = TypeVar("OnChain", bound=Deployed)
 async def deployed_on(chain: Any, kind: type[OnChain]) -> AsyncIterator[OnChain]:
     """``chain``: anything with an ``rpc_url`` and ``fund()``."""
     signers = [LocalSigner.generate() for _ in range(4)]
-    for signer in signers:
-        await chain.fund(signer.address)
+    await asyncio.gather(*(chain.fund(signer.address) for signer in signers))
     address, block = await deploy_registry(chain.rpc_url, signers[0], signers[0].address)
     deployed = kind(chain, address, block, signers, Rpc(chain.rpc_url), [])
     try:

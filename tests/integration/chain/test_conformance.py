@@ -29,4 +29,4 @@ PLAYED = [
 async def test_registry(case: Callable[[Any], Awaitable[None]], profile: Profile, deployed: Any) -> None:
     async with answering(profile, deployed.chain.rpc_url) as endpoint:
         deployed.answers_at, deployed.has_levels = endpoint.url, profile.levels
-        await case(deployed)
+        await deployed.play(case)
