@@ -53,8 +53,10 @@ PARTS := $(filter-out fhe __pycache__,$(notdir $(patsubst %/,%,$(wildcard tests/
 
 .PHONY: test lint unit integration parts circuits e2e test-upgrade storms tools parts-tools e2e-tools
 # Two at a time, one from the front and one from the end: what takes long first, and short parts where they meet.
+# Go builds geth and containerd meanwhile, on idle processor time; their short parts come last.
 test: setup ## every test but the slow proofs; at the end what failed, what needed a second try, and what took longest
-	@$(SUITE) --beside tools e2e upgrade storms chain cli $(filter-out chain cli agent mesh runtime,$(PARTS)) agent mesh runtime fhe unit lint
+	@$(SUITE) --beside tools e2e upgrade storms chain cli $(filter-out chain cli agent mesh runtime geth,$(PARTS)) \
+		agent mesh runtime fhe unit lint --meanwhile go --then geth containerd
 
 lint: setup ## ruff, mypy strict, the layers
 	@$(BIN)/ruff check .
@@ -130,8 +132,25 @@ $(CONTAINERD)/%: | .setup
 	@echo "==> $* in $(@D)"
 	$(GO_INSTALL) github.com/containerd/containerd/v2/cmd/$*@v2.4.2
 
+CONTAINERD_PROGRAMS := $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2
+
+.PHONY: go-tools short-containerd
+go-tools:
+	@$(MAKE) --no-print-directory $(GETH) || echo "==> no geth: its tests are skipped"
+	@$(MAKE) --no-print-directory $(CONTAINERD_PROGRAMS) || echo "==> no containerd 2.4: its tests are skipped"
+
+short-containerd: setup
+	@if ls $(CONTAINERD_PROGRAMS) >/dev/null 2>&1; then \
+		VEIL_TEST_CONTAINERD="$(CURDIR)/$(CONTAINERD)" $(PYTEST) tests/integration/runtime -m short; \
+	else echo "==> skipped: no containerd in $(CONTAINERD); \`make test-containerd\` builds it with Go"; fi
+
+.PHONY: test-geth
+test-geth: setup $(GETH) ## the chain's conformance suite, the released registries' upgrade and the organisations' story on geth (Go builds it first; root)
+	@VEIL_TEST_GETH=yes $(PYTEST) --timeout 600 -n 3 tests/integration/geth tests/upgrade/test_released_registry.py
+	@VEIL_TEST_GETH=yes $(PYTEST) -s tests/organisations/test_organisations.py
+
 .PHONY: test-containerd
-test-containerd: setup $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2 ## the runtime's whole suite with containerd 2.4 (Go builds it first; root)
+test-containerd: setup $(CONTAINERD_PROGRAMS) ## the runtime's whole suite with containerd 2.4 (Go builds it first; root)
 	@VEIL_TEST_CONTAINERD="$(CURDIR)/$(CONTAINERD)" $(PYTEST) tests/integration/runtime
 
 .PHONY: test-gvisor

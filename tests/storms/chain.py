@@ -6,6 +6,7 @@ import time
 from pathlib import Path
 
 from bench.mesh.wires import Wire
+from tests.integration.geth.chain import CHOSEN, Geth
 from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import Rpc
 from veil.errors import ChainUnavailable
@@ -89,3 +90,8 @@ class Chain:
     def _send(self, number: signal.Signals) -> None:
         if self._process is not None:
             self._process.send_signal(number)
+
+
+def chain_on(directory: Path, wire: Wire) -> Chain | Geth:
+    """Returns anvil, and geth in `make test-geth`."""
+    return Geth(directory, host=wire.address, inside=wire.inside) if CHOSEN else Chain(directory, wire)

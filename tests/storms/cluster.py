@@ -13,8 +13,9 @@ from pathlib import Path
 from typing import Protocol
 
 from bench.mesh.wires import Wire, wires
+from tests.integration.geth.chain import Geth
 from tests.storms.cables import Cable
-from tests.storms.chain import Chain
+from tests.storms.chain import Chain, chain_on
 from tests.storms.disk import Disk
 from tests.storms.machine import Machine
 from tests.storms.meanwhile import meanwhile
@@ -64,7 +65,7 @@ class Cluster:
 
     directory: Path
     machines: tuple[Machine, ...]
-    chain: Chain
+    chain: Chain | Geth
     disk: Disk
     image: str
     archive: Path
@@ -84,11 +85,11 @@ def machines(names: Sequence[str], network_of: Callable[[], AbstractContextManag
     """Bare machines, connected. This thread has a cable of its own meanwhile, by which it reaches the chain."""
     directory = Path(tempfile.mkdtemp(prefix="veil-storm-"))
     made: list[Machine] = []
-    chain: Chain | None = None
+    chain: Chain | Geth | None = None
     with _broken_off_in_order(), network_of() as network:
         try:
             made += [_machine(name, directory, network) for name in names]
-            chain = Chain(directory / "chain", network.add())
+            chain = chain_on(directory / "chain", network.add())
             archive = directory / "busybox.tar"
             cluster = Cluster(directory, tuple(made), chain, Disk(made[-1].directory), build_busybox(archive), archive)
             with network.add().inside():
@@ -114,7 +115,7 @@ def _machine(name: str, directory: Path, network: Network) -> Machine:
     return Machine(name, home, Cable(network.add()))
 
 
-def _remove(directory: Path, made: Sequence[Machine], chain: Chain | None) -> None:
+def _remove(directory: Path, made: Sequence[Machine], chain: Chain | Geth | None) -> None:
     for number in ENDINGS:  # whoever is impatient has pressed Ctrl-C already: a second one would leave half of it behind
         signal.signal(number, signal.SIG_IGN)
     for machine in made:

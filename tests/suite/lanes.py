@@ -39,11 +39,17 @@ class PartRun:
 class Lanes:
     """One lane takes parts from the front of the list; with ``beside`` a second one takes them from its end, until they meet.
 
+    ``meanwhile`` has a lane of its own, for what builds programs. The parts of ``then`` begin when all others have ended.
+
     With one lane parts print as they go. With two the output of a part comes in one piece when it is over.
     """
 
-    def __init__(self, parts: Sequence[Part], directory: Path, *, beside: bool) -> None:
+    def __init__(
+        self, parts: Sequence[Part], directory: Path, *, beside: bool, meanwhile: Sequence[Part] = (), then: Sequence[Part] = ()
+    ) -> None:
         self._waiting = deque(parts)
+        self._meanwhile = deque(meanwhile)
+        self._then = deque(then)
         self._directory = directory
         self._beside = beside
         self._runs: list[PartRun] = []
@@ -52,9 +58,9 @@ class Lanes:
 
     async def run(self) -> list[PartRun]:
         """What became of each part."""
-        takes: list[Callable[[], Part]] = [self._waiting.popleft, *([self._waiting.pop] if self._beside else [])]
-        await asyncio.gather(*map(self._lane, takes))
-        return [*self._runs, *map(PartRun, self._waiting)]
+        await asyncio.gather(self._lanes(self._waiting), self._lane(self._meanwhile, deque.popleft))
+        await self._lanes(self._then)
+        return [*self._runs, *map(PartRun, (*self._waiting, *self._meanwhile, *self._then))]
 
     def stop(self) -> None:
         """No further part begins, and those that run are told to end as a terminal does it: the whole group is."""
@@ -69,9 +75,13 @@ class Lanes:
             with suppress(ProcessLookupError):
                 os.killpg(process.pid, signal.SIGKILL)
 
-    async def _lane(self, take: Callable[[], Part]) -> None:
-        while self._waiting and not self._stopped:
-            part, began_s = take(), time.monotonic()
+    async def _lanes(self, waiting: deque[Part]) -> None:
+        takes = [deque.popleft, deque.pop] if self._beside else [deque.popleft]
+        await asyncio.gather(*(self._lane(waiting, take) for take in takes))
+
+    async def _lane(self, waiting: deque[Part], take: Callable[[deque[Part]], Part]) -> None:
+        while waiting and not self._stopped:
+            part, began_s = take(waiting), time.monotonic()
             first = await self._attempt(part, None)
             attempts = [first]
             if first.code and part.again and not self._stopped:

@@ -32,9 +32,17 @@ class Part:
         return (sys.executable, "-m", "pytest", "-q", *noting, *options, *self.tests)
 
 
+_WHEN_IDLE = """
+{ echo 19 >/proc/self/autogroup; chrt --idle --pid 0 $$; } 2>/dev/null
+exec nice -n 19 "$@"
+"""
+"""Runs a program on processor time that no test wants. Linux shares time between sessions first, and each part has its own."""
+
 _SPECIAL = (
     Part(name="lint", program=("make", "--no-print-directory", "lint"), again=False),
     Part(name="tools", program=("make", "--no-print-directory", "tools"), again=False),
+    Part(name="go", program=("sh", "-c", _WHEN_IDLE, "sh", "make", "--no-print-directory", "go-tools"), again=False),
+    Part(name="containerd", program=("make", "--no-print-directory", "short-containerd"), again=False),
     Part(name="unit", tests=("tests/unit",), options=_several("logical")),
     Part(name="e2e", tests=("tests/e2e", "tests/organisations/test_members.py")),
     Part(name="upgrade", tests=("tests/upgrade",), options=_several(2, "loadgroup")),
@@ -45,6 +53,7 @@ _OPTIONS = {
     # They mostly wait: for back-off, for blocks.
     **dict.fromkeys(("agent", "chain", "cli", "gitops", "services"), _several(3)),
     "mesh": _several(2),
+    "geth": _several(2, "loadfile"),
     # Ceremonies and simulated circuits compute on one thread half of the time.
     "fhe": _several(2, "loadfile"),
 }

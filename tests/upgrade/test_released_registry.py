@@ -15,11 +15,12 @@ from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
 from tests.doubles.chain.registry import FAKE_PARTS
+from tests.integration.geth.chain import Geth
+from tests.upgrade.chain import Anvil, chain_in
 from tests.upgrade.released import EACH_RELEASE, check_out
 from veil.chain import artifacts
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
-from veil.chain.devchain import DevChain
 from veil.chain.events.pace import PollIntervals
 from veil.chain.governance.deploy import deploy_code, sending
 from veil.chain.governance.upgrades import execute_upgrade, schedule_upgrade, status
@@ -72,7 +73,7 @@ class Old:
 
     release: str
     tree: Path
-    chain: DevChain
+    chain: Anvil | Geth
     signer: LocalSigner
     registry: Address
     block: int
@@ -93,11 +94,16 @@ class Old:
         return {key: (generation, envelope) for key, (generation, envelope) in json.loads(done.stdout).items()}
 
 
+@pytest.fixture
+async def chain(tmp_path: Path) -> AsyncIterator[Anvil | Geth]:
+    async with chain_in(tmp_path / "chain") as started:
+        yield started
+
+
 @pytest.fixture(params=EACH_RELEASE)
-async def old(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[Old]:
+async def old(request: pytest.FixtureRequest, tmp_path: Path, chain: Anvil | Geth) -> Old:
     tree = check_out(request.param, tmp_path)
-    chain, signer = DevChain(tmp_path / "chain", block_time_s=0, persist=False), LocalSigner.generate()
-    await chain.start()
+    signer = LocalSigner.generate()
     await chain.fund(signer.address)
     code = {
         name: bytes.fromhex(json.loads((tree / "contracts" / "artifacts" / f"{name}.json").read_text())["bytecode"][2:])
@@ -109,8 +115,7 @@ async def old(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[O
         call = keccak(b"initialize(address)")[:4] + abi_encode(["address"], [signer.address])
         made = await sender.send(None, code["ERC1967Proxy"] + abi_encode(["address", "bytes"], [implementation, call]))
     assert made.contract is not None
-    yield Old(request.param, tree, chain, signer, made.contract, made.block)
-    await chain.stop()
+    return Old(request.param, tree, chain, signer, made.contract, made.block)
 
 
 async def apply_many(client: RegistryChain, name: str) -> int:
@@ -257,8 +262,7 @@ async def test_everything_is_there_after_an_upgrade_through_the_timelock(old: Ol
     assert operation is not None
     with pytest.raises(Conflict):
         await execute_upgrade(client, code)
-    await client.endpoints.current().find(object, "evm_increaseTime", delay_s)
-    await client.endpoints.current().find(object, "anvil_mine", "0x1")
+    await old.chain.pass_s(delay_s)
     await execute_upgrade(client, code)
     assert await answers(client) == before
     now = await status(client)

@@ -141,7 +141,7 @@ class DevChain:
                 f"port {self.port} is used by another program, and this chain's clients expect that port",
                 hint=f"`ss -ltnp 'sport = :{self.port}'` names the program: stop it, then try again",
             )
-        self.port = self.port or _free_port()
+        self.port = self.port or free_port()
         command = [find_anvil(), "--host", "127.0.0.1", "--port", str(self.port), "--accounts", "0", "--silent"]
         command += ["--slots-in-an-epoch", "1"]
         # A timed block during an `anvil_reorg` leaves heights without a block: reorg only chains without a block time.
@@ -242,7 +242,7 @@ def _is_whole(state: Path) -> bool:
     return True
 
 
-def _free_port() -> int:
+def free_port() -> int:
     """Returns a free one of PORTS. Raises ConfigInvalid."""
     shuffled = secrets.SystemRandom().sample(PORTS, len(PORTS))
     port = next(filter(_is_free, shuffled), None)

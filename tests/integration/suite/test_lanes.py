@@ -1,6 +1,7 @@
 """Parts with real processes that fail, race and die."""
 
 import asyncio
+import os
 from pathlib import Path
 
 import pytest
@@ -83,3 +84,15 @@ async def test_when_it_is_ended_no_further_part_begins(tmp_path: Path) -> None:
     lanes.stop()
     failed, _ = told(await running)
     assert failed == {("waits", "ended with 2", "interrupted"), ("race", "did not run", "the whole run was ended before")}
+
+
+async def test_a_build_holds_up_no_lane_and_what_needs_it_comes_last(tmp_path: Path) -> None:
+    def shell(name: str, text: str) -> Part:
+        return Part(name=name, program=("sh", "-c", f"cd {tmp_path} && {text}"), again=False)
+
+    os.mkfifo(tmp_path / "pipe")
+    parts = [shell("first", "true"), shell("second", "echo >pipe")]
+    build, last = shell("build", "cat pipe && touch built"), shell("last", "test -e built")
+    runs = await Lanes(parts, tmp_path, beside=False, meanwhile=[build], then=[last]).run()
+    assert [run.attempts[0].code for run in runs] == [0] * 4
+    assert runs[-1].part is last

@@ -1,0 +1,38 @@
+"""The real client on a real registry does on geth what every Chain must. `make test-geth` plays all cases, `make test` one."""
+
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from tests.integration.chain.conformance import CASES, following
+from tests.integration.chain.deployed import Deployed, deployed_on
+from tests.integration.geth.chain import CHOSEN, EPOCH_BLOCKS, Geth, needs_geth, running
+
+pytestmark = [pytest.mark.chain, needs_geth]
+
+
+class OnGeth(Deployed):
+    """A registry on a chain that mines by the clock."""
+
+    chain: Geth
+
+    async def mine(self, blocks: int = 1) -> None:
+        """Also waits for the first final block."""
+        await self.chain.until_block(max(await self.chain.newest() + blocks, EPOCH_BLOCKS))
+
+    async def advance(self, seconds: int) -> None:
+        await self.chain.pass_s(seconds)
+
+    async def reorg(self, depth: int) -> None:
+        """geth drops the blocks, and the clock brings as many new ones."""
+        newest = await self.chain.newest()
+        await self.chain.ask("debug_setHead", hex(newest - depth))
+        await self.chain.until_block(newest)
+
+
+@pytest.mark.parametrize("case", CASES if CHOSEN else [following.resume_from_cursor], ids=lambda case: case.__name__)
+async def test_registry(case: Callable[[Any], Awaitable[None]], tmp_path: Path) -> None:
+    async with running(Geth(tmp_path)) as geth, deployed_on(geth, OnGeth) as deployed:
+        await deployed.play(case)
