@@ -154,7 +154,9 @@ class Applying:
     async def _carry_many(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
         try:
             return await self._carry_together(wanted, left)
-        except LimitExceeded:  # of the transaction, so none was applied; an object's own limit is among its refusals
+        except VeilError as error:  # of the transaction; an object's own is among its refusals
+            if not _is_out_of_gas(error):
+                raise
             half = len(wanted) // 2
             return [*await self._carry(wanted[:half], asyncio.Event()), *await self._carry(wanted[half:], left)]
 
@@ -181,6 +183,11 @@ class Applying:
         except VeilError as error:
             log.warning("the registry refused %d objects, and cannot be asked why: %s", len(missing), error.message)
         return {one.key: refused.get(one.key) or _overtaken(one, receipt) for one in missing}
+
+
+def _is_out_of_gas(error: VeilError) -> bool:
+    """True if ``applyObjects`` lacks gas. It reverts without a reason where too little is left to give one."""
+    return isinstance(error, LimitExceeded) or error.message.startswith("the contract refused")
 
 
 def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:

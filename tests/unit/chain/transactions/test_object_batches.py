@@ -10,7 +10,9 @@ from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
 from veil.chain.contract import calldata
+from veil.chain.endpoints.rpc import RpcRefused
 from veil.chain.events.logs import RawLog, topic_of
+from veil.chain.reverts import from_refusal
 from veil.chain.transactions.object_batches import OBJECTS_MAX, Application, Applying
 from veil.chain.transactions.receipts import SentReceipt
 from veil.errors import ChainUnavailable, Conflict, LimitExceeded
@@ -94,10 +96,15 @@ async def test_one_transaction_has_a_limit_and_the_next_does_not_wait_for_its_bl
     assert registry.transactions == [OBJECTS_MAX, 2]
 
 
-async def test_objects_that_need_more_gas_than_a_block_has_go_in_halves(registry: Registry) -> None:
+@pytest.mark.parametrize(
+    "refusal",
+    [LimitExceeded("the gas ran out at object 20 of one transaction"), from_refusal(RpcRefused("", 3, "execution reverted"))],
+    ids=["in an object", "between two"],
+)
+async def test_objects_that_need_more_gas_than_a_block_has_go_in_halves(registry: Registry, refusal: Exception) -> None:
     async def send(call: bytes, left: Callable[[], None]) -> SentReceipt:
         if len(_objects(call)) > 20:
-            raise LimitExceeded("the gas ran out at object 20 of one transaction")
+            raise refusal
         return await registry.send(call, left)
 
     applying = Applying(ask=registry.ask, send=send)
