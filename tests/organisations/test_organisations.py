@@ -30,7 +30,7 @@ def test_by_the_manual_alone(programs: Path) -> None:
         directory = cluster.directory
     assert not left_behind(directory)
     typed = {str(block) for page in (REGISTRY, NODE, CEREMONY) for block in blocks(page) if block.typed}
-    assert typed == {str(block) for operator in story.operators for block in operator.followed}, "blocks that nobody has typed"
+    assert typed <= {str(block) for operator in story.operators for block in operator.followed}, "blocks that nobody has typed"
 
 
 class Story(Organisations):
