@@ -13,6 +13,7 @@ from eth_utils.abi import get_abi_input_types
 
 from veil.chain import artifacts
 from veil.chain.endpoints.rpc import RpcRefused
+from veil.chain.governance.time_to_leave import DELAY_S
 
 pytestmark = pytest.mark.chain
 CONTRACTS = Path(__file__).parents[3] / "contracts"
@@ -47,6 +48,10 @@ def test_forge_finds_nothing_in_a_short_run_of_what_is_committed() -> None:
         compiled = json.loads((CONTRACTS / "out" / f"{artifact.stem}.sol" / artifact.name).read_bytes())
         assert committed["bytecode"] == compiled["bytecode"]["object"], f"{artifact.name}: run `make contracts`"
         assert all(item in committed["abi"] for item in compiled["abi"]), f"{artifact.name}: run `make contracts`"
+
+
+def test_forge_lets_operators_leave_within_the_delay_that_a_new_timelock_gets() -> None:
+    assert f"DELAY_S = {DELAY_S / 86_400:g} days;" in (CONTRACTS / "test" / "LeavingInvariants.t.sol").read_text()
 
 
 async def test_a_pause_stops_every_write_and_nothing_else(deployed: Any) -> None:
