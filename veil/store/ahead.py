@@ -5,11 +5,11 @@ An object counts as it is here only while the chain has no generation of it that
 looked at anew what the chain has.
 """
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 from veil.store.rows import ObjectRow
-from veil.types import ObjectId
+from veil.types import Address, ObjectId
 from veil.wire.objects import KINDS
 
 Key = tuple[int, ObjectId]
@@ -43,21 +43,24 @@ class Ahead:
         row = self._rows.get(key)
         return row.generation if row else 0
 
-    def look(self, anchored: Mapping[Key, ObjectRow], ended: Mapping[Key, int]) -> None:
+    def look(self, anchored: Mapping[Key, ObjectRow], ended: Mapping[Key, int], awaits_owner: Callable[[bytes], bool]) -> None:
         """Find out what counts beside the chain's objects and the last generations of those that it deleted."""
         self.shown = {
-            key: self._as_shown(row, anchored)
+            key: self._as_shown(row, anchored, awaits_owner)
             for key, row in self._rows.items()
             if (_is_newer(row, anchored[key]) if key in anchored else row.generation > ended.get(key, 0))
         }
 
-    def _as_shown(self, row: ObjectRow, anchored: Mapping[Key, ObjectRow]) -> ObjectRow | None:
-        """An object is whose the chain says; one that it does not know is the namespace's owner's."""
+    def _as_shown(
+        self, row: ObjectRow, anchored: Mapping[Key, ObjectRow], awaits_owner: Callable[[bytes], bool]
+    ) -> ObjectRow | None:
+        """An object is whose the chain says; one that it does not know is the namespace's owner's, once that has agreed."""
         space = anchored.get((NAMESPACE, ObjectId(row.object_id[:16] + bytes(16))))
         if not row.envelope or space is None:
             return None
         before = anchored.get((row.kind, row.object_id))
-        return replace(row, owner=(before or space).owner)
+        is_nobodys = before is None and awaits_owner(row.object_id[:16])
+        return replace(row, owner=Address("") if is_nobodys else (before or space).owner)
 
 
 def _is_newer(row: ObjectRow, anchored: ObjectRow) -> bool:

@@ -145,7 +145,7 @@ class Projection:
             self._known.pop(name, None)
         if ORGANISATIONS.name in writer.changed:
             self._known.pop(NODES.name, None)
-        if OBJECTS.name in writer.changed:
+        if writer.changed & {OBJECTS.name, NAMESPACES.name}:
             self._look_ahead()
         for callback in tuple(self._subscribers):
             callback()
@@ -223,7 +223,8 @@ class Projection:
 
     def _look_ahead(self) -> None:
         if self._ahead:
-            self._ahead.look(self._objects, self._once(ENDED.name, "all", self._ended))
+            ended = self._once(ENDED.name, "all", self._ended)
+            self._ahead.look(self._objects, ended, lambda namespace: self.namespace(namespace).awaits_owner)
 
     def _ended(self) -> dict[Key, int]:
         return {(kind, object_id): generation for kind, object_id, generation in self._tables.scan(ENDED)}

@@ -2,11 +2,12 @@
 
 from collections.abc import AsyncIterator
 from contextlib import closing
+from dataclasses import replace
 
 import pytest
 
 from tests.doubles.chain.registry import FakeChain
-from tests.unit.chain.events.projected import NAMESPACE, caught_up, following, identity, node_info, register
+from tests.unit.chain.events.projected import NAMESPACE, WORKLOAD, caught_up, following, identity, node_info, register
 from veil.access.access import Access
 from veil.chain.records import Right, role_address, role_id
 from veil.node.view import ASK_FREELY, NodeView
@@ -87,6 +88,23 @@ async def test_a_namespace_that_was_pushed_onto_an_account_gets_none_of_its_priv
     )
     await caught_up(victim, projection)
     assert (view.access.is_own(peer, HALF), view.asker(WEB).free) == (True, True)
+
+
+async def test_a_channel_s_workload_is_not_an_account_s_because_its_namespace_was_pushed(
+    chains: list[FakeChain], projection: Projection
+) -> None:
+    """A node that runs only the workloads of certain accounts goes by this owner."""
+    victim, stranger, _ = chains
+    victim.ledger.asks_consent = False
+    await stranger.apply_object(NAMESPACE, SPACE, Generation(0), b"space")
+    await caught_up(victim, projection)
+    projection.put_ahead([replace(projection.objects(NAMESPACE)[0], kind=WORKLOAD, object_id=WEB)])
+    await stranger.set_namespace_owner(HALF, victim.operator)
+    await caught_up(victim, projection)
+    assert [row.owner for row in projection.objects(WORKLOAD)] == [""]
+    await victim.set_home_peers(HALF, [await register(victim, 0)])
+    await caught_up(victim, projection)
+    assert [row.owner for row in projection.objects(WORKLOAD)] == [victim.operator]
 
 
 @pytest.mark.parametrize("as_role", [False, True])
