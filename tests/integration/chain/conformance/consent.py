@@ -1,5 +1,7 @@
 """No account becomes an operator or an owner without its own call, and accounts that got a node count as one organisation."""
 
+from functools import partial
+
 import pytest
 
 from tests.integration.chain.conformance.setting import NAMESPACE, PROOF, SPACE, Bench, advance_to, digest, join, peer, replay
@@ -55,8 +57,8 @@ async def an_offer_of_a_node_ends(bench: Bench) -> None:
         await join(bench, 1)
 
     for end in (
-        lambda: first.set_operator(node, first.operator, PROOF),
-        lambda: first.set_payee(node, first.operator),
+        partial(first.set_operator, node, first.operator, PROOF),
+        partial(first.set_payee, node, first.operator),
         registered_anew,
     ):
         await first.set_operator(node, second.operator, PROOF)
@@ -106,7 +108,7 @@ async def a_namespace_is_offered_and_accepted(bench: Bench) -> None:
         await owner.delete_object(NAMESPACE, SPACE, generation)
         await owner.apply_object(NAMESPACE, SPACE, Generation(0), b"space")
 
-    for giver, end in ((admin, lambda: owner.set_namespace_owner(HALF, owner.operator)), (owner, created_anew)):
+    for giver, end in ((admin, partial(owner.set_namespace_owner, HALF, owner.operator)), (owner, created_anew)):
         await giver.set_namespace_owner(HALF, heir.operator)
         assert (await heir.offered_owner(HALF), await heir.rights_of(HALF, heir.operator)) == (heir.operator, Right.NONE)
         await end()
