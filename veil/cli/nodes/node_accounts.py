@@ -55,7 +55,7 @@ def set_payee(
     show(asyncio.run(act()), output, "", with_stake=True)
 
 
-@click.command(short_help="offer a node to another account, or accept it")
+@click.command(short_help="hand a node to another account")
 @click.argument("account", type=ADDRESS)
 @accept_option
 @allow_unused_option
@@ -116,7 +116,7 @@ async def _hand_over(account: "Address", keystore: "Path | str | None", director
         return await registered(chain, peer) | ({"state": "Withdrawn"} if account == found["operator"] else {})
 
 
-@click.command(short_help="replace a squatter's registration, as administrator")
+@click.command(short_help="replace a squatter, as administrator")
 @click.argument("peer", type=PEER)
 @click.argument("account", type=ADDRESS)
 @allow_unused_option

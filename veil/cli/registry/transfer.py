@@ -48,7 +48,7 @@ class _Transfer:
         return f"veil namespace rights transfer {self.namespace} {named}"
 
 
-@click.command(short_help="offer a namespace to a new owner, or accept it")
+@click.command(short_help="offer or accept a namespace")
 @click.argument("namespace")
 @click.argument("account", type=ADDRESS, required=False)
 @click.option("--role", help="make the holders of this registry role the owners")

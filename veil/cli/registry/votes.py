@@ -132,7 +132,7 @@ def schedule(proposal: "Digest", output: str, keystore: Path | str | None, direc
         click.echo(f"after the delay, run `veil registry execute {fields['operation']} --dir …`", err=True)
 
 
-@click.command(short_help="prepare the replacement of an older Governor")
+@click.command(short_help="prepare to replace an older Governor")
 @click.option("--code", type=ADDRESS, help="check the Governor that another account deployed, instead of deploying one")
 @keystore_option
 @directory_option
