@@ -19,8 +19,7 @@ class OnGeth(Deployed):
     chain: Geth
 
     async def mine(self, blocks: int = 1) -> None:
-        """Also waits for the first final block."""
-        await self.chain.until_block(max(await self.chain.newest() + blocks, EPOCH_BLOCKS))
+        await self.chain.until_block(await self.chain.newest() + blocks)
 
     async def advance(self, seconds: int) -> None:
         await self.chain.pass_s(seconds)
@@ -35,4 +34,6 @@ class OnGeth(Deployed):
 @pytest.mark.parametrize("case", CASES if CHOSEN else [following.resume_from_cursor], ids=lambda case: case.__name__)
 async def test_registry(case: Callable[[Any], Awaitable[None]], tmp_path: Path) -> None:
     async with running(Geth(tmp_path)) as geth, deployed_on(geth, OnGeth) as deployed:
+        if case is following.follow_and_finality:
+            await geth.until_block(EPOCH_BLOCKS)  # it needs a chain that has a final block
         await deployed.play(case)
