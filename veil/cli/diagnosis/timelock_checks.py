@@ -10,7 +10,7 @@ from veil.chain.governance.time_to_leave import safe_delay_s, too_short
 from veil.chain.governance.timelock_queue import shown
 from veil.chain.governance.unsigned import UnsignedRegistry
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.cli.registry.superseded import superseded
+from veil.cli.superseded import superseded
 from veil.config import load_settings
 from veil.errors import VeilError
 from veil.types import Address

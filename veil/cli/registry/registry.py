@@ -24,8 +24,8 @@ from veil.cli.registry.administration import (
 )
 from veil.cli.registry.channel import deploy_channel
 from veil.cli.registry.role import role
-from veil.cli.registry.superseded import old_channel, old_governor, superseded
 from veil.cli.registry.values import ACCOUNTS, ADDRESS, ETHER, ether
+from veil.cli.superseded import old_channel, old_governor, superseded
 from veil.types import rfc3339
 
 if TYPE_CHECKING:
