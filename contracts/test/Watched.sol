@@ -81,6 +81,8 @@ abstract contract Watched {
         }
         if (value != 0 && !done) VM.deal(from, 0);
         if (done && paused) slipped += 1;
+        // forge also records the events of a call that reverted, which no chain keeps.
+        if (!done) VM.getRecordedLogs();
         _watch();
     }
 
