@@ -158,7 +158,10 @@ class Applying:
             if not _is_out_of_gas(error):
                 raise
             half = len(wanted) // 2
-            return [*await self._carry(wanted[:half], asyncio.Event()), *await self._carry(wanted[half:], left)]
+            first = await self._carry(wanted[:half], asyncio.Event())
+            if (task := asyncio.current_task()) is not None and task.cancelling():  # close() came during the first half
+                return [*first, *(closed() for _ in wanted[half:])]
+            return [*first, *await self._carry(wanted[half:], left)]
 
     async def _carry_together(self, wanted: Sequence[Application], left: asyncio.Event) -> list[Generation | VeilError]:
         refused = await self._refusals(wanted)

@@ -168,3 +168,25 @@ async def test_what_fits_no_type_fails_alone(registry: Registry, applying: Apply
     found = await asyncio.gather(applying(wrong), applying(_wanted("b")), return_exceptions=True)
     assert isinstance(found[0], Exception)
     assert (found[1], registry.transactions) == (1, [1])
+
+
+async def test_the_second_half_is_not_sent_after_it_is_closed(registry: Registry) -> None:
+    async def send(call: bytes, left: Callable[[], None]) -> SentReceipt:
+        if len(_objects(call)) > 2:
+            left()
+            raise LimitExceeded("the gas ran out at object 3 of one transaction")
+        return await registry.send(call, left)
+
+    applying = Applying(ask=registry.ask, send=send)
+    applying.takes_many = True
+    registry.free.clear()
+    waiting = [asyncio.create_task(applying(_wanted(name))) for name in "abcd"]
+    while not registry.transactions:
+        await asyncio.sleep(0)
+    closing = asyncio.create_task(applying.close())
+    for _ in range(100):
+        await asyncio.sleep(0)
+    registry.free.set()
+    await closing
+    found = await asyncio.gather(*waiting, return_exceptions=True)
+    assert ([type(one) for one in found], registry.transactions) == ([ChainUnavailable] * 4, [2])
