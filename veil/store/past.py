@@ -39,7 +39,3 @@ class Past:
         """The role that the address ``owner`` stood for; empty for none."""
         row = self.read(OWNER_ROLES, owner)
         return bytes(row[1]) if row else b""
-
-    def now(self, table: Table) -> list[Row]:
-        """All rows as they are now."""
-        return self._tables.scan(table)
