@@ -9,6 +9,7 @@ behind one name do not know each other's transactions at once, so that nonces th
 import logging
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from typing import Any
 
 import msgspec
 from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt, wait_exponential
@@ -251,6 +252,15 @@ class Departures:
         (refusal,) = await self._hand_over([flight])
         if refusal is not None:
             raise refusal
+
+    async def is_known(self, flight: Flight) -> bool:
+        """True if the endpoint has any version of it. Raises ChainUnavailable."""
+
+        async def read(rpc: Rpc) -> bool:
+            asked = [("eth_getTransactionByHash", ["0x" + tx_hash.hex()]) for tx_hash in flight.hashes]
+            return any(answer.optional(dict[str, Any]) for answer in await rpc.batch(asked))
+
+        return await reach(self._endpoints, read)
 
     async def _hand_over(self, flights: Sequence[Flight]) -> list[Exception | None]:
         """Returns why each was not taken; None for those that were, or that may have been by an endpoint that left."""

@@ -90,7 +90,9 @@ class Replacements:
         if nonces.start >= self._seen[0]:
             self._seen = (nonces.stop, self._clock.monotonic_s())
         for nonce, flight in sorted(self._unawaited.items()):
-            if nonce in nonces and self.is_due(flight) and not await self.raise_fees(flight):
+            if nonce not in nonces or not self.is_due(flight):
+                continue
+            if not await self._departures.is_known(flight) or not await self.raise_fees(flight):
                 self.forget(nonce)  # another may have its place, or a filler is all that the account may pay for
         if nonces.start not in self._unawaited:
             await self._outbid(nonces.start, await self._departures.market())

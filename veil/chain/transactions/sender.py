@@ -12,7 +12,6 @@ import bisect
 import contextlib
 import logging
 from collections.abc import Callable, Iterator, Sequence
-from typing import Any
 
 from veil.chain import reverts
 from veil.chain.endpoints.endpoint import reach
@@ -190,7 +189,7 @@ class Sender:
                     checked = now
                     if not await self._can_be_mined(flight):
                         receipt = await self._settled(flight)
-                        if receipt is not None or not await self._is_known(flight):
+                        if receipt is not None or not await self._departures.is_known(flight):
                             return receipt
                 if first and now <= deadline and self._replacements.is_due(flight):
                     await self._replacements.raise_fees(flight)
@@ -225,15 +224,6 @@ class Sender:
                 return receipt
             await asyncio.sleep(POLL_LAST_S * look)
         return None
-
-    async def _is_known(self, flight: Flight) -> bool:
-        """True if the endpoint has any version of it. Raises ChainUnavailable."""
-
-        async def read(rpc: Rpc) -> bool:
-            asked = [("eth_getTransactionByHash", ["0x" + tx_hash.hex()]) for tx_hash in flight.hashes]
-            return any(answer.optional(dict[str, Any]) for answer in await rpc.batch(asked))
-
-        return await reach(self.endpoints, read)
 
     async def _mined(self, flight: Flight) -> RpcReceipt | None:
         receipts = await asyncio.gather(*(self._receipts(tx_hash) for tx_hash in flight.hashes))

@@ -180,6 +180,16 @@ async def test_another_program_gets_the_time_to_replace_its_own(pool: GethPool, 
     assert mined(pool) == [b"a", b"b"]
 
 
+async def test_one_that_the_pool_dropped_does_not_take_another_program_s_place(pool: GethPool, start: Start) -> None:
+    sender = start()
+    await abandon(sender, b"given up")
+    pool.kept.clear()
+    await asyncio.sleep(5 * BLOCK_S + 1)
+    theirs = await sent(start(), b"a")
+    await asyncio.gather(theirs, sender.send(NOBODY, b"b"))
+    assert mined(pool) == [b"a", b"b"]
+
+
 async def test_nothing_is_cancelled_while_the_chain_makes_no_blocks(pool: GethPool, start: Start) -> None:
     pool.halted = True
     await abandon(start(), b"a")
