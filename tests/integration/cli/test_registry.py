@@ -190,7 +190,7 @@ async def test_stakes_disputes_and_votes_are_unseen_until_they_are_used(place: P
     async def shown(*command: str) -> str:
         _, out, err = await place.veil(*command, "--dir", str(place.home))
         assert out
-        return (out + err).replace(str(place.root), "")
+        return (out + err).replace(str(place.root), "").replace(place.peer, "")
 
     approve = ("node", "approve", place.peer, "--keystore", str(place.admin))
     for command in (("node", "register"), approve, ("registry", "status"), ("doctor",)):

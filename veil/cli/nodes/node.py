@@ -261,8 +261,12 @@ async def _empty(chain: "RegistryChain", row: "NodeRow", directory: Path, limit_
         before_leave.refuse_with_remains(directory)
         return
     if row.status == "Active":
-        if sender_of(chain) not in (None, row.operator) or await chain.read("paused"):
-            raise Conflict("only the operator can drain the node, and not during a pause", hint="add --now to leave undrained")
+        sender = sender_of(chain) or row.operator
+        if await chain.read("paused") or (sender != row.operator and not await chain.has_role("NODE_ADMIN", sender)):
+            raise Conflict(
+                "only the operator or an administrator can drain the node, and not during a pause",
+                hint="add --now to leave undrained",
+            )
         await chain.set_node_status(row.peer, NodeStatus.CORDONED)
     if row.status != "Pending":
         await asyncio.to_thread(before_leave.wait_until_empty, directory, row.name, limit_s)

@@ -244,7 +244,10 @@ async def _terms(changes: dict[str, int], force: bool, keystore: "Path | str | N
 
 
 async def _check_periods(chain: "RegistryChain", wanted: "StakeTerms", force: bool) -> None:
-    """Raises ConfigInvalid if the periods do not fit into the timelock's delay, or only warns with ``force``."""
+    """Raises ConfigInvalid if the periods do not fit into the timelock's delay.
+
+    It only warns with ``force``, and if leaving takes no longer than under the present terms.
+    """
     from veil.chain.governance import upgrades
     from veil.chain.governance.time_to_leave import safe_delay_s, too_short
     from veil.errors import ConfigInvalid
@@ -252,7 +255,8 @@ async def _check_periods(chain: "RegistryChain", wanted: "StakeTerms", force: bo
     delay_s, periods = await upgrades.timelock_delay_s(chain), (wanted.unbond_period_s, wanted.resolve_period_s)
     if delay_s is None or not (problem := too_short(delay_s, *periods)):
         return
-    if not force:
+    present = await chain.stake_terms()
+    if not force and sum(periods) > present.unbond_period_s + present.resolve_period_s:
         longer = f"veil registry set-delay {safe_delay_s(*periods)}"
         raise ConfigInvalid(problem, hint=f"choose shorter periods, or run `{longer}` first, or add --force")
     click.echo(f"warning: {problem}", err=True)

@@ -299,6 +299,18 @@ def upgrade(
         click.echo(f"a proposer schedules it: `veil registry upgrade --code {fields['implementation']} --dir …`", err=True)
 
 
+async def _warn_of_superseded(chain: "RegistryChain", near_block: int) -> None:
+    """Names the contracts that an upgrade leaves behind. An upgrade does not need them, so a failure here only warns."""
+    from veil.chain.governance import upgrades
+    from veil.errors import VeilError
+
+    try:
+        for contract in await superseded(chain, await upgrades.governing_of(chain, near_block)):
+            _warn(str(contract))
+    except VeilError as error:
+        _warn(f"cannot check whether a Governor or a channel needs replacing too: {error.message}")
+
+
 async def _upgrade(
     scheduled: "Address | None",
     only_code: bool,
@@ -311,8 +323,7 @@ async def _upgrade(
     from veil.chain.governance.deploy import deploy_code
 
     async with administration.registry(directory, keystore) as chain:
-        for contract in await superseded(chain, await upgrades.governing_of(chain, timelock.first_block(directory))):
-            _warn(str(contract))
+        await _warn_of_superseded(chain, timelock.first_block(directory))
         if scheduled is not None:
             operation = await upgrades.execute_upgrade(chain, scheduled, migration)
             return {"state": "Upgraded", "implementation": scheduled, "timelock": operation.timelock}
