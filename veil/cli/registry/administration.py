@@ -223,7 +223,7 @@ async def _unsigned(settings: "NodeSettings") -> "AsyncIterator[RegistryChain]":
         if call.to is None:
             raise ConfigInvalid(
                 "a multisig cannot put code on the chain",
-                hint="deploy it from another account (`veil registry upgrade --only-code`), then name it with --code",
+                hint="deploy it with --keystore instead; for an upgrade use `veil registry upgrade --only-code`, then --code",
             ) from None
         chain_id = int(await chain.endpoints.current().call(str, "eth_chainId"), 16)
         click.echo(json.dumps(safe_batch([call], chain_id, account), indent=2, ensure_ascii=False))

@@ -44,7 +44,7 @@ def pause(output: str, keystore: "Path | str | None", directory: Path) -> None:
         click.echo(json.dumps(fields, indent=2))
         return
     print_fields(fields)
-    click.echo("it ends by itself after three days; to end it sooner: `veil registry unpause --dir …`", err=True)
+    click.echo("a guardian's pause ends by itself after three days; an administrator's needs `veil registry unpause`", err=True)
 
 
 @click.command(short_help="end a pause early")
