@@ -368,11 +368,10 @@ async def test_out_of_gas_is_tried_once_with_more(deployed: Any) -> None:
 
     async with liar(deployed.chain.rpc_url, belittle) as url:
         chain = await deployed.client(rpc_url=url)
+        before = int(await deployed.rpc.call(str, "eth_getTransactionCount", chain.operator, "latest"), 16)
         assert await chain.apply_object(1, SPACE, Generation(0), b"x") == 1
         await chain.close()
-    assert (
-        int(await deployed.rpc.call(str, "eth_getTransactionCount", chain.operator, "latest"), 16) == 5
-    )  # three deployments before
+    assert int(await deployed.rpc.call(str, "eth_getTransactionCount", chain.operator, "latest"), 16) == before + 2
 
 
 async def test_a_fixed_gas_limit_is_not_raised(deployed: Any) -> None:
