@@ -8,6 +8,7 @@ import os
 import subprocess
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractContextManager, asynccontextmanager, nullcontext
+from ipaddress import IPv4Address
 from pathlib import Path
 from typing import Any
 
@@ -31,6 +32,9 @@ EPOCH_BLOCKS = 32
 PATIENCE_S = 90.0
 POLL_S = 0.1
 
+OWN_ADDRESS = str(IPv4Address("127.128.0.0") + os.getpid())
+"""A loopback address for this process alone: while geth restarts, a test in another process may draw the same port."""
+
 _MINED = "Chain head was updated"
 _LATE_BLOCK = """
 var newest = eth.getBlock("latest");
@@ -52,7 +56,7 @@ class Geth:
         self,
         directory: Path,
         *,
-        host: str = "127.0.0.1",
+        host: str = OWN_ADDRESS,
         inside: Callable[[], AbstractContextManager[None]] = nullcontext,
     ) -> None:
         self.address = host
