@@ -22,7 +22,7 @@ from veil.fhe.pads.batch import Made
 from veil.fhe.ports import Evaluation, Opened
 from veil.types import Digest, Epoch, Figures
 
-TELEMETRY, DEMAND, RESULT, PARTIAL = 1, 2, 3, 4
+TELEMETRY, DEMAND, RESULT, PARTIAL, ROWS = 1, 2, 3, 4, 5
 PADS = 8
 """Of a fake batch: few, so that tests see batches end."""
 PHASES = 32
@@ -30,6 +30,8 @@ _HEADER = struct.Struct(">4sBQ16s")
 _SLOTS = struct.Struct(f">{SELECTED_MAX}H")
 """A demand's slots; SLOTS stands for none."""
 _MAGIC = b"FAKE"
+_ORIGIN_BYTES = 16
+"""A partial of some rows begins with a digest of its result and its rows."""
 
 
 class FakeEncryptor:
@@ -164,7 +166,7 @@ class FakeEvaluator:
 class FakeDecryptor:
     """Implements Decryptor in clear: each subset's lowest member gives its bits, the others zeros.
 
-    ``lie_at`` flips the bit of that place, in each subset or in those of ``lie_in`` only.
+    ``lie_at`` flips the bit of that row, in each subset or in those of ``lie_in`` only.
     """
 
     def __init__(
@@ -184,14 +186,28 @@ class FakeDecryptor:
         self.released: list[bytes] = []
 
     def partial(self, result: bytes, quorum: Sequence[int]) -> bytes:
+        ordered, parts = self._release(result, quorum)
+        return _HEADER.pack(_MAGIC, PARTIAL, self.epoch, _context(self.member, ordered, result)) + b"".join(parts)
+
+    def partials(self, result: bytes, quorum: Sequence[int], groups: Sequence[Sequence[int]]) -> list[bytes]:
+        count = len(_open(result, RESULT, self.epoch))
+        if not all(group and all(-1 <= row < count for row in group) for group in groups):
+            raise CiphertextInvalid("the result has no such rows", hint="name rows of the result")
+        ordered, parts = self._release(result, quorum)
+        header = _HEADER.pack(_MAGIC, ROWS, self.epoch, _context(self.member, ordered, b""))
+        return [
+            header + _origin(result, rows) + bytes(part[row] for part in parts for row in rows)
+            for rows in ([row % count for row in group] for group in groups)
+        ]
+
+    def _release(self, result: bytes, quorum: Sequence[int]) -> tuple[Subset, list[bytes]]:
+        """Returns the quorum in order, and this member's part of all rows for each of its subsets."""
         bits = _open(result, RESULT, self.epoch)
         ordered = check_quorum(quorum, self.threshold)
         if self.member not in ordered:
             raise CiphertextInvalid(f"member {self.member} is not in the quorum", hint="name the quorum that decrypts")
         self.released.append(result)
-        mine = subsets(ordered, self.threshold, self.member)
-        body = b"".join(self._part(bits, subset) for subset in mine)
-        return _HEADER.pack(_MAGIC, PARTIAL, self.epoch, _context(self.member, ordered, result)) + body
+        return ordered, [self._part(bits, subset) for subset in subsets(ordered, self.threshold, self.member)]
 
     def _part(self, bits: bytes, subset: Subset) -> bytes:
         part = bytearray(bits if self.member == subset[0] else bytes(len(bits)))
@@ -211,20 +227,42 @@ class FakeCombiner:
         ordered = check_quorum(quorum, self.threshold)
         count = len(_open(result, RESULT, self.epoch))
         given = answered(ordered, partials, self.threshold)
-        openings = {subset: bytearray(count) for subset in subsets(given, self.threshold)}
-        for member in given:
-            parts = self._parts(partials[member], member, ordered, result, count)
-            for subset, part in ((subset, parts[subset]) for subset in openings if member in subset):
-                openings[subset] = bytearray(a ^ b for a, b in zip(openings[subset], part, strict=True))
-        return verdict({subset: list(bits) for subset, bits in openings.items()}, given, self.threshold)
+        bodies = {member: self._body(partials[member], PARTIAL, member, ordered, result, count) for member in given}
+        return verdict(self._openings(ordered, bodies, count), given, self.threshold)
 
-    def _parts(self, data: bytes, member: int, quorum: Subset, result: bytes, count: int) -> dict[Subset, bytes]:
-        mine = subsets(quorum, self.threshold, member)
+    def open_rows(self, quorum: Sequence[int], partials: Mapping[int, bytes], count: int) -> Opened:
+        """Partials of different rows or results add up to no bits, as real ones do."""
+        ordered = check_quorum(quorum, self.threshold)
+        given = answered(ordered, partials, self.threshold)
+        bodies = {member: self._body(partials[member], ROWS, member, ordered, b"", count) for member in given}
+        openings = self._openings(ordered, {member: body[_ORIGIN_BYTES:] for member, body in bodies.items()}, count)
+        mixed = {subset for subset in openings if len({bodies[member][:_ORIGIN_BYTES] for member in subset}) > 1}
+        return verdict({subset: None if subset in mixed else bits for subset, bits in openings.items()}, given, self.threshold)
+
+    def _openings(self, quorum: Subset, bodies: Mapping[int, bytes], count: int) -> dict[Subset, list[int]]:
+        openings = {subset: [0] * count for subset in subsets(tuple(bodies), self.threshold)}
+        for member, body in bodies.items():
+            for place, subset in enumerate(subsets(quorum, self.threshold, member)):
+                if subset in openings:
+                    part = body[place * count : (place + 1) * count]
+                    openings[subset] = [a ^ b for a, b in zip(openings[subset], part, strict=True)]
+        return openings
+
+    def _body(self, data: bytes, kind: int, member: int, quorum: Subset, result: bytes, count: int) -> bytes:
+        size = count * len(subsets(quorum, self.threshold, member)) + (_ORIGIN_BYTES if kind == ROWS else 0)
         try:
-            body = _open(data, PARTIAL, self.epoch, count * len(mine), _context(member, quorum, result))
+            return _open(data, kind, self.epoch, size, _context(member, quorum, result))
         except CiphertextInvalid as error:
             raise PartialInvalid(error.message, member=member, hint=error.hint) from error
-        return {subset: body[place * count : (place + 1) * count] for place, subset in enumerate(mine)}
+
+
+def bits_of(result: bytes) -> list[int]:
+    """Returns what a fake result says."""
+    return list(result[_HEADER.size :])
+
+
+def _origin(result: bytes, rows: Sequence[int]) -> bytes:
+    return hashlib.sha256(repr((result, list(rows))).encode()).digest()[:_ORIGIN_BYTES]
 
 
 def _slots(demand: bytes, epoch: Epoch) -> Sequence[int]:
