@@ -21,11 +21,15 @@ RELEASES = {
     "0.1.0": "c9d81ba6c030556bd9fb2028119d0a26a6ed3f0e",
     "0.2.0": "a84bab29fee94171c90546e4ac58fb25906239c2",
     "0.3.0": "75cc57b7b487fbcc14750fac026bf47d350a0608",
+    "0.4.0": "d07cd673272ddbb84ed94725d262f7803ed895dd",
 }
 """The commit of each: later versions open its clusters. What the first one can start a node with is below."""
 
 EACH_RELEASE = [pytest.param(release, marks=pytest.mark.xdist_group(release)) for release in RELEASES]
 """For a test of each. The tests of one release follow each other, and run beside those of another one."""
+
+EACH_EARLIER_REGISTRY = EACH_RELEASE[: list(RELEASES).index("0.4.0")]
+"""The releases whose registry has other code than today's, and so can be upgraded."""
 
 _START_NODE = """
 import asyncio, sys

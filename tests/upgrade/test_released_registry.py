@@ -1,4 +1,4 @@
-"""A registry of each released version takes objects from this one, is upgraded, and released programs read on."""
+"""A registry of each release with earlier code takes objects from this one, is upgraded, and released programs read on."""
 
 import asyncio
 import json
@@ -17,7 +17,7 @@ from eth_hash.auto import keccak
 from tests.doubles.chain.registry import FAKE_PARTS
 from tests.integration.geth.chain import Geth
 from tests.upgrade.chain import Anvil, chain_in
-from tests.upgrade.released import EACH_RELEASE, check_out
+from tests.upgrade.released import EACH_EARLIER_REGISTRY, check_out
 from veil.chain import artifacts
 from veil.chain.client import RegistryChain
 from veil.chain.contract import calldata
@@ -100,7 +100,7 @@ async def chain(tmp_path: Path) -> AsyncIterator[Anvil | Geth]:
         yield started
 
 
-@pytest.fixture(params=EACH_RELEASE)
+@pytest.fixture(params=EACH_EARLIER_REGISTRY)
 async def old(request: pytest.FixtureRequest, tmp_path: Path, chain: Anvil | Geth) -> Old:
     tree = check_out(request.param, tmp_path)
     signer = LocalSigner.generate()
