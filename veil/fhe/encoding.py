@@ -103,6 +103,9 @@ class Encoding(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_def
     another. ``pads``: besides, a demand is a table, which comes as a difference under a pad as telemetry does."""
     levels: Scale = "left-over"
     """Says what levels measure where the workload's policy is best-fit: all nodes of an epoch have to mean the same."""
+    inputs: Literal["as-sent", "rerandomised"] = "as-sent"
+    """``rerandomised``: evaluators add an encryption of nothing to each input of a circuit, so that no sender can choose the
+    errors of look-ups (:mod:`veil.fhe.evaluation.inputs`). That changes the bytes of results, so all evaluators must agree."""
 
     @cached_property
     def _sizes(self) -> list[npt.NDArray[np.int64]]:

@@ -123,13 +123,22 @@ class Decryptor(Protocol):
         """
         ...
 
+    def partials(self, result: bytes, quorum: Sequence[int], groups: Sequence[Sequence[int]]) -> list[bytes]:
+        """Returns one partial for each group of row numbers (from 0; -1 is the last row), which opens those rows and no others.
+
+        :meth:`Combiner.open_rows` opens it without the result. A row has the same part in every group and in :meth:`partial`,
+        so asking for it again reveals nothing new. Raises CiphertextInvalid for a foreign result or quorum, an empty group, and a
+        row that the result does not have.
+        """
+        ...
+
 
 @dataclass(frozen=True, slots=True)
 class Opened:
     """Holds what a quorum's partials say."""
 
     bits: list[int]
-    """The candidates' bits come first, "none fits" last."""
+    """Of a whole result, the candidates' bits come first and "none fits" last. Of a group of rows, they are in its order."""
     checked: bool
     """True if several subsets opened, so that a single liar cannot have changed the bits. False for a quorum of the threshold."""
     liars: tuple[int, ...]
@@ -145,5 +154,13 @@ class Combiner(Protocol):
         All of them, or as many as there are: with the threshold's number the bits are not checked. Raises FheUnavailable
         when there are fewer; PartialInvalid (with the member) for a malformed one;
         DecryptionDisputed when they contradict each other, or are no bits, and no single member explains it.
+        """
+        ...
+
+    def open_rows(self, quorum: Sequence[int], partials: Mapping[int, bytes], count: int) -> Opened:
+        """Returns the bits of one group of ``count`` rows, from what :meth:`Decryptor.partials` made for it.
+
+        Verdicts and errors are those of :meth:`open`. A partial of other rows or of another result counts as a wrong one. Only
+        the members' signatures can tell the caller which rows of which result all of them opened.
         """
         ...

@@ -5,7 +5,7 @@ from collections.abc import Mapping, Sequence
 
 from veil.fhe.decryption import partials as wire
 from veil.fhe.decryption import threshold
-from veil.fhe.decryption.quorum import answered, check_quorum, subsets, verdict
+from veil.fhe.decryption.quorum import Subset, answered, check_quorum, subsets, verdict
 from veil.fhe.encryption import vectors
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.ports import Opened
@@ -33,3 +33,18 @@ class ThresholdCombiner:
             for subset in subsets(given, self._threshold)
         }
         return verdict(openings, given, self._threshold)
+
+    def open_rows(self, quorum: Sequence[int], partials: Mapping[int, bytes], count: int) -> Opened:
+        """Opens a group of rows, as :meth:`veil.fhe.ports.Combiner.open_rows` describes."""
+        ordered = check_quorum(quorum, self._threshold)
+        given = answered(ordered, partials, self._threshold)
+        read = {member: wire.unpack_rows(partials[member], ordered, self._threshold, member, count) for member in given}
+        openings = {subset: _bits([read[member] for member in subset], subset) for subset in subsets(given, self._threshold)}
+        return verdict(openings, given, self._threshold)
+
+
+def _bits(partials: Sequence[wire.RowsPartial], subset: Subset) -> list[int] | None:
+    """Returns what a subset opens. Parts of different rows open nothing: their sum would pass for a bit every other time."""
+    if len({partial.rows for partial in partials}) > 1:
+        return None
+    return threshold.open_folded([partial.parts[subset] for partial in partials])

@@ -3,8 +3,12 @@
 import hashlib
 from collections.abc import Sequence
 
+import numpy as np
+import numpy.typing as npt
+
 from veil.errors import CiphertextInvalid
-from veil.fhe.decryption import masking, partials, threshold
+from veil.fhe.decryption import masking, threshold
+from veil.fhe.decryption import partials as wire
 from veil.fhe.decryption.keyshare import KeyShare
 from veil.fhe.decryption.quorum import Subset, check_quorum, subsets
 from veil.fhe.encryption import vectors
@@ -23,20 +27,37 @@ class ThresholdDecryptor:
 
     def partial(self, result: bytes, quorum: Sequence[int]) -> bytes:
         """Returns this member's partials, as :meth:`veil.fhe.ports.Decryptor.partial` describes."""
+        ordered = self._own(quorum)
+        rows = vectors.open_result(result, self._share.key)
+        digest = hashlib.sha256(result).digest()
+        return wire.pack(digest, ordered, self.member, self._parts(rows, threshold.products(rows, self._limbs), digest, ordered))
+
+    def partials(self, result: bytes, quorum: Sequence[int], groups: Sequence[Sequence[int]]) -> list[bytes]:
+        """Returns a partial for each group of rows, as :meth:`veil.fhe.ports.Decryptor.partials` describes."""
+        ordered = self._own(quorum)
+        rows = vectors.open_result(result, self._share.key)
+        numbered = [_numbered(group, len(rows)) for group in groups]
+        digest = hashlib.sha256(result).digest()
+        products = zip(threshold.products(rows, self._limbs), rows[:, -1].tolist(), strict=True)
+        parts = self._parts(rows, [product - body for product, body in products], digest, ordered)
+        return [wire.pack_rows(digest, group, ordered, self.member, parts) for group in numbered]
+
+    def _own(self, quorum: Sequence[int]) -> Subset:
+        """Returns the quorum in canonical order, if this member can decrypt in it."""
         ordered = check_quorum(quorum, self._share.threshold)
         if self.member not in ordered or ordered[-1] > self._share.members:
             raise CiphertextInvalid(
                 f"member {self.member} cannot decrypt in the quorum {list(ordered)}", hint="name members of this epoch"
             )
-        rows = vectors.open_result(result, self._share.key)
-        digest = hashlib.sha256(result).digest()
-        row_digests = [hashlib.sha256(row.astype("<u8").tobytes()).digest() for row in rows]
-        products = threshold.products(rows, self._limbs)
-        parts = {
-            subset: self._part(products, digest, row_digests, subset)
-            for subset in subsets(ordered, self._share.threshold, self.member)
-        }
-        return partials.pack(digest, ordered, self.member, parts)
+        return ordered
+
+    def _parts(
+        self, rows: npt.NDArray[np.uint64], products: Sequence[int], result: bytes, quorum: Subset
+    ) -> dict[Subset, list[int]]:
+        """Returns the weighted and hidden ``products`` of all rows, for each subset that this member is in."""
+        digests = [hashlib.sha256(row.astype("<u8").tobytes()).digest() for row in rows]
+        mine = subsets(quorum, self._share.threshold, self.member)
+        return {subset: self._part(products, result, digests, subset) for subset in mine}
 
     def _part(self, products: Sequence[int], result: bytes, rows: Sequence[bytes], subset: Subset) -> list[int]:
         weight = threshold.weight(self.member, subset)
@@ -44,3 +65,10 @@ class ThresholdDecryptor:
         zeros = masking.zero_shares(self._share.pairwise, result, self.member, subset, len(rows))
         terms = zip(products, floods, zeros, strict=True)
         return [(weight * product + flood + zero) % threshold.FIELD for product, flood, zero in terms]
+
+
+def _numbered(group: Sequence[int], count: int) -> list[int]:
+    """Returns a group's row numbers, counted from 0."""
+    if not 1 <= len(group) <= count or not all(-1 <= row < count for row in group):
+        raise CiphertextInvalid(f"{list(group)} are not rows of a result of {count} bits", hint="name rows of this result")
+    return [row % count for row in group]

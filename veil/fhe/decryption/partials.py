@@ -1,9 +1,14 @@
-"""Defines the wire form of a member's partials: which result, which quorum, whose, and one field element for each subset and
-bit."""
+"""Defines the wire forms of a member's partials: which result, which quorum, whose, and one field element for each subset and
+bit.
+
+A partial of a whole result is opened together with that result. A partial of some rows has their bodies folded in and is opened
+alone; it ends with a digest that names the result and the rows.
+"""
 
 import hashlib
 import struct
 from collections.abc import Mapping, Sequence
+from typing import NamedTuple
 
 from veil.errors import PartialInvalid
 from veil.fhe.decryption.quorum import Subset, subsets
@@ -12,6 +17,18 @@ from veil.fhe.decryption.threshold import FIELD, VALUE_BYTES
 _HEADER = struct.Struct(">4sBBBHH16s")
 _MAGIC = b"VLPD"
 _VERSION = 2
+_NAME_BYTES = 16
+
+_SOME_ROWS = b"rows"
+"""A partial of some rows has this in place of a result's digest, so that neither form passes for the other."""
+
+
+class RowsPartial(NamedTuple):
+    """Holds one member's partial of some rows."""
+
+    rows: bytes
+    """Partials of the same rows of the same result have the same digest here."""
+    parts: dict[Subset, list[int]]
 
 
 def pack(result: bytes, quorum: Subset, member: int, parts: Mapping[Subset, Sequence[int]]) -> bytes:
@@ -20,6 +37,18 @@ def pack(result: bytes, quorum: Subset, member: int, parts: Mapping[Subset, Sequ
     count = len(parts[ordered[0]])
     header = _HEADER.pack(_MAGIC, _VERSION, member, len(ordered[0]), len(ordered), count, _context(result, quorum))
     return header + b"".join(value.to_bytes(VALUE_BYTES, "big") for subset in ordered for value in parts[subset])
+
+
+def pack_rows(result: bytes, rows: Sequence[int], quorum: Subset, member: int, parts: Mapping[Subset, Sequence[int]]) -> bytes:
+    """Returns the bytes of ``rows`` alone, out of the ``parts`` of all rows of the result with the digest ``result``."""
+    chosen = {subset: [values[row] for row in rows] for subset, values in parts.items()}
+    name = hashlib.sha256(b"veil/partial-rows/1" + result + struct.pack(f">{len(rows)}H", *rows)).digest()
+    return pack(_SOME_ROWS, quorum, member, chosen) + name[:_NAME_BYTES]
+
+
+def unpack_rows(data: bytes, quorum: Subset, threshold: int, member: int, count: int) -> RowsPartial:
+    """Reads a partial of ``count`` rows. Raises PartialInvalid unless it is ``member``'s for that quorum."""
+    return RowsPartial(data[-_NAME_BYTES:], unpack(data[:-_NAME_BYTES], _SOME_ROWS, quorum, threshold, member, count))
 
 
 def unpack(data: bytes, result: bytes, quorum: Subset, threshold: int, member: int, count: int) -> dict[Subset, list[int]]:
@@ -32,7 +61,7 @@ def unpack(data: bytes, result: bytes, quorum: Subset, threshold: int, member: i
     body = data[_HEADER.size :]
     values = [int.from_bytes(body[start : start + VALUE_BYTES], "big") for start in range(0, len(body), VALUE_BYTES)]
     expected = (_MAGIC, _VERSION, member, threshold, len(mine), count, _context(result, quorum))
-    if _HEADER.unpack_from(data) != expected or max(values) >= FIELD:
+    if _HEADER.unpack_from(data) != expected or max(values, default=FIELD) >= FIELD:
         raise PartialInvalid(
             f"member {member} sent partials of another result or quorum",
             member=member,

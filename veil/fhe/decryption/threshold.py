@@ -79,9 +79,17 @@ def weight(member: int, subset: Sequence[int]) -> int:
 
 def open_bits(rows: npt.NDArray[np.uint64], parts: Iterable[Sequence[int]]) -> list[int] | None:
     """Returns the bits of ``rows`` from one subset's partials, each a field element a row; None when they are no bits."""
+    return open_folded([[-body for body in rows[:, -1].tolist()], *parts])
+
+
+def open_folded(parts: Iterable[Sequence[int]]) -> list[int] | None:
+    """Returns the bits from one subset's partials that have the rows' bodies folded in; None when they are no bits.
+
+    The weights of a subset add up to 1. So where each member takes ``weight * body`` off its part, the sum lacks the body once.
+    """
     bits = []
-    for body, *terms in zip(rows[:, -1].tolist(), *parts, strict=True):
-        total = (body - sum(terms)) % FIELD
+    for terms in zip(*parts, strict=True):
+        total = -sum(terms) % FIELD
         phase = (total - FIELD if total > FIELD // 2 else total) % (1 << 64)
         bits.append((phase + HALF_WINDOW) // BIT % ((1 << 64) // BIT))
     return bits if all(bit in (0, 1) for bit in bits) else None
