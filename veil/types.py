@@ -6,6 +6,7 @@ Protocols, so that whatever depends on them can be tested with virtual time and 
 
 import hashlib
 import os
+import re
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -170,3 +171,16 @@ class Secret:
 
     def __hash__(self) -> int:
         return hash((Secret, self._value))
+
+
+def marks_of(shape: str, name: str) -> int:
+    """Returns how many marks a circuit asks for: 3 for ``default-top-3-of-16``, and 1 for every shape but ``top``.
+
+    The name carries the number, so that circuits of all shapes have one form. Raises ValueError for a name without it.
+    """
+    if shape != "top":
+        return 1
+    found = re.fullmatch(r"[a-z]+-top-([1-9][0-9]?)-of-[0-9]+", name)
+    if found is None:
+        raise ValueError(f"the name of the circuit {name!r} does not say how many candidates it marks")
+    return int(found[1])

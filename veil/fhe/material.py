@@ -7,11 +7,11 @@ import msgspec
 
 from veil.errors import CiphertextInvalid
 from veil.fhe import frames
-from veil.types import Digest, Epoch
+from veil.types import Digest, Epoch, marks_of
 
 Parameters = Literal["plain", "flooded"]
 Profile = Literal["default", "precise"]
-Shape = Literal["choose", "rank", "pairs"]
+Shape = Literal["choose", "rank", "pairs", "top"]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -26,6 +26,11 @@ class CircuitMaterial:
     """Concrete's server archive holds the compiled circuit."""
     client: bytes
     """Concrete's client specification (JSON) gives the types of inputs and outputs."""
+
+    @property
+    def marks(self) -> int:
+        """Returns how many marks the circuit asks for, which its name says."""
+        return marks_of(self.shape, self.name)
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from veil.errors import LimitExceeded
 from veil.identity import Identity
-from veil.types import Address, ClusterId, Digest, PeerId
+from veil.types import Address, ClusterId, Digest, PeerId, marks_of
 from veil.wire.codec import ExtensibleMessage, Message, decode, digest, encode
 from veil.wire.forms import for_older_nodes, require_carried
 from veil.wire.objects import Name
@@ -116,10 +116,11 @@ def check_possession(proof: bytes, cluster: ClusterId, peer: PeerId, operator: A
 Profile = Literal["default", "precise"]
 """How finely sizes and left-over levels are compared (docs/concepts/placement.md)."""
 
-Shape = Literal["choose", "rank", "pairs"]
-"""What a circuit's result says: ``choose`` marks the best candidates, ``rank`` and ``pairs`` order all those that fit.
+Shape = Literal["choose", "rank", "pairs", "top"]
+"""What a circuit's result says: ``choose`` marks the best candidates, ``top`` at least so many of the best, and ``rank`` and
+``pairs`` order all those that fit.
 
-They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). Versions before ``pairs`` refuse an epoch that has it."""
+They differ in what the bits are (:mod:`veil.fhe.decryption.decision`). A node refuses an epoch with a shape that it lacks."""
 
 
 class ClassReport(Message, frozen=True, tag="veil/class-report.1"):
@@ -148,6 +149,15 @@ class CircuitInfo(Message, frozen=True, tag="veil/circuit.2"):
     client: Bytes32
     """Digest of Concrete's client specification."""
 
+    def __post_init__(self) -> None:
+        if self.marks > self.candidates:
+            raise ValueError(f"the circuit {self.name} marks more candidates than it takes")
+
+    @property
+    def marks(self) -> int:
+        """Returns how many marks the circuit asks for; ``candidates`` of them mean all that fit."""
+        return marks_of(self.shape, self.name)
+
 
 class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     """Holds everything public about one epoch; its digest is on chain, itself and what it names are blobs."""
@@ -160,7 +170,7 @@ class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     committee: Annotated[tuple[Bytes32, ...], Meta(max_length=64)]
     public_key: Bytes32
     evaluation_keys: Bytes32
-    circuits: Annotated[tuple[CircuitInfo, ...], Meta(max_length=32)]
+    circuits: Annotated[tuple[CircuitInfo, ...], Meta(max_length=120)]
     encoding: Bytes32
     """Digest of the JSON text that says how figures become a table, or slots of one (:mod:`veil.fhe.encoding`)."""
     classes: Annotated[tuple[Bytes32, ...], Meta(max_length=8)]
@@ -171,3 +181,8 @@ class KeyEpoch(Message, frozen=True, tag="veil/key-epoch.2"):
     flooding_bits: UInt
     shares: Annotated[tuple[bytes, ...], Meta(max_length=64)]
     """The secret key's Shamir shares' digests, in committee order: each sealed share is a blob for its member."""
+
+    @property
+    def seals_marks(self) -> bool:
+        """True if each candidate opens its own mark: the epoch has a circuit of the shape ``top``."""
+        return any(circuit.shape == "top" for circuit in self.circuits)

@@ -5,7 +5,7 @@ from collections.abc import Sequence
 import numpy as np
 import numpy.typing as npt
 
-from veil.fhe.circuits import choose_clear, layout, pairs_clear, precise_clear, rank_clear
+from veil.fhe.circuits import choose_clear, layout, pairs_clear, precise_clear, rank_clear, top_clear
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import INFEASIBLE_LEVEL
 
@@ -26,6 +26,8 @@ def reference(spec: CircuitSpec, tables: Sequence[Table | None], slots: Sequence
 
 def result_of(spec: CircuitSpec, scores: Sequence[int], finer: Sequence[int]) -> list[int]:
     """Returns the bits that every candidate's score 0..5 and finer level 0..5 make."""
+    if spec.shape == "top":
+        return top_clear.top(scores, spec.marks)
     if spec.shape != "choose":
         order = pairs_clear.pairs if spec.shape == "pairs" else rank_clear.rank
         return order(scores, finer if spec.profile == "precise" else None)

@@ -10,7 +10,7 @@ import numpy as np
 import numpy.typing as npt
 
 from veil.fhe.encoding import FINER_SHIFT, INFEASIBLE_LEVEL
-from veil.fhe.material import Profile
+from veil.fhe.material import CircuitMaterial, Profile
 
 Rows = npt.NDArray[np.uint64]
 
@@ -22,6 +22,14 @@ SHIFTS = {"level": 0, "finer": FINER_SHIFT}
 
 PADDING = {"level": INFEASIBLE_LEVEL, "finer": 0}
 """An empty place has these inputs: it is infeasible whatever is asked."""
+
+
+def public_inputs(circuit: CircuitMaterial) -> list[list[int]]:
+    """Returns the inputs that follow INPUTS and are no secret: how many marks a ``top`` asks for, unless it marks all that fit.
+
+    So one compiled circuit serves every number of marks.
+    """
+    return [[circuit.marks]] if circuit.shape == "top" and circuit.marks < circuit.candidates else []
 
 
 def levels(table: Sequence[int] | npt.NDArray[np.uint8], slots: Sequence[int]) -> dict[str, int]:

@@ -1,8 +1,10 @@
 """Defines which circuits there are: a profile says how finely candidates are told apart, a shape what the result means.
 
 * ``default`` tells six levels apart; ``precise`` has finer levels too and chooses exactly one (:mod:`veil.fhe.circuits.precise`).
-* ``choose`` marks the best candidates (:mod:`veil.fhe.circuits.choose`). ``pairs`` puts few of them in an order
-  (:mod:`veil.fhe.circuits.pairs`), ``rank`` many (:mod:`veil.fhe.circuits.rank`).
+* ``choose`` marks the best candidates (:mod:`veil.fhe.circuits.choose`), and ``top`` at least so many of the best
+  (:mod:`veil.fhe.circuits.top`). It reads no finer level, so its circuits have the profile ``default`` and serve both.
+* Epochs that do not seal their marks have no ``top``. There ``pairs`` puts few candidates in an order
+  (:mod:`veil.fhe.circuits.pairs`), and ``rank`` many (:mod:`veil.fhe.circuits.rank`).
 
 All circuits of an epoch have the same parameters and share one key set.
 """
@@ -41,29 +43,39 @@ EXACT_MAX = 8
 A circuit is 12 kB of an epoch and a sixth of a second of its ceremony.
 """
 
-CIRCUITS_MAX = 32
-"""An epoch names at most this many circuits (:class:`veil.wire.nodes.KeyEpoch`)."""
+CIRCUITS_MAX = 120
+"""An epoch names at most this many circuits (:class:`veil.wire.nodes.KeyEpoch`). Each is two parts of a frame, which has 256."""
+
+UNSEALED_CIRCUITS_MAX = 32
+"""Nodes before 0.5.0 read an epoch with at most this many circuits."""
+
+MARKS_MAX = 5
+"""A ``top`` asks for at most this many marks, or for all that fit."""
 
 GROUP = 8
 """The search for the first of several marks takes candidates in groups of this size."""
 
 
-class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
+class CircuitSpec(msgspec.Struct, frozen=True, forbid_unknown_fields=True, omit_defaults=True):
     """Describes one circuit of an epoch, with places for ``candidates``."""
 
     profile: Profile
     shape: Shape
     candidates: int
+    marks: int = 1
+    """A ``top`` asks for this many marks; as many as ``candidates`` mean all that fit. Every other shape has 1."""
 
     @property
     def name(self) -> str:
-        """Returns a name that is unique in an epoch, for example ``default-choose-4``."""
+        """Returns a name that is unique in an epoch, for example ``default-choose-4`` or ``default-top-3-of-16``."""
+        if self.shape == "top":
+            return f"{self.profile}-top-{self.marks}-of-{self.candidates}"
         return f"{self.profile}-{self.shape}-{self.candidates}"
 
     @property
     def result_bits(self) -> int:
         """Returns how many bits a result has; :mod:`veil.fhe.decryption.decision` reads them."""
-        if self.shape == "choose":
+        if self.shape in ("choose", "top"):
             return self.candidates + 1
         if self.shape == "pairs":
             return self.candidates * (self.candidates + 1) // 2
@@ -90,6 +102,10 @@ def _problem(spec: CircuitSpec) -> str | None:
     """Returns why the circuit does not exist; None if it does."""
     if not 2 <= spec.candidates <= CANDIDATES_MAX:
         return f"sizes are 2 to {CANDIDATES_MAX} candidates"
+    if spec.shape == "top" and spec not in _tops(spec.candidates):
+        return f"a 'top' has the profile 'default', and marks 2 to {MARKS_MAX} of its candidates or all"
+    if spec.shape != "top" and spec.marks != 1:
+        return "only a 'top' takes a number of marks"
     if spec.profile == "precise" and spec.candidates % group_size(spec.candidates):
         return f"sizes of 'precise' are up to {GROUP}, or multiples of {GROUP}"
     if spec.shape == "pairs" and spec.candidates > OPENED_PAIRS_MAX:
@@ -99,25 +115,36 @@ def _problem(spec: CircuitSpec) -> str | None:
     return None
 
 
-def circuits_of(profiles: Sequence[Profile], sizes: Sequence[int]) -> tuple[CircuitSpec, ...]:
-    """Returns all circuits of these profiles and sizes, those that choose first. Raises ConfigInvalid where none chooses."""
+def circuits_of(profiles: Sequence[Profile], sizes: Sequence[int], *, sealed: bool = False) -> tuple[CircuitSpec, ...]:
+    """Returns all circuits of these profiles and sizes, those that choose first. Raises ConfigInvalid where none chooses.
+
+    An epoch whose marks are ``sealed`` has the shape ``top``, and any other one has orders.
+    """
     choosing = [CircuitSpec(profile, "choose", size) for profile in profiles for size in sizes]
     for spec in choosing:
         check_spec(spec)
+    if sealed:
+        return (*choosing, *(spec for size in sizes for spec in _tops(size)))
     ordering = [CircuitSpec(spec.profile, _ordering(spec.candidates), spec.candidates) for spec in choosing]
     return (*choosing, *(spec for spec in ordering if _problem(spec) is None))
 
 
-def epoch_circuits(profiles: Sequence[Profile], sizes: Sequence[int]) -> tuple[CircuitSpec, ...]:
-    """Returns :func:`circuits_of` with all smaller sizes up to EXACT_MAX, or without them where they would exceed
-    CIRCUITS_MAX."""
+def epoch_circuits(profiles: Sequence[Profile], sizes: Sequence[int], *, sealed: bool = False) -> tuple[CircuitSpec, ...]:
+    """Returns :func:`circuits_of` with all smaller sizes up to EXACT_MAX, or without them where the epoch could not name so
+    many."""
     smaller = [size for size in range(2, min(EXACT_MAX + 1, max(sizes, default=0))) if size not in sizes]
-    circuits = circuits_of(profiles, sorted((*sizes, *smaller)))
-    return circuits if len(circuits) <= CIRCUITS_MAX else circuits_of(profiles, sizes)
+    circuits = circuits_of(profiles, sorted((*sizes, *smaller)), sealed=sealed)
+    most = CIRCUITS_MAX if sealed else UNSEALED_CIRCUITS_MAX
+    return circuits if len(circuits) <= most else circuits_of(profiles, sizes, sealed=sealed)
+
+
+def _tops(candidates: int) -> list[CircuitSpec]:
+    """Returns every ``top`` of this size, by its number of marks."""
+    return [CircuitSpec("default", "top", candidates, marks) for marks in (*range(2, min(candidates, MARKS_MAX + 1)), candidates)]
 
 
 def _ordering(candidates: int) -> Shape:
-    """Returns the shape in which new epochs order so many."""
+    """Returns the shape in which an epoch orders so many."""
     return "pairs" if candidates <= OPENED_PAIRS_MAX else "rank"
 
 

@@ -5,7 +5,7 @@ from typing import get_args, get_type_hints
 import pytest
 
 from veil.errors import ConfigInvalid
-from veil.fhe.circuits.spec import CIRCUITS_MAX, CircuitSpec, check_spec, circuits_of, epoch_circuits
+from veil.fhe.circuits.spec import CIRCUITS_MAX, UNSEALED_CIRCUITS_MAX, CircuitSpec, check_spec, circuits_of, epoch_circuits
 from veil.fhe.encryption import vectors
 from veil.wire.codec import MESSAGE_MAX_BYTES
 from veil.wire.nodes import KeyEpoch
@@ -36,7 +36,8 @@ def test_an_epoch_has_no_more_circuits_than_it_can_name() -> None:
     assert limit.max_length == CIRCUITS_MAX
     many = (4, 8, 16, 24, 32, 40, 48, 64)
     assert epoch_circuits(("default", "precise"), many) == circuits_of(("default", "precise"), many)
-    assert len(epoch_circuits(("default",), many)) <= CIRCUITS_MAX
+    assert len(epoch_circuits(("default",), many)) <= UNSEALED_CIRCUITS_MAX
+    assert len(epoch_circuits(("default", "precise"), many, sealed=True)) <= CIRCUITS_MAX
 
 
 @pytest.mark.parametrize("key", [("default", "choose", 1), ("default", "choose", 65), ("precise", "choose", 12)])
