@@ -10,7 +10,7 @@ import msgspec
 import veil.wire.signed
 from tests.doubles.fhe import FakeCombiner, FakeDecryptor, FakeEncryptor, FakeEvaluator
 from veil.errors import SignatureInvalid
-from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.circuits.spec import CircuitSpec, epoch_circuits
 from veil.fhe.encoding import default_encoding
 from veil.fhe.sharing import split_secret
 from veil.identity import Identity, seal
@@ -35,7 +35,9 @@ GIB = 1 << 30
 CLUSTER = hashlib.sha256(b"a test cluster").digest()
 SPECS = [CircuitSpec("default", *one) for one in (("choose", 4), ("pairs", 4), ("choose", 8), ("rank", 8))]
 """Both forms of an order."""
-CIRCUITS = {spec.name: spec for spec in SPECS}
+SEALED_SPECS = epoch_circuits(("default",), (4, 8), sealed=True)
+"""Of an epoch that seals its marks, as a ceremony makes them."""
+CIRCUITS = {spec.name: spec for spec in (*SPECS, *SEALED_SPECS)}
 PADDED = msgspec.structs.replace(default_encoding(), telemetry="pads", demands="repeated")
 """Of an epoch in which candidates send differences under pads."""
 ALL_PADDED = msgspec.structs.replace(PADDED, demands="pads")
@@ -363,12 +365,17 @@ class Workload:
         ]
 
 
-def key_epoch_of(committee, threshold, *, max_decryptions=10_000, epoch=1):
+def key_epoch_of(committee, threshold, *, max_decryptions=10_000, epoch=1, sealed=False):
     circuits = tuple(
         CircuitInfo(
-            name=name, profile=spec.profile, shape=spec.shape, candidates=spec.candidates, server=bytes(32), client=bytes(32)
+            name=spec.name,
+            profile=spec.profile,
+            shape=spec.shape,
+            candidates=spec.candidates,
+            server=bytes(32),
+            client=bytes(32),
         )
-        for name, spec in CIRCUITS.items()
+        for spec in (SEALED_SPECS if sealed else SPECS)
     )
     return KeyEpoch(
         epoch=epoch,

@@ -46,11 +46,11 @@ def body_of(effect):
 class Table:
     """``nodes[i]`` is identity i; committee members are nodes 0, 1, 2 with threshold 2; node 3 only offers room."""
 
-    def __init__(self, *, replicas=3, max_decryptions=100, confidential=False, signing=Identity):
+    def __init__(self, *, replicas=3, max_decryptions=100, confidential=False, signing=Identity, sealed=False):
         self.identities = [identity_of(number, signing) for number in range(4)]
         self.peers = [identity.peer_id for identity in self.identities]
         self.clock = HandClock(1_000_000.0)
-        self.key_epoch = key_epoch_of(self.peers[:3], 2, max_decryptions=max_decryptions)
+        self.key_epoch = key_epoch_of(self.peers[:3], 2, max_decryptions=max_decryptions, sealed=sealed)
         self.workload = Workload("web", replicas, SMALL, self.peers[:3], 2, confidential=confidential)
         self.view = StaticView(self.peers, key_epoch=self.key_epoch)
         self.view.add(*self.workload.rows())
@@ -82,6 +82,12 @@ class Table:
     def signed(self, number, message):
         return sign(self.identities[number], CLUSTER, message)
 
+    def circuit_for(self, replicas):
+        """The name of the circuit of four places that orders them, or marks one for each replica."""
+        if not self.key_epoch.seals_marks:
+            return f"default-{'pairs' if replicas > 1 else 'choose'}-4"
+        return next(one.name for one in self.key_epoch.circuits if (one.candidates, one.marks) == (4, min(replicas, 4)))
+
     def opened(self, **changes):
         row = self.view.object(2, self.workload.id)
         values = {
@@ -92,7 +98,7 @@ class Table:
             "generation": 1,
             "replicas": (0,),
             "epoch": 1,
-            "circuit": f"default-{'pairs' if len(changes.get('replicas', (0,))) > 1 else 'choose'}-4",
+            "circuit": self.circuit_for(len(changes.get("replicas", (0,)))),
             "demand": self.workload.demand,
             "candidates": beacon_order(row.template_block_hash, changes.get("round", self.round), self.peers),
             "expires_s": int(self.clock.now_s()) + 45,

@@ -71,6 +71,7 @@ class World:
         hourly=False,
         encoding=None,
         least=None,
+        sealed=False,
     ):
         self.encoding = encoding
         self.least = least if least is not None else (STRICT_SINCE if seed % 2 else (0, 0, 0))
@@ -109,7 +110,7 @@ class World:
         self.nodes = []
         self.peers = [identity_of(number).peer_id for number in range(nodes)]
         World.evil_peer = self.peers[evil] if evil is not None else None
-        self.key_epoch = key_epoch_of(self.peers[:committee], threshold)
+        self.key_epoch = key_epoch_of(self.peers[:committee], threshold, sealed=sealed)
         self.workloads = workloads or [
             Workload(
                 f"w{index}",
