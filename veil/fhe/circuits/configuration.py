@@ -1,9 +1,13 @@
 """Circuits are compiled under stated cryptographic parameters, so that all circuits of an epoch share one key set.
 
 Left alone, Concrete's optimiser chooses parameters for the noisiest sum of each circuit, and then circuits have different keys:
-a rank of 16, which sums 15 look-ups, has a look-up dimension of 806 and all others 805. So the keys are stated here, as the
-optimiser chose them for that rank. It takes them where P_ERROR can be kept under them, and else others, without a word: hence
-:func:`has_stated_keys`. (Only the strategy ``multi`` takes stated keys. With one of them it makes the same circuit as ``mono``.)
+their look-up dimensions differ by one or two. So the keys are stated here, as the smallest that keep P_ERROR for a sum of 15
+look-ups, the most that four bits hold; ``python -m bench.parameters --search`` finds them. The optimiser takes them where it can
+keep P_ERROR under them, and else others, without a word: hence :func:`has_stated_keys`. (Only the strategy ``multi`` takes
+stated keys. With one of them it makes the same circuit as ``mono``.)
+
+The security level sets the noise of every key, the public key's included, and with that the dimensions. Both levels bootstrap
+with the same polynomials and decompositions, so a machine's determinism class holds for both.
 
 A decryption is flooded with noise far above the output's own, so ``flooded`` wants outputs with little noise. The optimiser
 takes no such wish, but it grants the precision that an output's width needs. So each output bit of a ``flooded`` circuit goes
@@ -14,12 +18,14 @@ four. They have a bootstrapping key of their own, and outputs are under another 
 
 import functools
 import json
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Iterable
+from typing import Any, Literal
 
 import numpy as np
 
+from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.concrete_import import fhe
+from veil.fhe.encryption.vectors import DIMENSION
 from veil.fhe.material import Parameters
 
 P_ERROR = 2.0**-64
@@ -28,36 +34,49 @@ P_ERROR = 2.0**-64
 OUTPUT_WIDTHS: dict[Parameters, int] = {"plain": 1, "flooded": 22}
 """An output has this many bits, and only the highest one carries information."""
 
-_LOOK_UPS = {
-    "lwe_secret_keys": [{"lwe_dimension": 2048}, {"lwe_dimension": 806}],
-    "lwe_bootstrap_keys": [
-        {"level_count": 1, "base_log": 23, "glwe_dimension": 1, "polynomial_size": 2048, "input_lwe_dimension": 806}
-    ],
-    "lwe_keyswitch_keys": [{"level_count": 5, "base_log": 3, "input_lwe_dimension": 2048, "output_lwe_dimension": 806}],
-}
-_WIDE_OUTPUTS = {
-    "lwe_secret_keys": [{"lwe_dimension": 2048}, {"lwe_dimension": 634}],
-    "lwe_bootstrap_keys": [
-        {"level_count": 4, "base_log": 9, "glwe_dimension": 2, "polynomial_size": 1024, "input_lwe_dimension": 634}
-    ],
-    "lwe_keyswitch_keys": [{"level_count": 5, "base_log": 2, "input_lwe_dimension": 2048, "output_lwe_dimension": 634}],
-}
+SecurityBits = Literal[128, 132]
+"""Concrete has a curve of dimension and noise for each of these levels, fitted with the Lattice Estimator."""
 
-KEYS: dict[Parameters, dict[str, list[dict[str, int]]]] = {
-    "plain": _LOOK_UPS,
-    "flooded": {kind: _LOOK_UPS[kind] + _WIDE_OUTPUTS[kind] for kind in _LOOK_UPS},
-}
-"""Each parameter set has these keys, in Concrete's own words."""
+Keys = dict[str, list[dict[str, int]]]
+"""Describes a key set in Concrete's own words."""
+
+DIMENSIONS: dict[SecurityBits, tuple[int, int]] = {128: (806, 634), 132: (835, 654)}
+"""Ordinary look-ups, and those that widen outputs, switch their input to keys of these dimensions."""
 
 
-def configuration(parameters: Parameters = "plain") -> Any:
+def security_of(specs: Iterable[CircuitSpec]) -> SecurityBits:
+    """Returns the level of an epoch with these circuits: nodes that know no ``top`` cannot prove pads under keys of 132 bits."""
+    return 132 if any(spec.shape == "top" for spec in specs) else 128
+
+
+def keys(parameters: Parameters, dimensions: tuple[int, int]) -> Keys:
+    """Returns the key set of a parameter set with these DIMENSIONS."""
+    ordinary = _look_up_keys(dimensions[0], polynomials=(1, 2048), bootstrap=(1, 23), switch=(5, 3))
+    wide = _look_up_keys(dimensions[1], polynomials=(2, 1024), bootstrap=(4, 9), switch=(5, 2))
+    return ordinary if parameters == "plain" else {kind: ordinary[kind] + wide[kind] for kind in ordinary}
+
+
+def _look_up_keys(dimension: int, *, polynomials: tuple[int, int], bootstrap: tuple[int, int], switch: tuple[int, int]) -> Keys:
+    """``polynomials`` is their number and size; a decomposition is its levels and the base-2 logarithm of its base."""
+    count, size = polynomials
+    ring = {"glwe_dimension": count, "polynomial_size": size, "input_lwe_dimension": dimension}
+    ends = {"input_lwe_dimension": DIMENSION, "output_lwe_dimension": dimension}
+    return {
+        "lwe_secret_keys": [{"lwe_dimension": count * size}, {"lwe_dimension": dimension}],
+        "lwe_bootstrap_keys": [{"level_count": bootstrap[0], "base_log": bootstrap[1], **ring}],
+        "lwe_keyswitch_keys": [{"level_count": switch[0], "base_log": switch[1], **ends}],
+    }
+
+
+def configuration(parameters: Parameters = "plain", security: SecurityBits = 128) -> Any:
     """Returns a ``concrete.fhe.Configuration``: outputs as wide as they are, evaluation keys compressed."""
     return fhe.Configuration(
         p_error=P_ERROR,
         loop_parallelize=True,
         dataflow_parallelize=False,
         parameter_selection_strategy="multi",
-        keyset_restriction=fhe.compilation.configuration.KeysetRestriction.from_json(json.dumps({"info": KEYS[parameters]})),
+        security_level=fhe.compilation.configuration.SecurityLevel(security),
+        keyset_restriction=restriction(keys(parameters, DIMENSIONS[security])),
         enable_tlu_fusing=parameters == "plain",  # fusing would join the last look-up of `flooded` with the one before
         single_precision=False,
         compress_evaluation_keys=True,
@@ -65,10 +84,20 @@ def configuration(parameters: Parameters = "plain") -> Any:
     )
 
 
-def has_stated_keys(circuit: Any, parameters: Parameters) -> bool:
-    """True if a compiled circuit is for KEYS."""
-    made = circuit.client.specs.program_info.get_keyset_info().get_restriction().to_json()
-    return bool(json.loads(made) == {"info": KEYS[parameters]})
+def restriction(stated: Keys) -> Any:
+    """Returns what asks the optimiser for these keys."""
+    return fhe.compilation.configuration.KeysetRestriction.from_json(json.dumps({"info": stated}))
+
+
+def keys_of(circuit: Any) -> Keys:
+    """Returns the keys that a compiled circuit is for."""
+    made: Keys = json.loads(circuit.client.specs.program_info.get_keyset_info().get_restriction().to_json())["info"]
+    return made
+
+
+def has_stated_keys(circuit: Any, parameters: Parameters, security: SecurityBits = 128) -> bool:
+    """True if a compiled circuit is for the keys that are stated here."""
+    return keys_of(circuit) == keys(parameters, DIMENSIONS[security])
 
 
 def with_output_width(function: Callable[..., Any], parameters: Parameters) -> Callable[..., Any]:

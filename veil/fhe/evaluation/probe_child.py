@@ -2,7 +2,7 @@
 
 import hashlib
 import sys
-from typing import Any
+from typing import Any, Final
 
 import msgspec
 import numpy as np
@@ -20,6 +20,10 @@ PLACES = 4
 
 TABLE = tuple((5 * value * value + 3 * value + 1) % 16 for value in range(16))
 """Any table serves that has no symmetry and the width that all circuits have."""
+
+SECURITY_BITS: Final = 128
+"""Every release probes under these keys, so that its reports can be compared with those of others. Keys of another level differ
+in dimensions and noise alone, and their look-ups take the same paths through the Fourier transform."""
 
 _DOMAIN = b"veil/probe.2"
 
@@ -83,7 +87,7 @@ def compiled(parameters: Parameters) -> Any:
 
     samples = [np.full(PLACES, value) for value in range(len(TABLE))]
     function = look_up if parameters == "plain" else with_output_width(look_up_bit, parameters)
-    return fhe.Compiler(function, {"value": "encrypted"}).compile(samples, configuration(parameters))
+    return fhe.Compiler(function, {"value": "encrypted"}).compile(samples, configuration(parameters, SECURITY_BITS))
 
 
 def _stream(name: str, size_bytes: int) -> bytes:
