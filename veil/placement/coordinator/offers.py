@@ -4,16 +4,19 @@ Pure: told what was accepted and refused, it says what to offer next. Filling gi
 it refuses some; spreading gives one to each node, and begins again at the first when there are more replicas than nodes. A
 node that refused any of them is full and is not asked again in this round.
 
+Where marks are sealed, the order holds the nodes that showed a mark, and :class:`Handout` adds what earlier decisions did.
+
 :class:`Decided` holds the decision behind the offers, and makes its proofs and leaves.
 """
 
-from collections.abc import Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass, field
 
 from veil.placement.coordinator.outcome import DecisionProof
 from veil.placement.coordinator.quorum import MemberAnswer
 from veil.placement.rules.decision import shown_max
-from veil.placement.rules.policies import Manner
+from veil.placement.rules.mark_counts import NO_PROGRESS, OfferAnswers, PlacementProgress
+from veil.placement.rules.policies import APART, FILL, Manner
 from veil.types import Digest, PeerId
 from veil.wire.codec import sha256
 from veil.wire.placement.rounds import Leaf, Open, transcript_root
@@ -21,10 +24,16 @@ from veil.wire.signed import Signed
 
 
 class Offers:
-    """Hands replicas out down ``order``, which is best first; at most :func:`shown_max` of its nodes are ever asked."""
+    """Hands replicas out down ``order``, which is best first; at most :func:`shown_max` of its nodes are ever asked.
 
-    def __init__(self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner) -> None:
-        self._order = list(order[: shown_max(len(replicas))])
+    The ``skipped`` nodes get no offer.
+    """
+
+    def __init__(
+        self, order: Sequence[PeerId], replicas: Sequence[int], manner: Manner, skipped: Collection[PeerId] = ()
+    ) -> None:
+        self._shown = frozenset(order)
+        self._order = [peer for peer in order if peer not in skipped][: shown_max(len(replicas))]
         self._manner = manner
         self._waiting = sorted(replicas)
         self._open: dict[PeerId, tuple[int, ...]] = {}
@@ -40,6 +49,12 @@ class Offers:
     def over(self) -> bool:
         """True if no offer is under way and nothing more can be offered."""
         return not self._open and not (self._waiting and self._free())
+
+    @property
+    def answers(self) -> OfferAnswers:
+        """Returns how the nodes have answered so far."""
+        taken = {peer: count for peer, count in self._taken.items() if count}
+        return OfferAnswers(shown=self._shown, taken=taken, refused=frozenset(self.refused))
 
     def offered(self, peer: PeerId) -> tuple[int, ...]:
         """Returns what is with ``peer`` and unanswered."""
@@ -87,6 +102,33 @@ class Offers:
         for turn, replica in enumerate(now):
             dealt.setdefault(free[turn % len(free)], []).append(replica)
         return dealt
+
+
+@dataclass(frozen=True, slots=True)
+class Handout:
+    """Says how one round hands out its replicas."""
+
+    manner: Manner = FILL
+    progress: PlacementProgress = NO_PROGRESS
+    marks: int = 1
+    """How many marks the round asks for."""
+    marks_all: bool = False
+    """True if the round marks every candidate that fits."""
+
+    def offers(self, shown: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
+        """Returns the offers to the nodes that showed a mark, given in the coordinator's secret order.
+
+        Spreading gives each node one replica and leaves the rest to the next decision, unless all nodes that fit are marked. They
+        are if a ``top`` marks a node that stepped back, because that node is at the last level.
+        """
+        taken, refused = self.progress.taken, self.progress.refused
+        if not self.manner.spread:
+            return Offers(shown, replicas, self.manner, refused)
+        order = sorted(shown, key=lambda peer: taken.get(peer, 0))
+        if not self.manner.again:
+            return Offers(order, replicas, self.manner, refused.union(taken))
+        all_marked = self.marks_all or (self.marks > 1 and any(peer in taken for peer in shown))
+        return Offers(order, replicas, self.manner if all_marked else APART, refused)
 
 
 @dataclass(slots=True, kw_only=True)

@@ -3,6 +3,7 @@
 from dataclasses import dataclass
 from typing import Literal
 
+from veil.placement.rules.mark_counts import OfferAnswers
 from veil.types import PeerId
 from veil.wire.placement.rounds import AnyBound, Countersigned, Exclusion, KeyRequest, Leaf
 from veil.wire.signed import Signed
@@ -44,6 +45,13 @@ class RoundFailure:
     """Nodes that it left out for a reason that committee members know to be wrong: the next round asks them."""
     turned_away: bool = False
     """True if the committee said at once that it is too busy: that counts as no attempt, and nothing was spent."""
+    answers: OfferAnswers | None = None
+    """How the nodes answered, where marks are sealed and some node fits. It stays with the coordinator."""
+
+    @property
+    def outcome(self) -> str:
+        """Returns the round's outcome for notes and metrics: one in which every offer was accepted has done its part."""
+        return "Placed" if self.answers and self.answers.taken and not self.answers.refused else self.reason
 
 
 def key_request(

@@ -103,15 +103,46 @@ def circuit_of(epoch: KeyEpoch, name: str) -> CircuitInfo | None:
     return next((circuit for circuit in epoch.circuits if circuit.name == name), None)
 
 
-def choose_circuit(epoch: KeyEpoch, profile: Profile, *, candidates: int, replicas: int) -> CircuitInfo | None:
+def choose_circuit(epoch: KeyEpoch, profile: Profile, *, candidates: int, replicas: int, marks: int = 1) -> CircuitInfo | None:
     """Returns the profile's smallest circuit that takes all candidates, else its largest; None if there is none.
 
     Several replicas take one that puts the candidates in an order, where there is one. For a single replica that would tell
-    more than is needed.
+    more than is needed. An epoch that seals its marks goes by ``marks`` instead: it takes the circuit with the most marks that
+    are not more.
     """
+    if epoch.seals_marks:
+        marking = _marking_circuits(epoch, profile, candidates)
+        return marking[max(step for step in marking if step <= marks)] if marking else None
     able = [circuit for circuit in epoch.circuits if circuit.profile == profile]
     ordering = [circuit for circuit in able if circuit.shape != "choose"]
     able = ordering if replicas > 1 and ordering else [circuit for circuit in able if circuit.shape == "choose"]
+    return _smallest(able, candidates)
+
+
+def mark_steps(epoch: KeyEpoch, profile: Profile, candidates: int) -> list[int]:
+    """Returns the numbers of marks that a round of so many candidates can ask for, ascending; [1] if there is no choice."""
+    return sorted(_marking_circuits(epoch, profile, candidates)) or [1]
+
+
+def marks_asked(circuit: CircuitInfo, candidates: int) -> int:
+    """Returns how many marks the circuit asks for among so many candidates: an empty place gets none."""
+    return min(circuit.marks, max(1, candidates))
+
+
+def _marking_circuits(epoch: KeyEpoch, profile: Profile, candidates: int) -> dict[int, CircuitInfo]:
+    """Returns the circuits for so many candidates by their number of marks.
+
+    All have one size, so the number of marks has no influence on which nodes are drawn. Of several that mark every fitting
+    candidate, the one for all that fit is the cheapest.
+    """
+    choosing = _smallest([one for one in epoch.circuits if (one.profile, one.shape) == (profile, "choose")], candidates)
+    if choosing is None:
+        return {}
+    tops = [one for one in epoch.circuits if (one.shape, one.candidates) == ("top", choosing.candidates)]
+    return {marks_asked(top, candidates): top for top in sorted(tops, key=lambda top: top.marks)} | {1: choosing}
+
+
+def _smallest(able: Collection[CircuitInfo], candidates: int) -> CircuitInfo | None:
     by_size = sorted(able, key=lambda circuit: (circuit.candidates, circuit.name))
     return next((circuit for circuit in by_size if circuit.candidates >= candidates), by_size[-1] if by_size else None)
 

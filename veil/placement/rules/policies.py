@@ -40,9 +40,12 @@ class Manner:
     """True if each node gets one replica; else all go to the first node that accepts them."""
     again: bool = True
     """True if a node may get a second one of the same workload."""
+    best_first: bool = False
+    """True if the order of nodes is the policy's purpose, so that it is worth a decision for each level."""
 
 
 FILL = Manner(spread=False)
+FILL_BEST_FIRST = Manner(spread=False, best_first=True)
 SPREAD = Manner(spread=True)
 APART = Manner(spread=True, again=False)
 
@@ -50,8 +53,8 @@ _MANNERS = {
     "BinPack": FILL,
     "Spread": SPREAD,
     "PriorityRoundRobin": SPREAD,
-    "LowestCost": FILL,
-    "LowestLatency": FILL,
+    "LowestCost": FILL_BEST_FIRST,
+    "LowestLatency": FILL_BEST_FIRST,
 }
 POLICIES = tuple(_MANNERS)
 
@@ -92,6 +95,8 @@ class CandidateState:
     """The account that owns the workload."""
     closed: bool = False
     """True if the node takes nothing new for now, or nothing of that workload."""
+    had_turn: bool = False
+    """True if the round follows up on a decision in which the node took a replica."""
 
 
 def manner_of(envelope: Envelope) -> Manner:
@@ -111,10 +116,13 @@ def forbids(envelope: Envelope, traits: Traits, standing: CandidateState) -> boo
 def score(envelope: Envelope, traits: Traits, standing: CandidateState) -> float | None:
     """Returns 0 (wanted most) up to NEVER; None for best-fit, which depends on what is asked, and no candidate knows that.
 
-    An unknown policy is NEVER: this node cannot say what it would mean.
+    An unknown policy is NEVER: this node cannot say what it would mean. Where replicas are spread, a node that had its turn
+    steps back to the last level, so that the next decision marks the others.
     """
     if forbids(envelope, traits, standing):
         return NEVER
+    if standing.had_turn and manner_of(envelope).spread:
+        return _LAST
     match envelope.policy:
         case "BinPack":
             return None

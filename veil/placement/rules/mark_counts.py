@@ -1,0 +1,98 @@
+"""Decides how many marks a round asks for, in an epoch that seals its marks: as many as nodes will be needed.
+
+The coordinator sees every node that shows a mark, so a round asks for few, and a follow-up decision places what is left.
+:class:`PlacementProgress` sums up the earlier decisions for the next one. Everything here is pure: the simulations in ``bench``
+use it as the coordinator does.
+"""
+
+import math
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+
+from veil.fhe.encoding import INFEASIBLE_LEVEL
+from veil.placement.rules.policies import Manner
+from veil.types import PeerId
+
+BEST_FIRST_DECISIONS = INFEASIBLE_LEVEL
+"""How many decisions ask for the best nodes alone under a policy that ranks nodes: one for each level of the default profile."""
+
+GROWTH = 3
+"""The factor by which the expected number of fitting nodes grows after a decision that found as many as it asked for."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class OfferAnswers:
+    """Says how the nodes answered in one decision in which some node fits."""
+
+    shown: frozenset[PeerId] = frozenset()
+    """The nodes that showed a mark, whether they got an offer or not."""
+    taken: Mapping[PeerId, int] = field(default_factory=dict)
+    """How many replicas each node accepted; nodes that accepted none are left out."""
+    refused: frozenset[PeerId] = frozenset()
+    """The nodes that did not accept all that they were offered."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True, eq=False)
+class PlacementProgress:
+    """Sums up the decisions about some replicas since their last back-off. Replicas that share one are placed together."""
+
+    decisions: int = 0
+    taken: Mapping[PeerId, int] = field(default_factory=dict)
+    refused: frozenset[PeerId] = frozenset()
+    """The nodes that get no further offer."""
+    widened: int = 0
+    """How many decisions brought no node to make an offer to, although one fits. Each makes the next ask one step more."""
+    expected: int | None = None
+    """How many nodes are expected to fit at most; None while no decision suggests that they are few."""
+
+    def after(self, answers: OfferAnswers, marks: int) -> "PlacementProgress":
+        """Returns the progress after a decision that asked for ``marks`` and left replicas."""
+        refused = self.refused | answers.refused
+        if not answers.taken and not answers.refused:
+            return replace(self, decisions=self.decisions + 1, widened=self.widened + 1)
+        if len(answers.shown) < marks:
+            expected: int | None = len(answers.shown - refused) + 1
+        else:
+            expected = self.expected and GROWTH * max(self.expected, len(answers.shown))
+        taken = Counter(self.taken) + Counter(answers.taken)
+        return replace(self, decisions=self.decisions + 1, taken=taken, refused=refused, expected=expected)
+
+    def after_none_fits(self) -> "PlacementProgress":
+        """Returns the progress after a decision in which no node fits: one mark is enough to find out whether that changes."""
+        return replace(self, decisions=self.decisions + 1, widened=0, expected=1)
+
+
+NO_PROGRESS = PlacementProgress()
+"""The progress of replicas before their first decision."""
+
+AFTER_BACK_OFF = PlacementProgress(expected=1)
+"""The progress of replicas that wait. An attempt that finds no room then costs one mark, however many they are."""
+
+
+def marks_for(manner: Manner, replicas: int, steps: Sequence[int], progress: PlacementProgress = NO_PROGRESS) -> int:
+    """Returns how many marks the next decision about so many replicas asks for.
+
+    ``steps`` are the numbers that the epoch's circuits offer, ascending from 1. The last is the number of candidates and means
+    all that fit: (1, 2, 3, 4, 5, 16) for 16 candidates.
+    """
+    needed = min(_nodes_needed(manner, replicas, progress), progress.expected or replicas)
+    return _step(steps, needed, progress.widened)
+
+
+def marks_max(replicas: int, steps: Sequence[int], decisions: int) -> int:
+    """Returns the most marks that a committee member allows after so many recent decisions about the workload."""
+    return _step(steps, replicas, decisions)
+
+
+def _nodes_needed(manner: Manner, replicas: int, progress: PlacementProgress) -> int:
+    if manner.spread:
+        return replicas
+    if not progress.taken or (manner.best_first and progress.decisions < BEST_FIRST_DECISIONS):
+        return 1
+    return math.ceil(replicas * len(progress.taken) / sum(progress.taken.values()))
+
+
+def _step(steps: Sequence[int], needed: int, further: int) -> int:
+    """Returns the largest step that is at most ``needed``, or the one so many steps ``further``."""
+    return steps[min(sum(step <= needed for step in steps) - 1 + further, len(steps) - 1)]
