@@ -14,7 +14,8 @@ from collections.abc import Sequence
 import msgspec
 
 from veil.errors import ConfigInvalid
-from veil.fhe.material import Profile, Shape
+from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
+from veil.fhe.material import Parameters, Profile, Shape
 
 CANDIDATES_MAX = 64
 
@@ -92,6 +93,18 @@ def group_size(candidates: int) -> int:
     return candidates if candidates <= GROUP else GROUP
 
 
+def counted_apart(bits: int, *, cap: int, shifted: bool = False) -> list[int]:
+    """Returns the sizes of the groups in which a ``top`` counts the first of ``bits``, so that the last sum is at most 16.
+
+    Each group costs a look-up, which cuts the count so far to ``cap``. A ``shifted`` count begins with up to 4.
+    """
+    groups, carried = [], (INFEASIBLE_LEVEL - 1) * shifted
+    while carried + bits > VALUES:
+        groups.append(VALUES - 1 - carried)
+        bits, carried = bits - groups[-1], cap
+    return groups
+
+
 def check_spec(spec: CircuitSpec) -> None:
     """Raises ConfigInvalid for circuits that do not exist."""
     if problem := _problem(spec):
@@ -148,8 +161,10 @@ def _ordering(candidates: int) -> Shape:
     return "pairs" if candidates <= OPENED_PAIRS_MAX else "rank"
 
 
-def lookups(spec: CircuitSpec) -> int:
+def lookups(spec: CircuitSpec, parameters: Parameters = "plain") -> int:
     """Counts the programmable bootstraps of one evaluation, without those of wide outputs."""
+    if spec.shape == "top":
+        return _top_lookups(spec) + (spec.result_bits if parameters == "plain" else 0)
     count = spec.candidates
     tree = count - 1
     finer = spec.profile == "precise"
@@ -163,3 +178,10 @@ def lookups(spec: CircuitSpec) -> int:
         groups = count // group_size(count)
         return count + tree + 1 + 2 * count + tree + 2 * count + (groups if groups > 1 else 0)
     return count + tree + count + 1
+
+
+def _top_lookups(spec: CircuitSpec) -> int:
+    """Counts those before the outputs, each of which takes one more in both parameter sets."""
+    count, shifted = spec.candidates, spec.marks < spec.candidates
+    marking = count + len(counted_apart(count, cap=1, shifted=shifted)) + 1
+    return marking + 2 * shifted * (count + len(counted_apart(count, cap=MARKS_MAX)) + 1)

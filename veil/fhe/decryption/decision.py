@@ -20,9 +20,9 @@ _PLACES = {(shape, CircuitSpec("default", shape, size).result_bits): size for sh
 def order_of(shape: Shape, bits: Sequence[int], candidates: int) -> list[int]:
     """Returns places (from 0) best first; none when no candidate fits, or when ``bits`` are no result for so many candidates.
 
-    ``choose``: every candidate that is marked, by position. ``pairs`` and ``rank``: every candidate that fits, in order.
+    ``choose``, ``top``: each candidate that is marked, by position. ``pairs`` and ``rank``: every candidate that fits, in order.
     """
-    if shape == "choose":
+    if shape in ("choose", "top"):
         if len(bits) <= candidates or bits[-1] != 0:
             return []
         return [place for place in range(candidates) if bits[place] == 1]

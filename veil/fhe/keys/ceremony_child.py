@@ -54,9 +54,10 @@ def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
     from veil.fhe.circuits.build import compiled  # imports Concrete: only here
 
     circuits = compiled(plan.circuits, plan.parameters)
-    first = next(iter(circuits.values()))
-    first.keygen(seed=secrets.randbits(SEED_BITS))
-    materials = tuple(_material(spec, circuit) for spec, circuit in circuits.items())
+    first = next(iter(circuits.values())).client
+    first.keygen(secret_seed=secrets.randbits(SEED_BITS))
+    archives = {circuit: _archive(circuit) for circuit in set(circuits.values())}  # one blob where specs share a circuit
+    materials = tuple(_material(spec, circuit, archives[circuit]) for spec, circuit in circuits.items())
     given, made = _check_gates(materials, plan.parameters)
     keyset = first.keys.serialize()
     public = publickey.generate(values.secret_key(keyset, given.key_id), given.deviation, plan.epoch)
@@ -81,18 +82,22 @@ def hold(plan: CeremonyPlan, encoding: Encoding) -> list[bytes]:
     return [material.to_bytes(), *(share.to_secret().reveal() for share in shares)]
 
 
-def _material(spec: CircuitSpec, circuit: Any) -> CircuitMaterial:
+def _archive(circuit: Any) -> bytes:
     with tempfile.TemporaryDirectory(prefix="veil-circuit-") as directory:
         path = Path(directory) / "server.zip"
         circuit.server.save(str(path))
-        return CircuitMaterial(
-            name=spec.name,
-            profile=spec.profile,
-            shape=spec.shape,
-            candidates=spec.candidates,
-            server=path.read_bytes(),
-            client=circuit.client.specs.serialize(),
-        )
+        return path.read_bytes()
+
+
+def _material(spec: CircuitSpec, circuit: Any, archive: bytes) -> CircuitMaterial:
+    return CircuitMaterial(
+        name=spec.name,
+        profile=spec.profile,
+        shape=spec.shape,
+        candidates=spec.candidates,
+        server=archive,
+        client=circuit.client.specs.serialize(),
+    )
 
 
 @dataclass(frozen=True, slots=True)
