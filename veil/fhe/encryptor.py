@@ -6,6 +6,7 @@ from veil.fhe.encryption import selection, vectors
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.pads import batch, blinding
 from veil.fhe.pads.difference import add, difference
+from veil.fhe.pads.parameters import narrow_bounds
 from veil.types import Epoch, Figures
 
 
@@ -18,7 +19,7 @@ class PublicKeyEncryptor:
         self.epoch = Epoch(self._key.epoch)
         if self.pads_demands and self._key.square is None:
             raise CiphertextInvalid("the epoch's demands are pads, and its key has no square", hint="check the epoch's publisher")
-        self._blinding = blinding.NARROW if self.pads_demands else blinding.WIDE
+        self._blinding = blinding.Narrow(narrow_bounds(self._key)) if self.pads_demands else blinding.WIDE
 
     def left_over(self, free: Figures, capacity: Figures) -> float:
         return self._encoding.left_over_score(free, capacity)

@@ -1,6 +1,6 @@
 """Blinds hide the openings in a proof's answers. This module draws them, and says which answers are safe to show and valid.
 
-WIDE blinds are uniform. NARROW ones are Gaussians of a few times the length of what they hide, and an answer is thrown away
+Wide blinds are uniform. Narrow ones are Gaussians of a few times the length of what they hide, and an answer is thrown away
 with the probability that makes all answers alike. What a narrow proof leaves of noise is little enough for
 pads that are multiplied with each other. docs/internals/pads.md derives the figures.
 """
@@ -15,15 +15,13 @@ from veil.fhe.encoding import MESSAGE_BITS
 from veil.fhe.encryption import ring, vectors
 from veil.fhe.encryption.openings import PHASES, PadOpenings
 from veil.fhe.pads.parameters import (
-    AMPLITUDE_MAX,
     BODY_ERROR_LOG2,
-    DEVIATIONS,
     ERROR_SUM,
-    LENGTHS,
     MASK_ERROR_LOG2,
     R_LOG2,
     R_SUM,
     TAIL,
+    NarrowBounds,
 )
 
 _ERROR_LOG2 = (MASK_ERROR_LOG2, BODY_ERROR_LOG2)
@@ -66,17 +64,20 @@ class Wide:
 
 
 class Narrow:
-    version = 2
+    def __init__(self, bounds: NarrowBounds) -> None:
+        self._bounds = bounds
+        self.version = bounds.version
 
     def draw(self, rows: int) -> PadOpenings:
-        drawn = [ring.gaussian((rows, vectors.DIMENSION), one / 2.0**64).view(np.int64) for one in DEVIATIONS]
+        drawn = [ring.gaussian((rows, vectors.DIMENSION), one / 2.0**64).view(np.int64) for one in self._bounds.deviations]
         return PadOpenings(drawn[0], np.stack(drawn[1:], axis=1), _tables(rows))
 
     def keeps(self, answers: PadOpenings, hidden: PadOpenings) -> bool:
         """Keeps answers with probability f(z) / (M g(z)): f is the density of a blind, g that of a blind moved by what it
         hides."""
         moved = least = 0.0
-        for answer, secret, deviation, length in zip(_parts(answers), _parts(hidden), DEVIATIONS, LENGTHS, strict=True):
+        parts = zip(_parts(answers), _parts(hidden), self._bounds.deviations, self._bounds.lengths, strict=True)
+        for answer, secret, deviation, length in parts:
             own = secret.astype(np.float64).ravel() / deviation
             square = float(own @ own)
             if square > (length / deviation) ** 2:
@@ -88,11 +89,11 @@ class Narrow:
 
     def holds(self, answers: PadOpenings) -> bool:
         """True if no value of their transforms is larger than chance makes it: a few strong waves would add up in products."""
-        parts = zip(_parts(answers), DEVIATIONS, strict=True)
-        return all(np.abs(ring.transformed(part)).max() <= AMPLITUDE_MAX * deviation for part, deviation in parts)
+        parts = zip(_parts(answers), self._bounds.waves_max, strict=True)
+        return all(np.abs(ring.transformed(part)).max() <= wave for part, wave in parts)
 
 
-WIDE, NARROW = Wide(), Narrow()
+WIDE = Wide()
 
 
 def _parts(openings: PadOpenings) -> tuple[ring.Small, ring.Small, ring.Small]:

@@ -1,6 +1,7 @@
 """Sets the figures of a batch of pads and of its proof. docs/internals/pads.md derives them; tests check what it says of them."""
 
 import math
+from dataclasses import dataclass
 
 from veil.fhe.encryption import vectors
 from veil.fhe.encryption.publickey import PublicKey
@@ -24,34 +25,61 @@ R_LOG2, MASK_ERROR_LOG2, BODY_ERROR_LOG2 = 27, 42, 47
 """The proof's own factors and errors are uniform between -2^n and 2^n - 1: wide enough to hide those sums in one of three tries,
 narrow enough for the noise that a pad may have by its proof. An error of the body is noise once, one of the mask 2^10 times."""
 
-LENGTHS = (5400.0, 1.72e8, 1.72e8)
-"""These bound the lengths of a proof's sums of factors, mask errors and body errors, all rows together: a sixth more than they
-have on average. None is ever longer, as long as random numbers are random."""
-
-DEVIATIONS = (16 * LENGTHS[0], 16 * LENGTHS[1], 100 * LENGTHS[2])
-"""The narrow proof's blinds have these deviations. Twice as large costs half of the tries that are thrown away, and twice the
-noise."""
-
 TAIL = 12.0
 """Answers hide what they should but for those that are so many deviations away: 2^-107 of them."""
 
-AMPLITUDE_MAX = 5 * math.sqrt(vectors.DIMENSION)
-"""An answer's transform has at most this amplitude, in deviations of its blind. One honest proof in 180,000 has a larger one, and
-is made again."""
+TRIES_MAX = 600
+"""A prover tries this often. Up to five of six tries fail by chance: all of them fail only if the random numbers are broken."""
 
-TRIES_MAX = 300
-"""A prover tries this often. Three of five tries fail by chance: all of them fail only if the random numbers are broken."""
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class NarrowBounds:
+    """Holds the figures of a narrow proof; each triple is for factors, mask errors and body errors."""
+
+    version: int
+    """A batch names its bounds by this number."""
+    lengths: tuple[float, float, float]
+    """The sums that a proof hides, all rows together, are never longer, as long as random numbers are random."""
+    widths: tuple[float, float, float]
+    """Blinds are so many times as wide as those lengths. Narrower ones leave a pad less noise, and take more tries."""
+    amplitude: float
+    """No wave of an answer is larger than this many times the root mean square of its blind's waves."""
+
+    @property
+    def deviations(self) -> tuple[float, ...]:
+        """Returns the standard deviations of the blinds."""
+        return tuple(width * length for width, length in zip(self.widths, self.lengths, strict=True))
+
+    @property
+    def waves_max(self) -> tuple[float, ...]:
+        """Returns the largest amplitudes that the transforms of an answer may have."""
+        return tuple(self.amplitude * math.sqrt(vectors.DIMENSION) * deviation for deviation in self.deviations)
+
+
+BOUNDS_128 = NarrowBounds(version=2, lengths=(5400.0, 1.72e8, 1.72e8), widths=(16, 16, 100), amplitude=5)
+"""Pads under keys of 128 bits have these bounds."""
+
+BOUNDS_132 = NarrowBounds(version=3, lengths=(5200.0, 3.56e8, 3.56e8), widths=(10, 10, 36), amplitude=4)
+"""Keys of 132 bits have three times the noise, and so would a pad by its proof. Tighter bounds make up for most of that."""
+
+_DEVIATION_128_MAX = 2.0**-49
+"""Fresh noise is 2^-49.95 of the torus under keys of 128 bits, and 2^-48.32 under those of 132."""
+
+
+def narrow_bounds(key: PublicKey) -> NarrowBounds:
+    """Returns the bounds for pads under ``key``. The key decides, and a proof hashes the key: so it has no other bounds."""
+    return BOUNDS_128 if key.deviation < _DEVIATION_128_MAX else BOUNDS_132
 
 
 def narrow_noise_length(key: PublicKey) -> float:
     """Bounds the length of the noise of all slots of a pad with a narrow proof, as one vector, of 2^64.
 
-    Transforms of what can be extracted are below twice AMPLITUDE_MAX. They meet the key's error and the secret, whose lengths
-    honest keys exceed by a tenth with probability 2^-60 at most.
+    Transforms of what can be extracted are below twice those of an answer. They meet the key's error and the secret, whose
+    lengths honest keys exceed by a tenth with probability 2^-28 at most.
     """
     degree = vectors.DIMENSION
     met = (1.1 * key.deviation * 2.0**64 * math.sqrt(degree), 1.1 * math.sqrt(degree / 2), 1.0)
-    return sum(2 * AMPLITUDE_MAX * deviation * length for deviation, length in zip(DEVIATIONS, met, strict=True))
+    return sum(2 * wave * length for wave, length in zip(narrow_bounds(key).waves_max, met, strict=True))
 
 
 def noise_max(key: PublicKey) -> float:

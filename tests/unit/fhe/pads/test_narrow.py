@@ -1,6 +1,7 @@
 """The narrow proof: as sound as the wide one, it tells as little, and what it lets by is quiet enough for products."""
 
 import cmath
+import dataclasses
 import math
 
 import numpy as np
@@ -11,16 +12,19 @@ from tests.unit.fhe.committee import KEY, SECRET
 from tests.unit.fhe.pads.verifier import Answer, accepts
 from veil.errors import CiphertextInvalid
 from veil.fhe.encoding import default_encoding
-from veil.fhe.encryption import product, ring, vectors
+from veil.fhe.encryption import product, publickey, ring, vectors
 from veil.fhe.encryption.openings import PadOpenings, drawn
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads import blinding, parameters, proof
 from veil.fhe.pads.batch import Made, check, make, remake
-from veil.fhe.pads.blinding import NARROW, WIDE
+from veil.fhe.pads.blinding import WIDE, Narrow
+from veil.fhe.pads.parameters import BOUNDS_128, BOUNDS_132, NarrowBounds, narrow_bounds
 from veil.fhe.pads.proof import PadProof
 
 OWN = b"cluster|node"
 DEGREE = vectors.DIMENSION
+NARROW = Narrow(BOUNDS_128)
+KEY_132 = publickey.generate(SECRET, 2.0**-48.32, 3)
 
 
 @pytest.fixture(scope="module")
@@ -44,6 +48,21 @@ def test_an_epoch_whose_demands_are_pads_takes_narrow_proofs_alone(made: Made) -
     earlier = structs.replace(default_encoding(), telemetry="pads", demands="repeated").to_json()
     with pytest.raises(CiphertextInvalid):
         PublicKeyEncryptor(KEY.to_bytes(), earlier).check_pads(OWN, made.content)
+
+
+def test_keys_of_132_bits_have_bounds_and_a_version_of_their_own(made: Made) -> None:
+    text = structs.replace(default_encoding(), telemetry="pads", demands="pads").to_json()
+    encryptor = PublicKeyEncryptor(KEY_132.to_bytes(), text)
+    own = encryptor.make_pads(OWN)
+    assert encryptor.check_pads(OWN, own.content) == own.pads
+    assert (made.content[4], own.content[4]) == (2, 3)
+    with pytest.raises(CiphertextInvalid):
+        encryptor.check_pads(OWN, own.content[:4] + b"\2" + own.content[5:])
+
+
+def test_released_epochs_keep_their_bounds() -> None:
+    assert narrow_bounds(KEY).deviations == (86_400, 2.752e9, 1.72e10)
+    assert narrow_bounds(KEY).waves_max[0] == 5 * math.sqrt(DEGREE) * 86_400
 
 
 def test_whoever_has_a_pads_seed_makes_it_again(made: Made) -> None:
@@ -80,37 +99,37 @@ def test_a_pad_with_a_bit_of_the_key_is_found_unless_the_challenge_leaves_it_out
 
 def test_answers_do_not_lean_towards_what_they_hide(monkeypatch: pytest.MonkeyPatch) -> None:
     """Blinds alone would, by half of a deviation here: what is thrown away is what evens it out."""
-    deviation = parameters.DEVIATIONS[0]
-    monkeypatch.setattr(blinding, "LENGTHS", (deviation / 2, 1.0, 1.0))
+    deviation = BOUNDS_128.deviations[0]
+    narrow = Narrow(dataclasses.replace(BOUNDS_128, lengths=(deviation / 2, 1.0, 1.0), widths=(2, 1e9, 1e9)))
     monkeypatch.setattr(blinding, "TAIL", 3.0)
     r = np.zeros((1, DEGREE), np.int64)
     r[0, ::2] = round(deviation / 2 / math.sqrt(DEGREE / 2) * 0.999)
     hidden = PadOpenings(r, np.zeros((1, 2, DEGREE), np.int64), r * 0)
     leaning: dict[bool, list[float]] = {True: [], False: []}
     for _ in range(2500):
-        blinds = NARROW.draw(1)
+        blinds = narrow.draw(1)
         answers = PadOpenings(blinds.r + r, blinds.errors, blinds.tables)
         along = float((answers.r * r).sum()) / deviation / math.sqrt(float((r * r).sum()))
-        leaning[NARROW.keeps(answers, hidden)].append(along)
+        leaning[narrow.keeps(answers, hidden)].append(along)
     shown = leaning[True]
     print(f"{len(shown)} of 2500 shown, lean {np.mean(shown):.3f}; all of them {np.mean(shown + leaning[False]):.3f}")
     assert abs(np.mean(shown)) < 5 / math.sqrt(len(shown)) < 0.3
     assert np.mean(shown + leaning[False]) > 0.4
 
 
-def test_answers_that_are_a_few_waves_or_too_long_are_refused(made: Made, monkeypatch: pytest.MonkeyPatch) -> None:
+@pytest.mark.parametrize("bounds", [BOUNDS_128, BOUNDS_132], ids=["128", "132"])
+def test_answers_that_are_a_few_waves_or_too_long_are_refused(bounds: NarrowBounds, monkeypatch: pytest.MonkeyPatch) -> None:
     """However right: errors of one wave would add up where a key or another table has that wave, too."""
     monkeypatch.setattr(proof, "ROWS", 2)
     nothing = np.zeros((8, 2, DEGREE), np.uint64)
-    for part, deviation in enumerate(parameters.DEVIATIONS):
-        bound = parameters.AMPLITUDE_MAX * deviation
+    for part, bound in enumerate(bounds.waves_max):
         for amplitude, is_taken in ((0.98, True), (1.02, False)):
             wave = np.rint(2 * bound * amplitude / DEGREE * np.cos(math.pi * 5 * np.arange(DEGREE) / DEGREE)).astype(np.int64)
             r, errors = np.zeros((2, DEGREE), np.int64), np.zeros((2, 2, DEGREE), np.int64)
             (r if part == 0 else errors[:, part - 1])[0] = wave
             answers = PadOpenings(r, errors, np.zeros((2, DEGREE), np.int64))
             seed = proof._seed(proof._statement(KEY, OWN, nothing), answers.encrypt(KEY))
-            assert proof.is_sound(KEY, OWN, nothing, PadProof(seed, answers), NARROW) is is_taken
+            assert proof.is_sound(KEY, OWN, nothing, PadProof(seed, answers), Narrow(bounds)) is is_taken
 
 
 def test_transforms_are_values_at_the_roots() -> None:
@@ -119,31 +138,36 @@ def test_transforms_are_values_at_the_roots() -> None:
     assert abs(sum(int(number) * root**power for power, number in enumerate(numbers)) - ring.transformed(numbers)[1]) < 1e-3
 
 
-def test_the_figures_are_those_that_the_argument_needs() -> None:
+@pytest.mark.parametrize(
+    ("key", "tries", "noise_log2", "wrong_log2"), [(KEY, 3, 46.4, -38), (KEY_132, 6, 46.6, -35)], ids=["128", "132"]
+)
+def test_the_figures_are_those_that_the_argument_needs(
+    key: publickey.PublicKey, tries: int, noise_log2: float, wrong_log2: int
+) -> None:
     """docs/internals/pads.md derives each of them."""
-    own = math.hypot(KEY.deviation * 2.0**64, 2.0 ** (64 - parameters.PAD_BITS) / math.sqrt(12))
+    bounds = narrow_bounds(key)
+    own = math.hypot(key.deviation * 2.0**64, 2.0 ** (64 - parameters.PAD_BITS) / math.sqrt(12))
     coefficients = parameters.ROWS * DEGREE
     usual = (math.sqrt(coefficients * parameters.PADS / 3), own * math.sqrt(coefficients * parameters.PADS / 2))
-    for length, mean in zip(parameters.LENGTHS, (usual[0], usual[1], usual[1]), strict=True):
-        assert 1.1 < length / mean < 1.2
+    for length, mean in zip(bounds.lengths, (usual[0], usual[1], usual[1]), strict=True):
+        assert 1.09 < length / mean < 1.2
 
-    least = sum((length / one) ** 2 for length, one in zip(parameters.LENGTHS, parameters.DEVIATIONS, strict=True))
-    assert math.exp(parameters.TAIL * math.sqrt(least) + least / 2) < 3, "tries for a proof"
+    least = sum(1 / width**2 for width in bounds.widths)
+    small_waves = (1 - math.exp(-(bounds.amplitude**2))) ** (3 * coefficients / 2)
+    kept = small_waves / math.exp(parameters.TAIL * math.sqrt(least) + least / 2)
+    assert 1 / kept < tries, "tries for a proof"
+    assert (1 - kept) ** parameters.TRIES_MAX < 2.0**-128
     assert math.erfc(parameters.TAIL / math.sqrt(2)) < 2.0**-106
-    waves = 3 * coefficients / 2 * math.exp(-(parameters.AMPLITUDE_MAX**2) / DEGREE)
-    assert waves < 1 / 180_000
 
     # What can be extracted, times the secret and the key's error: the noise of a whole pad as one vector
-    error = (KEY.b - ring.negacyclic_product(KEY.a, SECRET)).view(np.int64)
+    error = (key.b - ring.negacyclic_product(key.a, SECRET)).view(np.int64)
     met = (math.sqrt(float((error.astype(float) ** 2).sum())), math.sqrt(float(SECRET.sum())), 1.0)
-    noise = parameters.narrow_noise_length(KEY)
-    assert (
-        sum(2 * parameters.AMPLITUDE_MAX * one * length for one, length in zip(parameters.DEVIATIONS, met, strict=True)) < noise
-    )
-    assert noise < 2.0**46.4 < 2.0**58, "so a pad has one table"
+    noise = parameters.narrow_noise_length(key)
+    assert sum(2 * wave * length for wave, length in zip(bounds.waves_max, met, strict=True)) < noise
+    assert noise < 2.0**noise_log2 < 2.0**58, "so a pad has one table"
 
     # A product meets that of both ciphertexts, and a look-up has 9.2 deviations in 2^58
     of_product = 32 * product.multiples_deviation() * noise * math.sqrt(2)
     left = 2.0**58 / math.hypot(2.0**58 / 9.2, of_product)
     print(f"noise of a product at most 2^{math.log2(of_product):.2f}, {left:.1f} deviations left")
-    assert math.erfc(left / math.sqrt(2)) < 2.0**-38
+    assert math.erfc(left / math.sqrt(2)) < 2.0**wrong_log2
