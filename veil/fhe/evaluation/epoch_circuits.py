@@ -4,29 +4,31 @@ import time
 from collections.abc import Sequence
 from typing import Any
 
-import numpy as np
-
 from veil.errors import CiphertextInvalid
 from veil.fhe import values
 from veil.fhe.circuits import layout
-from veil.fhe.encryption import selection, vectors
+from veil.fhe.encoding import parse_encoding
+from veil.fhe.encryption import vectors
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, load_keys
+from veil.fhe.evaluation.inputs import CircuitInputs
 from veil.fhe.material import CircuitMaterial, EpochMaterial
 
 
 class LoadedCircuit:
     """Holds a server archive and the types of its inputs."""
 
-    def __init__(self, material: CircuitMaterial) -> None:
-        self._circuit = CompiledCircuit(material.server)
+    def __init__(self, material: CircuitMaterial, compiled: CompiledCircuit | None = None) -> None:
+        """``compiled`` is the material's server archive, where it is loaded already."""
+        self._circuit = compiled or CompiledCircuit(material.server)
+        self._public = [vectors.trivial(numbers) for numbers in layout.public_inputs(material)]
         self.inputs, self.outputs = values.gates(material.client)
         self.candidates = material.candidates
         self.profile = material.profile
 
     def run(self, keys: Any, rows: Sequence[values.Rows]) -> list[values.Rows]:
         """Returns the rows of each output."""
-        arguments = [values.craft(gate, part) for gate, part in zip(self.inputs, rows, strict=True)]
+        arguments = [values.craft(gate, part) for gate, part in zip(self.inputs, [*rows, *self._public], strict=True)]
         return [values.rows_of(output) for output in self._circuit.run(arguments, keys)]
 
 
@@ -34,9 +36,12 @@ class EpochCircuits:
     """Holds all circuits of an epoch, loaded once."""
 
     def __init__(self, material: EpochMaterial) -> None:
-        self._public = PublicKey.from_bytes(material.public_key)
-        self._key = self._public.name
-        self._circuits = {circuit.name: LoadedCircuit(circuit) for circuit in material.circuits}
+        public = PublicKey.from_bytes(material.public_key)
+        self._key = public.name
+        self._prepared = CircuitInputs(public, parse_encoding(material.encoding))
+        archives = dict.fromkeys(circuit.server for circuit in material.circuits)  # the tops of one size share one
+        compiled = {archive: CompiledCircuit(archive) for archive in archives}
+        self._circuits = {circuit.name: LoadedCircuit(circuit, compiled[circuit.server]) for circuit in material.circuits}
         self._keys: Any = load_keys(material.evaluation_keys)
 
     def evaluate(self, name: str, demand: bytes, telemetry: Sequence[bytes | None]) -> tuple[bytes, float]:
@@ -51,13 +56,4 @@ class EpochCircuits:
 
     def _inputs(self, demand: bytes, telemetry: Sequence[bytes | None], circuit: LoadedCircuit) -> list[values.Rows]:
         """Returns what the circuit reads, each (candidates, N + 1); public constants where a place is empty."""
-        selector = selection.selector(self._public, demand)
-        names = layout.INPUTS[circuit.profile]
-        inputs = {name: vectors.trivial([layout.PADDING[name]] * circuit.candidates) for name in names}
-        taken = [place for place, vector in enumerate(telemetry) if vector is not None]
-        if taken:
-            given = np.stack([vectors.open_telemetry(vector, self._key) for vector in telemetry if vector is not None])
-            selected = selector.select(given, [layout.SHIFTS[name] for name in names])
-            for name, rows in zip(names, selected, strict=True):
-                inputs[name][taken] = rows
-        return [inputs[name] for name in names]
+        return self._prepared.rows(demand, telemetry, layout.INPUTS[circuit.profile], circuit.candidates)
