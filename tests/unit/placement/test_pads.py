@@ -109,6 +109,28 @@ def test_a_difference_becomes_the_telemetry_that_was_committed_to(pair) -> None:
     assert read.pad == name_of(decode(told.sent, Difference))
 
 
+def test_a_pad_that_is_proven_again_keeps_its_name(pair) -> None:
+    batch = pair.hold()
+    sent = decode(pair.own.tell(pair.own.local.epoch, FREE, 0.5).sent, Difference)
+    first, second = (pair.files.get(CANDIDATE.peer_id, batch, place) for place in (0, 1))
+    again = sha256(b"another proof of the same pads")
+    pair.files.put(1, CANDIDATE.peer_id, again, [second, first])
+
+    def name(batch, place):
+        named = msgspec.structs.replace(sent, batch=batch, place=place.to_bytes(2, "big"))
+        return pair.read(CANDIDATE.peer_id, encode(named)).pad_name({}.get)
+
+    assert name(batch, 0) == name(again, 1) != name(again, 0) == name(batch, 1)
+
+
+def test_a_pad_that_a_journal_knows_by_batch_and_place_stays_used(pair) -> None:
+    batch = pair.hold()
+    read = pair.read(CANDIDATE.peer_id, pair.own.tell(pair.own.local.epoch, FREE, 0.5).sent)
+    journal = {sha256(b"veil/pad/1" + batch + bytes(2)): (CANDIDATE.peer_id, bytes(16))}
+    assert read.pad_name(journal.get) in journal
+    assert read.pad_name({}.get) not in journal
+
+
 def test_nothing_counts_under_another_nodes_pad_or_none(pair) -> None:
     """Nor does a ciphertext that nobody proved."""
     pair.hold()

@@ -33,3 +33,15 @@ def add(pad: bytes, key: KeyName, sent: bytes) -> bytes:
     ciphertext = vectors.open_telemetry(pad, key)
     ciphertext[1] += vectors.encode(bits @ (1 << np.arange(_BITS)))
     return vectors.pack_telemetry(key, ciphertext)
+
+
+def lasting_part(pad: bytes) -> bytes:
+    """Returns a pad with zeros in the bits that a difference changes: the highest five of each word of its body.
+
+    Pads that differ only there make the same telemetry vectors, so they count as one pad.
+    """
+    word_bytes = vectors.TELEMETRY_BITS // 8
+    octets = np.frombuffer(pad, np.uint8).copy()
+    body = octets[vectors.TELEMETRY_BYTES - vectors.DIMENSION * word_bytes :]
+    body[word_bytes - 1 :: word_bytes] &= 0xFF >> _BITS
+    return octets.tobytes()

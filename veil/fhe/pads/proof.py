@@ -24,6 +24,10 @@ SEED_BYTES = 32
 
 _PAD_LIMB_BITS = PAD_BITS // 2
 
+_UNHASHED_VERSIONS = (1, 2)
+"""A proof hashes its batch's version, so that it holds under that version's bounds alone. Version 0.4.0 makes and checks these
+two kinds of batch without it."""
+
 
 @dataclass(frozen=True, slots=True)
 class PadProof:
@@ -35,7 +39,7 @@ class PadProof:
 
 def prove(key: PublicKey, context: bytes, pads: ring.Polynomial, openings: PadOpenings, blinding: Blinding = WIDE) -> PadProof:
     """Proves that the node named in ``context`` knows ``openings`` of ``pads`` (n, mask and body, N). Takes about a second."""
-    statement = _statement(key, context, pads)
+    statement = _statement(key, context, pads, blinding)
     for _ in range(TRIES_MAX):
         blinds = blinding.draw(ROWS)
         seed = _seed(statement, blinds.encrypt(key))
@@ -54,13 +58,14 @@ def is_sound(key: PublicKey, context: bytes, pads: ring.Polynomial, proof: PadPr
     if not blinding.holds(proof.answers):
         return False
     blinds = proof.answers.encrypt(key) - _pad_sums(_matrix(proof.seed, len(pads)), pads)
-    return _seed(_statement(key, context, pads), blinds) == proof.seed
+    return _seed(_statement(key, context, pads, blinding), blinds) == proof.seed
 
 
-def _statement(key: PublicKey, context: bytes, pads: ring.Polynomial) -> bytes:
+def _statement(key: PublicKey, context: bytes, pads: ring.Polynomial, blinding: Blinding = WIDE) -> bytes:
     """Returns what is proven, and of whom: digests, so that no part can be taken for another."""
     parts = (key.to_bytes(), context, pads.astype("<u8").tobytes())
-    return b"veil/pads-proof/1" + b"".join(hashlib.sha256(part).digest() for part in parts)
+    domain = b"veil/pads-proof/1" if blinding.version in _UNHASHED_VERSIONS else b"veil/pads-proof/2" + bytes([blinding.version])
+    return domain + b"".join(hashlib.sha256(part).digest() for part in parts)
 
 
 def _seed(statement: bytes, blinds: ring.Polynomial) -> bytes:

@@ -6,15 +6,16 @@ evaluates a ciphertext whose maker knows what it holds.
 
 import logging
 from collections import OrderedDict, deque
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
 from veil.errors import StorageUnavailable
+from veil.fhe.pads.difference import lasting_part
 from veil.placement.effects import CheckPads, DropContent, Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
-from veil.types import Digest, PeerId
+from veil.types import Digest, PeerId, RoundId
 from veil.wire.codec import decode, sha256
 from veil.wire.merkle import root_of
 from veil.wire.placement.pads import Difference, PadsAnswer, PadsQuestion, PadsVouched, PadsVoucher
@@ -53,7 +54,13 @@ class CandidateVector(NamedTuple):
 
     vector: bytes
     pad: Digest | None = None
-    """The name of the pad under which it came."""
+    """The name of the pad under which it came, by batch and place. Journals that version 0.4.0 wrote hold such names."""
+    pad_digest: Digest | None = None
+    """The name of that pad by its ciphertext, which is the same in every batch that proves it."""
+
+    def pad_name(self, used_by: Callable[[Digest], tuple[PeerId, RoundId] | None]) -> Digest | None:
+        """Returns the name that no second round may use: by ciphertext, unless the journal knows the pad by batch and place."""
+        return self.pad if self.pad is not None and used_by(self.pad) is not None else self.pad_digest
 
 
 class MissingPad(NamedTuple):
@@ -152,7 +159,8 @@ class HeldPads:
         pad = self._store.get(signer, Digest(difference.batch), int.from_bytes(difference.place, "big"))
         if pad is None:
             return MissingPad(Digest(difference.batch))
-        return CandidateVector(parts.encryptor.add(pad, difference.difference), name_of(difference))
+        vector = parts.encryptor.add(pad, difference.difference)
+        return CandidateVector(vector, name_of(difference), sha256(b"veil/pad/2" + lasting_part(pad)))
 
     def _may_check(self, maker: PeerId) -> bool:
         checked_s = self._checked_s.get(maker)
@@ -160,5 +168,5 @@ class HeldPads:
 
 
 def name_of(difference: Difference) -> Digest:
-    """Returns the name of the pad, which journals record and no second round may use."""
+    """Returns the name of a pad by its batch and place."""
     return sha256(b"veil/pad/1" + difference.batch + difference.place)

@@ -3,6 +3,7 @@
 import cmath
 import dataclasses
 import math
+from dataclasses import replace
 
 import numpy as np
 import pytest
@@ -18,6 +19,7 @@ from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.pads import blinding, parameters, proof
 from veil.fhe.pads.batch import Made, check, make, remake
 from veil.fhe.pads.blinding import WIDE, Narrow
+from veil.fhe.pads.difference import add, difference, lasting_part
 from veil.fhe.pads.parameters import BOUNDS_128, BOUNDS_132, NarrowBounds, narrow_bounds
 from veil.fhe.pads.proof import PadProof
 
@@ -128,8 +130,30 @@ def test_answers_that_are_a_few_waves_or_too_long_are_refused(bounds: NarrowBoun
             r, errors = np.zeros((2, DEGREE), np.int64), np.zeros((2, 2, DEGREE), np.int64)
             (r if part == 0 else errors[:, part - 1])[0] = wave
             answers = PadOpenings(r, errors, np.zeros((2, DEGREE), np.int64))
-            seed = proof._seed(proof._statement(KEY, OWN, nothing), answers.encrypt(KEY))
+            seed = proof._seed(proof._statement(KEY, OWN, nothing, Narrow(bounds)), answers.encrypt(KEY))
             assert proof.is_sound(KEY, OWN, nothing, PadProof(seed, answers), Narrow(bounds)) is is_taken
+
+
+def test_a_proof_holds_for_its_own_version_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    """The three versions here have the same bounds, so only the hash tells them apart."""
+    monkeypatch.setattr(proof, "ROWS", 2)
+    kinds = {version: blinding.Narrow(replace(parameters.BOUNDS_128, version=version)) for version in (2, 3, 4)}
+    pads, nothing = np.zeros((8, 2, DEGREE), np.uint64), np.zeros((8, DEGREE), np.int64)
+    shown = proof.prove(KEY, OWN, pads, PadOpenings(nothing, pads.view(np.int64), nothing), kinds[3])
+    assert [version for version, kind in kinds.items() if proof.is_sound(KEY, OWN, pads, shown, kind)] == [3]
+
+
+def test_pads_that_differ_by_a_table_count_as_one(made: Made) -> None:
+    """Else a maker could add a table to a used pad, prove the sum, and send the same telemetry vectors under it."""
+    pad = made.pads[0]
+    shifted = add(pad, KEY.name, difference(made.tables[1], made.tables[0]))
+    assert shifted != pad
+    assert lasting_part(shifted) == lasting_part(pad)
+    assert len({lasting_part(one) for one in made.pads}) == len(made.pads)
+    for part, bit in ((0, 63), (1, 58)):
+        other = vectors.open_telemetry(pad, KEY.name)
+        other[part, -1] ^= np.uint64(1 << bit)
+        assert lasting_part(vectors.pack_telemetry(KEY.name, other)) != lasting_part(pad)
 
 
 def test_transforms_are_values_at_the_roots() -> None:
