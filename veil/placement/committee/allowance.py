@@ -5,6 +5,7 @@ from collections.abc import Sequence
 from veil.placement.local import Local
 from veil.placement.ports import AskedTable
 from veil.placement.rules.company import strangers_of
+from veil.placement.rules.eligibility import circuit_of, marks_asked
 from veil.types import ObjectId, PeerId, ReplicaKey
 from veil.wire.placement.rounds import Open
 
@@ -18,12 +19,18 @@ class Allowance:
 
     def allows(self, opened: Open) -> bool:
         per_hour = self._per_hour(opened)
-        return per_hour == 0 or self._asked.allows(_replicas(opened), per_hour, self.local.wall_s())
+        return per_hour == 0 or self._asked.allows(_replicas(opened), per_hour, self.local.wall_s(), self._marks(opened))
 
     def take(self, opened: Open) -> None:
         """Counts the round's replicas against the hourly limit. Raises StorageUnavailable."""
         if per_hour := self._per_hour(opened):
-            self._asked.take(_replicas(opened), per_hour, self.local.wall_s())
+            self._asked.take(_replicas(opened), per_hour, self.local.wall_s(), self._marks(opened))
+
+    def _marks(self, opened: Open) -> int | None:
+        """Returns how many marks the round asks for; None in an epoch that does not seal them."""
+        parts = self.local.parts_of(opened.epoch)
+        circuit = circuit_of(parts.key_epoch, opened.circuit) if parts and parts.key_epoch.seals_marks else None
+        return marks_asked(circuit, len(opened.candidates)) if circuit else None
 
     def _per_hour(self, opened: Open) -> int:
         """Returns the hourly limit for this round; 0 when the round is not counted."""

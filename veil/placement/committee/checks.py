@@ -15,7 +15,17 @@ from veil.placement.ports import EpochParts
 from veil.placement.rules import draws
 from veil.placement.rules.company import has_company, keeps_company
 from veil.placement.rules.decision import possible_checkers
-from veil.placement.rules.eligibility import anchored, anchored_demand, candidates_of, choose_circuit, circuit_of, eligible
+from veil.placement.rules.eligibility import (
+    anchored,
+    anchored_demand,
+    candidates_of,
+    choose_circuit,
+    circuit_of,
+    eligible,
+    mark_steps,
+    marks_asked,
+)
+from veil.placement.rules.mark_counts import marks_max
 from veil.placement.rules.ranking import shard_of
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Inputs, Open, ReleaseRequest
@@ -95,11 +105,23 @@ def circuit_is_registered(case: Case) -> Objection | None:
         return Objection(reasons.CIRCUIT_UNKNOWN, "the epoch registers no such circuit for so many candidates")
     if not case.local.view.reads_policy():
         return Objection(reasons.POLICY_UNREADABLE, "this node cannot read the cluster's policy", wait=True)
-    fitting = choose_circuit(epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas))
+    fitting = choose_circuit(epoch, profile, candidates=len(opened.candidates), replicas=len(opened.replicas), marks=found.marks)
     if fitting is None or (found.profile, found.shape) != (fitting.profile, fitting.shape):
         return Objection(
             reasons.CIRCUIT_UNKNOWN, "the circuit does not have the profile or shape that the round needs", wait=True
         )
+    return None
+
+
+def marks_are_needed(case: Case) -> Objection | None:
+    """Objects to more marks than the round has replicas; each recent decision about the workload allows one step more."""
+    epoch, opened = case.parts.key_epoch, case.open
+    circuit = circuit_of(epoch, opened.circuit)
+    if circuit is None or circuit.shape != "top" or not case.local.view.reads_policy():
+        return None
+    steps = mark_steps(epoch, case.local.view.policy().profile, len(opened.candidates))
+    if marks_asked(circuit, len(opened.candidates)) > marks_max(len(opened.replicas), steps, case.decided()):
+        return Objection(reasons.CIRCUIT_UNKNOWN, "the round asks for more marks than its replicas and earlier decisions allow")
     return None
 
 
@@ -229,6 +251,14 @@ def exclusions_are_founded(case: Case) -> Objection | None:
     )
 
 
+def refusals_are_private(case: Case) -> Objection | None:
+    """Objects if a round whose marks are sealed leaves out a node that refused: that would tell every candidate of its mark."""
+    named = tuple(PeerId(one.peer) for one in case.exclusions if one.reason == reasons.REFUSED)
+    if named and case.parts.key_epoch.seals_marks:
+        return Objection(reasons.EXCLUSION_UNFOUNDED, "this epoch leaves out no node for a refusal", peers=named)
+    return None
+
+
 def silence_is_heard(case: Case) -> Objection | None:
     """Objects unless each candidate without a commitment did not answer this member either.
 
@@ -276,6 +306,7 @@ MEMBER_CHECKS: Sequence[Check] = (
     form_is_due,
     epoch_is_ours,
     circuit_is_registered,
+    marks_are_needed,
     coordinator_is_ranked,
     round_is_open,
     members_are_a_quorum,
@@ -283,6 +314,7 @@ MEMBER_CHECKS: Sequence[Check] = (
     demand_is_anchored,
     candidates_are_complete,
     candidates_have_company,
+    refusals_are_private,
     exclusions_are_founded,
     company_is_left,
     silence_is_heard,

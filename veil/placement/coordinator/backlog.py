@@ -7,8 +7,10 @@ jitter. What can change the outcome (another set of nodes, a new demand or epoch
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
+from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.local import Local
 from veil.placement.ports import WantedReplica
+from veil.placement.rules.mark_counts import AFTER_BACK_OFF, NO_PROGRESS, PlacementProgress
 from veil.placement.rules.ranking import shard_of
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.placement.rounds import Exclusion
@@ -37,6 +39,10 @@ class BacklogEntry:
     """The next attempt rounds in favour of fitting: the last one said that nobody has room."""
     spent: bool = False
     """True if candidates were left out because the epoch allows no more decisions about them."""
+    progress: PlacementProgress = NO_PROGRESS
+    """What the decisions since the last back-off came to, where marks are sealed."""
+    refusal: RoundFailure | None = None
+    """The last refusal since the back-off that the user should hear of, where marks are sealed."""
     draw: int = 0
     """Which nodes the next attempt asks, where it cannot ask all."""
     setting: object = None
@@ -74,7 +80,7 @@ class Backlog:
         for entry in sorted(due, key=lambda entry: entry.due_s):
             key = entry.wanted.key
             left_out = frozenset((peer, why.round) for peer, why in entry.left_out.items())
-            alike = (key.object_id, key.generation, left_out, frozenset(entry.insisted), entry.optimistic)
+            alike = (key.object_id, key.generation, left_out, frozenset(entry.insisted), entry.optimistic, entry.progress)
             groups.setdefault(alike, []).append(entry)
         return list(groups.values())
 
@@ -98,14 +104,18 @@ class Backlog:
         entry.due_s = self.local.now() + pause * jitter
         _forgive(entry)
         entry.setting = setting
+        entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
 
-    def soon(
-        self, entry: BacklogEntry, *, without: Sequence[Exclusion] = (), optimistic: bool = False, spent: bool = False
-    ) -> None:
+    def soon(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
         """Lets the next attempt begin now, without the nodes that spoilt this one: it has a reason to end differently."""
         entry.left_out |= {PeerId(exclusion.peer): exclusion for exclusion in without}
         entry.spent |= spent
-        entry.optimistic = optimistic
+        entry.optimistic = False
+
+    def follow_up(self, group: Sequence[BacklogEntry], progress: PlacementProgress, *, optimistic: bool) -> None:
+        """Lets the next decision about these replicas begin now, with the same nodes."""
+        for entry in group:
+            entry.progress, entry.optimistic = progress, optimistic
 
     def insist(self, entry: BacklogEntry, disputed: frozenset[PeerId]) -> None:
         """Lets the next attempt begin now, and ask the nodes that members would not see left out."""
@@ -131,6 +141,7 @@ class Backlog:
         entry = self._entries.get(key)
         if entry is not None:
             entry.attempts, entry.due_s, entry.setting, entry.draw = 0, self.local.now(), None, 0
+            entry.progress = NO_PROGRESS
             _forgive(entry)
 
 
@@ -138,5 +149,5 @@ def _forgive(entry: BacklogEntry) -> None:
     """Lets all nodes be asked again."""
     entry.left_out.clear()
     entry.insisted.clear()
-    entry.disputes = 0
+    entry.disputes, entry.refusal = 0, None
     entry.optimistic = entry.spent = False

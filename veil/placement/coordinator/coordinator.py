@@ -10,8 +10,9 @@ from collections.abc import Collection
 
 from veil.placement import reasons
 from veil.placement.coordinator.appends import Appended, ShardAppends, WaitingLeaf
+from veil.placement.coordinator.attempts import behind_no_room, condition_after, handout_for, try_again
 from veil.placement.coordinator.backlog import Backlog, BacklogEntry
-from veil.placement.coordinator.conditions import Conditions, condition_of
+from veil.placement.coordinator.conditions import Conditions
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.notes import Notes
@@ -31,7 +32,6 @@ from veil.placement.rules.company import has_company
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
 from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
-from veil.placement.settings import DISPUTES_MAX
 from veil.placement.turns import Turns
 from veil.types import ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import sha256
@@ -286,13 +286,13 @@ class Coordinator:
         exclusions = self._exclusions(group[0], able)
         asked = able - {PeerId(exclusion.peer) for exclusion in exclusions}
         held = self._is_held(group[0])
-        circuit = choose_circuit(parts.key_epoch, profile, candidates=len(asked), replicas=len(group))
+        handout = handout_for(parts.key_epoch, profile, manner_of(found.envelope), group, len(asked))
+        circuit = choose_circuit(parts.key_epoch, profile, candidates=len(asked), replicas=len(group), marks=handout.marks)
         if circuit is None:
             return self._postpone(group, reasons.EPOCH_MISSING, "the key epoch has no circuit of the cluster's profile")
-        manner = manner_of(found.envelope)
-        if circuit.shape == "choose" and manner.spread:
+        if circuit.shape == "choose" and handout.manner.spread and not parts.key_epoch.seals_marks:
             group = group[:1]
-        if not asked:
+        if asked <= handout.progress.refused:
             return self._postpone(group, reasons.NO_NODE_FITS, "no eligible node is left to ask")
         fields = {
             "shard": shard_of(key.object_id),
@@ -313,7 +313,9 @@ class Coordinator:
             return self._postpone(group, reasons.FEW_CANDIDATES, message)
         base = self.shards.news(shard_of(key.object_id))
         self._turns.take(key.object_id[:16])
-        round = Round(self.local, parts, opened, base=base, members=members, manner=manner, exclusions=exclusions, held=held)
+        round = Round(
+            self.local, parts, opened, base=base, members=members, manner=handout.manner, exclusions=exclusions, held=held
+        )
         self._rounds[round.id] = round
         self.notes.keep(round.noted)
         return [*self._show_all(group, reasons.PLACING, "a round is open"), *round.start()]
@@ -387,19 +389,9 @@ class Coordinator:
             self.backlog.draw_on(entry, decided=round.decided, refused=failed.reason == reasons.CANDIDATES_WRONG)
         if failed.turned_away:
             return self._show_all(group, failed.reason, failed.message)
-        if failed.reason == reasons.NO_NODE_FITS and not round.open.optimistic:
-            for entry in group:
-                self.backlog.soon(entry, optimistic=True)
+        if try_again(self.backlog, group, round.parts.key_epoch, round.open, failed):
             return []
-        if failed.disputed and group[0].disputes < DISPUTES_MAX:
-            for entry in group:
-                self.backlog.insist(entry, failed.disputed)
-            return []
-        if all({exclusion.peer for exclusion in failed.without} - set(entry.left_out) for entry in group):
-            for entry in group:
-                self.backlog.soon(entry, without=failed.without, spent=failed.reason == reasons.BUDGET_EXHAUSTED)
-            return []
-        return self._postpone(group, condition_of(failed.reason), failed.message)
+        return self._postpone(group, *condition_after(failed))
 
     def _is_free(self, key: ReplicaKey) -> bool:
         """True if no node holds the replica, and nothing is under way for it."""
@@ -499,11 +491,8 @@ class Coordinator:
         return effects
 
     def _postpone(self, group: list[BacklogEntry], reason: str, message: str) -> Effects:
-        if reason == reasons.NO_NODE_FITS and group[0].spent:
-            reason, message = (
-                reasons.BUDGET_EXHAUSTED,
-                "no other node has room, and the epoch allows no more decisions about the remaining nodes",
-            )
+        if reason == reasons.NO_NODE_FITS:
+            reason, message = behind_no_room(group[0], message)
         for entry in group:
             self.backlog.later(entry, self._setting(entry.wanted.key))
         return self._show_all(group, reason, message)

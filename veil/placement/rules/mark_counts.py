@@ -10,12 +10,16 @@ from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
 
+from veil.fhe.circuits.spec import MARKS_MAX
 from veil.fhe.encoding import INFEASIBLE_LEVEL
 from veil.placement.rules.policies import Manner
 from veil.types import PeerId
 
 BEST_FIRST_DECISIONS = INFEASIBLE_LEVEL
-"""How many decisions ask for the best nodes alone under a policy that ranks nodes: one for each level of the default profile."""
+"""How many decisions of a filling policy ask for one mark: as many as the default profile has levels.
+
+Such a decision marks all nodes of the best level, so nodes are filled in their exact order. More marks would mix levels.
+"""
 
 GROWTH = 3
 """The factor by which the expected number of fitting nodes grows after a decision that found as many as it asked for."""
@@ -88,9 +92,9 @@ def marks_max(replicas: int, steps: Sequence[int], decisions: int) -> int:
 def _nodes_needed(manner: Manner, replicas: int, progress: PlacementProgress) -> int:
     if manner.spread:
         return replicas
-    if not progress.taken or (manner.best_first and progress.decisions < BEST_FIRST_DECISIONS):
+    if not progress.taken or progress.decisions < BEST_FIRST_DECISIONS:
         return 1
-    return math.ceil(replicas * len(progress.taken) / sum(progress.taken.values()))
+    return min(MARKS_MAX, math.ceil(replicas * len(progress.taken) / sum(progress.taken.values())))
 
 
 def _step(steps: Sequence[int], needed: int, further: int) -> int:

@@ -40,12 +40,9 @@ class Manner:
     """True if each node gets one replica; else all go to the first node that accepts them."""
     again: bool = True
     """True if a node may get a second one of the same workload."""
-    best_first: bool = False
-    """True if the order of nodes is the policy's purpose, so that it is worth a decision for each level."""
 
 
 FILL = Manner(spread=False)
-FILL_BEST_FIRST = Manner(spread=False, best_first=True)
 SPREAD = Manner(spread=True)
 APART = Manner(spread=True, again=False)
 
@@ -53,8 +50,8 @@ _MANNERS = {
     "BinPack": FILL,
     "Spread": SPREAD,
     "PriorityRoundRobin": SPREAD,
-    "LowestCost": FILL_BEST_FIRST,
-    "LowestLatency": FILL_BEST_FIRST,
+    "LowestCost": FILL,
+    "LowestLatency": FILL,
 }
 POLICIES = tuple(_MANNERS)
 

@@ -7,8 +7,7 @@ capacity reserved, and the promise is in the journal before the answer leaves.
 
 import logging
 from collections import OrderedDict
-from collections.abc import Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from veil.errors import FheUnavailable, SignatureInvalid, StorageUnavailable, WireInvalid
@@ -26,6 +25,7 @@ from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
 from veil.placement.winner.opening import is_asked_for, is_member, open_with
 from veil.placement.winner.pads import OwnPads, RoundTelemetry
+from veil.placement.winner.recent_offers import RecentOffers
 from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
 from veil.wire.codec import decode, encode
@@ -83,6 +83,7 @@ class Candidate:
         self._capacity = capacity
         self._holdings = holdings
         self._counters = counters
+        self._recent = RecentOffers(local)
         self._rounds: OrderedDict[RoundId, _Answered] = OrderedDict()
         self._offers: OrderedDict[tuple[RoundId, tuple[int, ...]], _Offered] = OrderedDict()
         """Offers by round and replicas: a second offer in one round is of replicas that another node refused."""
@@ -110,7 +111,7 @@ class Candidate:
             _trim(self._unseen)
             return []
         try:
-            free, wanted = self._capacity.free(), self._score(parts, found, opened.replicas)
+            free, wanted = self._capacity.free(), self._score(parts, found, opened)
             told = self._pads.tell(parts, free, wanted, optimistic=opened.optimistic)
         except FheUnavailable as error:
             log.warning("no telemetry: %s", error.message)
@@ -156,12 +157,15 @@ class Candidate:
             return []
         return self._to_committee(parts, COVER_ROUND, sent)
 
-    def _score(self, parts: EpochParts, found: Anchored, replicas: Sequence[int]) -> float | None:
-        """Returns how much this node is to get one of these replicas of that workload, by the workload's policy."""
-        if self._capacity.full or not any(self._may_have_data_of(found, replica) for replica in replicas):
+    def _score(self, parts: EpochParts, found: Anchored, opened: Open) -> float | None:
+        """Returns how much this node is to get one of the round's replicas, by the workload's policy."""
+        if self._capacity.full or not any(self._may_have_data_of(found, replica) for replica in opened.replicas):
+            return NEVER
+        if self._recent.refuses(opened, self._capacity.free()):
             return NEVER
         left_over = parts.encryptor.left_over(self._capacity.free(), self._capacity.total())
-        return score(found.envelope, self.local.traits, self._standing(found, left_over))
+        standing = replace(self._standing(found, left_over), had_turn=self._recent.had_turn(opened))
+        return score(found.envelope, self.local.traits, standing)
 
     def _may_have_data_of(self, found: Anchored, replica: int) -> bool:
         """True if the replica can run here as far as its data goes: that is here, or nowhere yet.
@@ -310,6 +314,7 @@ class Candidate:
         expires_s, reason = self.local.wall_s() + int(self.local.settings.reserve_s), reasons.CAPACITY_SHORT
         overhead_bytes = self.local.traits.overhead_bytes(offered.found.envelope.selected_labels)
         promised = resources.total(overhead_bytes=overhead_bytes)
+        unable = False
         for replica in offered.offer.replicas:
             key = offered.open.key_of(replica)
             if self._holdings.holds(key) or not self._may_have_data_of(offered.found, replica):
@@ -317,14 +322,16 @@ class Candidate:
             if forbids(offered.found.envelope, self.local.traits, self._standing(offered.found, besides=key)):
                 break
             if not self._has_needs(key, resources) or not self._capacity.reserve(key, promised, self.local.settings.reserve_s):
+                unable = True
                 break
             leaf = self._leaf(offered, replica)
             binding = self._binding(offered, key, leaf, resources, expires_s)
             if not self._is_journalled(binding, offered.found.owner, held=offered.offer.held):
-                reason = reasons.STORAGE_UNAVAILABLE
+                unable, reason = True, reasons.STORAGE_UNAVAILABLE
                 break
             taken.append(replica)
             salts.append(leaf.salt)
+        self._recent.answered(offered.open, took=bool(taken), refused_with=self._capacity.free() if unable else None)
         if not taken:
             return self._declined(offered, reason)
         log.info("round %s: %d of %d accepted", offered.open.round.hex()[:8], len(taken), len(offered.offer.replicas))

@@ -4,10 +4,14 @@ A namespace has an allowance for each hour. What it does not use adds up for a w
 replicas, need not wait. A new template counts as one replica more: replicas of different sizes tell twice as much as those of one
 (``python -m bench.leakage``). What was asked for within a day and is asked for again has an allowance of its own, or a workload
 that finds no place would hold up what is new. Such a question counts once, whatever it is about: it is the same again.
+
+Where marks are sealed, a question tells as much as it has marks. Each new replica pays for one, so the follow-up decisions of a
+workload cost nothing more; every mark beyond those counts as a replica.
 """
 
 import sqlite3
 from collections.abc import Sequence
+from dataclasses import dataclass
 
 from veil.store.database import transaction
 from veil.types import ReplicaKey
@@ -17,32 +21,57 @@ SAVED_HOURS = 7 * 24
 REMEMBERED_S = 24 * HOUR_S
 """For how long a replica is known to have been asked for."""
 
+PAID_FOR_S = HOUR_S
+"""How long after a workload's last decision its paid marks are kept."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Price:
+    """Says what a question costs."""
+
+    again: bool
+    """True if all its replicas were asked for before: then it takes from the second allowance."""
+    cost: int
+    paid_marks: int = 0
+    """How many paid marks the workload has left afterwards."""
+
 
 class QuestionCounts:
+    """Counts questions about the replicas of one workload at a time; ``marks`` is None in an epoch that does not seal them."""
+
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def allows(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int) -> bool:
-        """Whether these, of one workload, may be decided about. The last question may go over: then the next waits longer."""
-        again, _ = self._cost(replicas, now_s)
-        return self._used(replicas[0].object_id[:16], again, per_hour, now_s) < per_hour * SAVED_HOURS
+    def allows(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
+        """True if these may be decided about. The last question may go over: then the next waits longer, unless it is paid."""
+        price = self._price(replicas, now_s, marks)
+        return not price.cost or self._used(replicas[0].object_id[:16], price.again, per_hour, now_s) < per_hour * SAVED_HOURS
 
-    def take(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int) -> None:
-        """They are decided about. Durable once it returns."""
-        again, cost = self._cost(replicas, now_s)
+    def take(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> None:
+        """Records that these are decided about, durably once it returns."""
+        price = self._price(replicas, now_s, marks)
         namespace = replicas[0].object_id[:16]
-        used = self._used(namespace, again, per_hour, now_s) + cost
+        used = self._used(namespace, price.again, per_hour, now_s) + price.cost
         with transaction(self._database) as database:
             database.execute("DELETE FROM asked WHERE at_s <= ?", (now_s - REMEMBERED_S,))
             database.executemany("INSERT OR REPLACE INTO asked VALUES (?, ?, ?, ?)", [(*replica, now_s) for replica in replicas])
-            database.execute("INSERT OR REPLACE INTO allowances VALUES (?, ?, ?, ?)", (namespace, again, used, now_s))
+            database.execute("INSERT OR REPLACE INTO allowances VALUES (?, ?, ?, ?)", (namespace, price.again, used, now_s))
+            if marks is not None:
+                database.execute("DELETE FROM paid_marks WHERE at_s <= ?", (now_s - PAID_FOR_S,))
+                paid = (*replicas[0][:2], price.paid_marks, now_s)
+                database.execute("INSERT OR REPLACE INTO paid_marks VALUES (?, ?, ?, ?)", paid)
 
-    def _cost(self, replicas: Sequence[ReplicaKey], now_s: int) -> tuple[bool, int]:
-        """Whether all were asked for before, and what it takes from that allowance."""
+    def _price(self, replicas: Sequence[ReplicaKey], now_s: int, marks: int | None) -> _Price:
         query = "SELECT replica FROM asked WHERE object_id=? AND generation=? AND at_s > ?"
         known = {row[0] for row in self._database.execute(query, (*replicas[0][:2], now_s - REMEMBERED_S))}
         new = sum(one.replica not in known for one in replicas)
-        return not new, new + (not known) or 1
+        cost = new + (not known)
+        if marks is None:
+            return _Price(not new, cost or 1)
+        query = "SELECT marks FROM paid_marks WHERE object_id=? AND generation=? AND at_s > ?"
+        (paid,) = self._database.execute(query, (*replicas[0][:2], now_s - PAID_FOR_S)).fetchone() or (0,)
+        left = paid + new - marks
+        return _Price(not new, cost + max(0, -left), max(0, left))
 
     def _used(self, namespace: bytes, again: bool, per_hour: int, now_s: int) -> float:
         """Of what was saved up: an hour gives ``per_hour`` of it back."""

@@ -52,4 +52,9 @@ MIGRATIONS = (
         object_id BLOB, generation INTEGER, replica INTEGER, term INTEGER, leaf BLOB NOT NULL,
         PRIMARY KEY (object_id, generation, replica, term)) WITHOUT ROWID;
     """,
+    """
+    CREATE TABLE paid_marks (
+        object_id BLOB, generation INTEGER, marks INTEGER NOT NULL, at_s INTEGER NOT NULL,
+        PRIMARY KEY (object_id, generation)) WITHOUT ROWID;
+    """,
 )

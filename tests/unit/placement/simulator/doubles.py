@@ -156,10 +156,10 @@ class MemoryAsked:
     def __init__(self):
         self.taken = []
 
-    def allows(self, replicas, per_hour, now_s):
+    def allows(self, replicas, per_hour, now_s, marks=None):
         return len(self.taken) < per_hour
 
-    def take(self, replicas, per_hour, now_s):
+    def take(self, replicas, per_hour, now_s, marks=None):
         self.taken += replicas
 
 

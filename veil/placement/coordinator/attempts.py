@@ -1,0 +1,92 @@
+"""Decides what follows a round that left replicas: another attempt at once, or a back-off with a reason for the user.
+
+Where marks are sealed, a decision that leaves replicas is usually no failure: it marked only some nodes, and a follow-up
+decision places the rest. Every follow-up has placed a replica, has found another node that refuses, or asks for more marks, so
+they come to an end.
+"""
+
+from collections.abc import Sequence
+
+from veil.placement import reasons
+from veil.placement.coordinator.backlog import Backlog, BacklogEntry
+from veil.placement.coordinator.conditions import condition_of
+from veil.placement.coordinator.offers import Handout
+from veil.placement.coordinator.outcome import RoundFailure
+from veil.placement.rules.eligibility import circuit_of, mark_steps, marks_asked
+from veil.placement.rules.mark_counts import OfferAnswers, marks_for
+from veil.placement.rules.policies import Manner
+from veil.placement.settings import DISPUTES_MAX
+from veil.wire.nodes import KeyEpoch, Profile
+from veil.wire.placement.rounds import Open
+
+NO_NODE_LEFT = RoundFailure(reasons.NO_NODE_FITS, "no eligible node with room accepts it")
+
+TOLD_REFUSALS = (reasons.KEY_UNAVAILABLE, reasons.STORAGE_UNAVAILABLE)
+"""Refusals by a node that has room. The user sees them in place of ``NoNodeFits``, because adding room would not help."""
+
+
+def handout_for(epoch: KeyEpoch, profile: Profile, manner: Manner, group: Sequence[BacklogEntry], candidates: int) -> Handout:
+    """Returns how many marks the next round about ``group`` asks for, and how it hands out the replicas."""
+    if not epoch.seals_marks:
+        return Handout(manner)
+    steps, progress = mark_steps(epoch, profile, candidates), group[0].progress
+    marks = marks_for(manner, len(group), steps, progress)
+    return Handout(manner, progress, marks, marks_all=marks == steps[-1])
+
+
+def try_again(backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failed: RoundFailure) -> bool:
+    """Makes ``group`` due at once and returns True, if the next attempt has a reason to end differently."""
+    if failed.answers is not None:
+        return _follow_up(backlog, group, epoch, opened, failed, failed.answers)
+    if failed.reason == reasons.NO_NODE_FITS and not opened.optimistic:
+        progress = group[0].progress.after_none_fits() if epoch.seals_marks else group[0].progress
+        backlog.follow_up(group, progress, optimistic=True)
+        return True
+    if failed.disputed and group[0].disputes < DISPUTES_MAX:
+        for entry in group:
+            backlog.insist(entry, failed.disputed)
+        return True
+    if all({exclusion.peer for exclusion in failed.without} - set(entry.left_out) for entry in group):
+        for entry in group:
+            backlog.soon(entry, without=failed.without, spent=failed.reason == reasons.BUDGET_EXHAUSTED)
+        return True
+    return False
+
+
+def condition_after(failed: RoundFailure) -> tuple[str, str]:
+    """Returns the reason and the message for replicas that wait after ``failed``."""
+    told = failed if failed.answers is None else NO_NODE_LEFT
+    return condition_of(told.reason), told.message
+
+
+def behind_no_room(entry: BacklogEntry, message: str) -> tuple[str, str]:
+    """Returns what the user is told when no node is left for a replica: what kept nodes away, if anything did."""
+    if entry.refusal is not None:
+        return entry.refusal.reason, entry.refusal.message
+    if entry.spent:
+        return (
+            reasons.BUDGET_EXHAUSTED,
+            "no other node has room, and the epoch allows no more decisions about the remaining nodes",
+        )
+    return reasons.NO_NODE_FITS, message
+
+
+def _follow_up(
+    backlog: Backlog, group: Sequence[BacklogEntry], epoch: KeyEpoch, opened: Open, failed: RoundFailure, answers: OfferAnswers
+) -> bool:
+    """Goes on after a decision in which some node fits.
+
+    If all that fit were marked and none got an offer, the optimistic decision is still due: a liar that always fits must not
+    keep it away.
+    """
+    circuit, candidates = circuit_of(epoch, opened.circuit), len(opened.candidates)
+    assert circuit is not None, "the coordinator chose the circuit from this epoch"
+    marks = marks_asked(circuit, candidates)
+    exhausted = marks == candidates and not answers.taken and not answers.refused
+    if exhausted and opened.optimistic:
+        return False
+    if answers.refused and failed.reason in TOLD_REFUSALS:
+        for entry in group:
+            entry.refusal = failed
+    backlog.follow_up(group, group[0].progress.after(answers, marks), optimistic=opened.optimistic or exhausted)
+    return True
