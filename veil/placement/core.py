@@ -31,7 +31,7 @@ from veil.placement.winner.pads import OwnPads
 from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import ClusterId, Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import Message, decode
-from veil.wire.placement import rounds
+from veil.wire.placement import marks, rounds
 from veil.wire.placement.holdings import HoldingsAnswer
 from veil.wire.placement.rounds import PendingReason, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
@@ -105,11 +105,18 @@ class Core:
             case rounds.Release():
                 partial = open_signed(message.partial, self.local.cluster, rounds.Partial, by=sender)
                 return self.coordinator.on_release(sender, message.partial, partial, message.result)
+            case marks.SealedRelease():
+                partial = open_signed(message.partial, self.local.cluster, rounds.Partial, by=sender)
+                return self.coordinator.on_sealed_release(sender, partial, message)
+            case marks.MarkBoxes():
+                return self.candidate.on_boxes(sender, message)
+            case marks.MarkAnswer():
+                return self.coordinator.on_mark(sender, message)
             case rounds.Withheld():
                 return self.coordinator.on_withheld(sender, message, signed)
             case rounds.Offer():
                 return self.offers.on_offer(sender, message)
-            case rounds.KeyRequest():
+            case rounds.KeyRequest() | marks.MarkKeyRequest():
                 return self.keys.on_key_request(sender, message)
             case rounds.ContentKeyShare():
                 return self.candidate.on_key_share(sender, message) + self.holdings.on_key_share(sender, message)
@@ -117,7 +124,7 @@ class Core:
                 return self.coordinator.on_accept(sender, message, signed)
             case rounds.Decline():
                 return self.coordinator.on_decline(sender, message, signed)
-            case rounds.Countersign():
+            case rounds.Countersign() | marks.MarkCountersign():
                 return self.countersigner.on_countersign(sender, message)
             case rounds.Countersignature():
                 return self.coordinator.on_countersignature(sender, message, signed)

@@ -8,6 +8,7 @@ from veil.errors import SignatureInvalid, WireInvalid
 from veil.placement.local import Local
 from veil.types import ClusterId, Digest, PeerId, RoundId
 from veil.wire.codec import Message, decode
+from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkCountersign, MarkKeyRequest, SealedRelease
 from veil.wire.placement.rounds import (
     Accept,
     Bound,
@@ -47,6 +48,10 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Inputs,
         KeyRequest,
         ContentKeyShare,
+        MarkAnswer,
+        MarkBoxes,
+        MarkCountersign,
+        MarkKeyRequest,
         MissingContents,
         Offer,
         Open,
@@ -54,6 +59,7 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Passed,
         Release,
         ReleaseRequest,
+        SealedRelease,
         Telemetry,
         Withheld,
     )

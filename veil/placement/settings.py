@@ -103,6 +103,8 @@ class PlacementSettings:
     backoff_max_s: float
     tick_s: float
     """How often timeouts are looked at."""
+    marks_s: float = 2.0
+    """How long a coordinator that has a mark waits for candidates that have not answered their boxes: one message each way."""
     cover_tick_s: float = 60.0
     """How often a node sends unused telemetry of the same size, so that traffic does not say who is eligible; 0 for none."""
     renew_on_change: bool = False
@@ -136,6 +138,7 @@ DEV = PlacementSettings(
     backoff_min_s=1.0,
     backoff_max_s=30.0,
     tick_s=0.05,
+    marks_s=1.0,
     renew_on_change=True,
     finality="latest",
 )

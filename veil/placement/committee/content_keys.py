@@ -2,7 +2,8 @@
 
 It asks nobody whom the round chose: it combines the partials itself. Each of them is signed by a committee member that
 checked the round, and names the transcript of exactly this opening and these inputs, so that a coordinator cannot show the
-decision of one workload's round to get at another's resources.
+decision of one workload's round to get at another's resources. Where marks are sealed, it is shown the parts of that one
+node's mark. Any number of nodes may be marked, so it counts those that it serves in a round.
 """
 
 import logging
@@ -10,19 +11,22 @@ from collections import OrderedDict
 from dataclasses import dataclass
 
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Untrusted, WireInvalid
+from veil.fhe.sharing import SHARE_BYTES
 from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import EpochParts
-from veil.placement.rules.decision import check_choice
+from veil.placement.rules.decision import shown_max
 from veil.placement.rules.eligibility import anchored_in
+from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
-from veil.wire.codec import decode, sha256
+from veil.wire.codec import decode
 from veil.wire.objects import SealedPart
-from veil.wire.placement.rounds import ContentKeyShare, KeyRequest, Open, transcript_root
+from veil.wire.placement.marks import MarkKeyRequest
+from veil.wire.placement.rounds import ContentKeyShare, KeyRequest, Open
 
 log = logging.getLogger(__name__)
 
@@ -53,7 +57,7 @@ class KeyKeeper:
         self._counted: OrderedDict[tuple[Digest, PeerId], None] = OrderedDict()
         """Decisions that counted here, by transcript and winner."""
 
-    def on_key_request(self, sender: PeerId, request: KeyRequest) -> Effects:
+    def on_key_request(self, sender: PeerId, request: KeyRequest | MarkKeyRequest) -> Effects:
         try:
             opened, found = self._check(sender, request)
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
@@ -104,6 +108,8 @@ class KeyKeeper:
             if not sound:
                 raise Untrusted("the sealed part belongs to another object, epoch or piece")
             share = self.local.identity.open(part.shares[index])
+            if len(share) != SHARE_BYTES:  # the owner chooses the box, and may have copied one that holds this node's mark
+                raise Untrusted("the box holds something other than a share of a content key")
         except (Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", wanted.hex()[:8], error)
             return []
@@ -112,7 +118,7 @@ class KeyKeeper:
 
     # what must hold
 
-    def _check(self, sender: PeerId, request: KeyRequest) -> tuple[Open, bytes]:
+    def _check(self, sender: PeerId, request: KeyRequest | MarkKeyRequest) -> tuple[Open, bytes]:
         """Returns the opening, and the digest of the part whose key is asked for. Raises Untrusted with the reason."""
         opened, inputs = read_round(self.local, request.open, request.inputs)
         read_commits(self.local, opened, inputs)
@@ -128,19 +134,21 @@ class KeyKeeper:
         self._check_choice(parts, opened, request)
         return opened, self._part_of(opened, request)
 
-    def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest) -> None:
+    def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest | MarkKeyRequest) -> None:
         """Members that come back after an unchecked decision do not undo it: its winner still gets the template's key."""
-        decision = transcript_root(request.open, request.inputs, sha256(request.result)), PeerId(request.winner)
+        winner, round = PeerId(request.winner), RoundId(opened.round)
+        decision = transcript_of(request), winner
         counted = decision in self._counted
-        check_choice(self.local.cluster, parts, opened, request, lambda *of: counted or self.local.cannot_check(*of))
+        check_claim(self.local.cluster, parts, opened, request, lambda *of: counted or self.local.cannot_check(*of))
+        if len(self.chosen(round) | {winner}) > shown_max(len(opened.replicas)):
+            raise Untrusted("the round has shown the resources to as many nodes as it may")
         self._counted[decision] = None
-        while len(self._counted) > DECISIONS_REMEMBERED_MAX:
-            self._counted.popitem(last=False)
-        self._chosen.setdefault(RoundId(opened.round), set()).add(PeerId(request.winner))
-        while len(self._chosen) > ROUNDS_HELD_MAX:
-            self._chosen.popitem(last=False)
+        self._chosen.setdefault(round, set()).add(winner)
+        for remembered in (self._counted, self._chosen):
+            while len(remembered) > DECISIONS_REMEMBERED_MAX:
+                remembered.popitem(last=False)
 
-    def _part_of(self, opened: Open, request: KeyRequest) -> bytes:
+    def _part_of(self, opened: Open, request: KeyRequest | MarkKeyRequest) -> bytes:
         found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if found is None or found.generation != opened.generation:
             raise Untrusted("the chain has a different generation")

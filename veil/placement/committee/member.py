@@ -17,12 +17,13 @@ from veil.placement.committee.checks import MEMBER_CHECKS, Case, Check, Objectio
 from veil.placement.committee.evaluations import Due, EvaluationQueue
 from veil.placement.committee.exclusions import EarlierRound, read_exclusions
 from veil.placement.committee.pads import HeldPads, MissingPad
+from veil.placement.committee.releases import release_of
 from veil.placement.committee.request import Request, RequestState, demand_vector
 from veil.placement.effects import Effects, Evaluate, FetchContent, Keep, Send
 from veil.placement.local import Local
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening, read_round
 from veil.placement.ports import AskedTable, SpentRounds
-from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, places_of, read_result
+from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, places_of
 from veil.placement.rules.eligibility import anchored
 from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROUNDS_PER_CANDIDATE_MAX, TELEMETRY_PASSED_MAX
 from veil.store.journal import SpentRound
@@ -33,14 +34,11 @@ from veil.wire.placement.rounds import (
     Exclusion,
     MissingContents,
     Over,
-    Partial,
     Passed,
-    Release,
     ReleaseRequest,
     Telemetry,
     Transcript,
     Withheld,
-    transcript_root,
 )
 from veil.wire.signed import Signed
 
@@ -104,9 +102,9 @@ class CommitteeMember:
             return self._pads.look_for(signer, telemetry.epoch, read.batch)
         self._telemetry[signer, round] = read.vector
         self._used.setdefault(sha256(read.vector), (signer, round))
-        if read.pad is not None:
-            self._padded[signer, round] = read.pad
-            self._used.setdefault(read.pad, (signer, round))
+        if (pad := read.pad_name(self._rounds.used_by)) is not None:
+            self._padded[signer, round] = pad
+            self._used.setdefault(pad, (signer, round))
         self._forget(signer)
         request = self._requests.get(round)
         return self._advance(request) if request else []
@@ -405,23 +403,14 @@ class CommitteeMember:
         if finding is not None:
             return self._answer(entry, finding)
         try:
-            part = case.parts.decryptor.partial(read_result(entry.open, entry.result)[1], entry.request.members)
+            release = release_of(self.local, case.parts.key_epoch, case.parts.decryptor, entry)
         except (CiphertextInvalid, FheUnavailable) as error:
             return self._answer(entry, Objection(reasons.FHE_UNAVAILABLE, error.message[:100]))
-        partial = Partial(
-            round=entry.open.round,
-            member=case.parts.decryptor.member,
-            members=entry.request.members,
-            evaluation=evaluation,
-            transcript=transcript_root(entry.request.open, entry.request.inputs, evaluation),
-            partial=part,
-        )
         self._reached(entry, "released")
         metrics.ROUNDS.labels("member", "Released").inc()
         self._tell(entry, "Released")
-        release = Release(partial=self.local.sign(partial), result=entry.result)
         entry.state, entry.answer = RequestState.ANSWERED, self.local.send(entry.coordinator, release)
-        return [entry.answer, self._transcript(entry, release)]
+        return [entry.answer, self._transcript(entry, release.partial)]
 
     def _reached(self, entry: Request, step: str) -> None:
         log.info("round %s %s", entry.open.round.hex()[:8], step)
@@ -460,7 +449,7 @@ class CommitteeMember:
             else None
         )
 
-    def _transcript(self, entry: Request, release: Release) -> Keep:
+    def _transcript(self, entry: Request, partial: Signed) -> Keep:
         """Returns what this member evaluated and said, for a later audit."""
         round = RoundId(entry.open.round)
         transcript = Transcript(
@@ -468,7 +457,7 @@ class CommitteeMember:
             inputs=entry.request.inputs,
             exclusions=entry.request.exclusions,
             evaluation=sha256(entry.result),
-            partials=(release.partial,),
+            partials=(partial,),
             telemetry=tuple(self._telemetry[peer, round] for peer in entry.commits),
         )
         return Keep(round, "member", transcript)

@@ -36,6 +36,7 @@ from veil.placement.turns import Turns
 from veil.types import ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import sha256
 from veil.wire.objects import DemandEnvelope
+from veil.wire.placement.marks import MarkAnswer, SealedRelease
 from veil.wire.placement.rounds import (
     CANDIDATES_MAX,
     REPLICAS_PER_ROUND_MAX,
@@ -153,6 +154,14 @@ class Coordinator:
     def on_release(self, signer: PeerId, signed: Signed, partial: Partial, result: bytes) -> Effects:
         round = self._rounds.get(RoundId(partial.round))
         return round.on_release(signer, signed, partial, result) + self._after(round) + self._open_rounds() if round else []
+
+    def on_sealed_release(self, signer: PeerId, partial: Partial, release: SealedRelease) -> Effects:
+        round = self._rounds.get(RoundId(partial.round))
+        return round.on_sealed_release(signer, partial, release) + self._after(round) + self._open_rounds() if round else []
+
+    def on_mark(self, signer: PeerId, answer: MarkAnswer) -> Effects:
+        round = self._rounds.get(RoundId(answer.round))
+        return round.on_mark(signer, answer) + self._after(round) if round else []
 
     def on_withheld(self, signer: PeerId, withheld: Withheld, signed: Signed) -> Effects:
         round = self._rounds.get(RoundId(withheld.round))
@@ -313,9 +322,7 @@ class Coordinator:
             return self._postpone(group, reasons.FEW_CANDIDATES, message)
         base = self.shards.news(shard_of(key.object_id))
         self._turns.take(key.object_id[:16])
-        round = Round(
-            self.local, parts, opened, base=base, members=members, manner=handout.manner, exclusions=exclusions, held=held
-        )
+        round = Round(self.local, parts, opened, base=base, members=members, handout=handout, exclusions=exclusions, held=held)
         self._rounds[round.id] = round
         self.notes.keep(round.noted)
         return [*self._show_all(group, reasons.PLACING, "a round is open"), *round.start()]

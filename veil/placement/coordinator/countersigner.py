@@ -15,12 +15,12 @@ from veil.placement.local import Local
 from veil.placement.log.leaves import hash_of, key_of
 from veil.placement.messages import read_commits, read_round
 from veil.placement.ports import SignedLeafRecord
-from veil.placement.rules.decision import check_choice
+from veil.placement.rules.marks import check_claim, transcript_of
 from veil.placement.rules.ranking import shard_of
 from veil.types import ObjectId, PeerId, Shard, Term
-from veil.wire.codec import sha256
 from veil.wire.merkle import root_of
-from veil.wire.placement.rounds import Countersign, Countersignature, Leaf, Open, transcript_root
+from veil.wire.placement.marks import MarkCountersign
+from veil.wire.placement.rounds import Countersign, Countersignature, Leaf, Open
 
 log = logging.getLogger(__name__)
 
@@ -42,7 +42,7 @@ class Countersigner:
             return None
         return Countersignature(shard=shard, term=term, after=after, root=root_of(hashes)) if free else None
 
-    def on_countersign(self, sender: PeerId, request: Countersign) -> Effects:
+    def on_countersign(self, sender: PeerId, request: Countersign | MarkCountersign) -> Effects:
         """Signs another coordinator's leaves. A refusal is silence: then they wait for their append."""
         try:
             opened = self._check(sender, request)
@@ -52,7 +52,7 @@ class Countersigner:
         said = self.sign(Shard(opened.shard), request.after, request.leaves)
         return [self.local.send(sender, said)] if said is not None else []
 
-    def _check(self, sender: PeerId, request: Countersign) -> Open:
+    def _check(self, sender: PeerId, request: Countersign | MarkCountersign) -> Open:
         """Returns the opening if this node may sign the request. Raises Untrusted, FheUnavailable."""
         opened, inputs = read_round(self.local, request.open, request.inputs)
         read_commits(self.local, opened, inputs)
@@ -68,12 +68,12 @@ class Countersigner:
             raise Untrusted("the round is over")
         self._check_leaves(opened, request)
         self._check_news(shard, sender, request.after)
-        check_choice(self.local.cluster, parts, opened, request, self.local.cannot_check)
+        check_claim(self.local.cluster, parts, opened, request, self.local.cannot_check)
         return opened
 
-    def _check_leaves(self, opened: Open, request: Countersign) -> None:
+    def _check_leaves(self, opened: Open, request: Countersign | MarkCountersign) -> None:
         """Checks that the leaves are of this round and its winner, each for another replica that nobody else holds."""
-        transcript = transcript_root(request.open, request.inputs, sha256(request.result))
+        transcript = transcript_of(request)
         expected = (request.winner, opened.object_id, opened.generation, opened.round, opened.epoch, transcript)
         for leaf in request.leaves:
             if (leaf.peer, leaf.object_id, leaf.generation, leaf.round, leaf.epoch, leaf.transcript) != expected:

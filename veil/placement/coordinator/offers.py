@@ -5,22 +5,15 @@ it refuses some; spreading gives one to each node, and begins again at the first
 node that refused any of them is full and is not asked again in this round.
 
 Where marks are sealed, the order holds the nodes that showed a mark, and :class:`Handout` adds what earlier decisions did.
-
-:class:`Decided` holds the decision behind the offers, and makes its proofs and leaves.
 """
 
 from collections.abc import Collection, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 
-from veil.placement.coordinator.outcome import DecisionProof
-from veil.placement.coordinator.quorum import MemberAnswer
 from veil.placement.rules.decision import shown_max
 from veil.placement.rules.mark_counts import NO_PROGRESS, OfferAnswers, PlacementProgress
 from veil.placement.rules.policies import APART, FILL, Manner
-from veil.types import Digest, PeerId
-from veil.wire.codec import sha256
-from veil.wire.placement.rounds import Leaf, Open, transcript_root
-from veil.wire.signed import Signed
+from veil.types import PeerId
 
 
 class Offers:
@@ -59,9 +52,6 @@ class Offers:
     def offered(self, peer: PeerId) -> tuple[int, ...]:
         """Returns what is with ``peer`` and unanswered."""
         return self._open.get(peer, ())
-
-    def place(self, peer: PeerId) -> int:
-        return self._order.index(peer)
 
     def next(self) -> list[tuple[PeerId, tuple[int, ...]]]:
         """Returns the offers to make now; they count as made."""
@@ -129,48 +119,3 @@ class Handout:
             return Offers(order, replicas, self.manner, refused.union(taken))
         all_marked = self.marks_all or (self.marks > 1 and any(peer in taken for peer in shown))
         return Offers(order, replicas, self.manner if all_marked else APART, refused)
-
-
-@dataclass(slots=True, kw_only=True)
-class Decided:
-    """Holds one decision, as its coordinator holds it while it makes offers."""
-
-    open: Open
-    signed_open: Signed
-    signed_inputs: Signed
-    given: dict[int, MemberAnswer]
-    """The answers that agree, by member."""
-    checked: bool
-    offers: Offers
-    deadlines_s: dict[PeerId, float] = field(default_factory=dict)
-    """When each offer that is out ends."""
-    refusals: dict[PeerId, Signed] = field(default_factory=dict)
-    """What nodes said that did not take all that they were offered."""
-    keys_asked_s: float = 0.0
-    """Says when members were last asked for the keys of offers."""
-
-    @property
-    def result(self) -> bytes:
-        return next(iter(self.given.values())).result
-
-    @property
-    def transcript(self) -> Digest:
-        return transcript_root(self.signed_open, self.signed_inputs, sha256(self.result))
-
-    def proof(self, peer: PeerId) -> DecisionProof:
-        """Returns the proof that the round chose ``peer``, at its place in the order."""
-        members, signed = tuple(self.given), tuple(one.signed for one in self.given.values())
-        return DecisionProof(self.signed_open, self.signed_inputs, members, signed, self.result, self.offers.place(peer))
-
-    def leaf(self, peer: PeerId, replica: int, salt: bytes) -> Leaf:
-        return Leaf(
-            salt=salt,
-            object_id=self.open.object_id,
-            generation=self.open.generation,
-            replica=replica,
-            round=self.open.round,
-            epoch=self.open.epoch,
-            transcript=self.transcript,
-            peer=peer,
-            checked=self.checked,
-        )

@@ -1,25 +1,11 @@
-"""Describes what a round comes to: a decision that others can be shown, leaves to append, or why replicas are left."""
+"""Describes what a round comes to: leaves to append, or why replicas are left."""
 
 from dataclasses import dataclass
-from typing import Literal
 
+from veil.placement.coordinator.proofs import ChoiceProof
 from veil.placement.rules.mark_counts import OfferAnswers
 from veil.types import PeerId
-from veil.wire.placement.rounds import AnyBound, Countersigned, Exclusion, KeyRequest, Leaf
-from veil.wire.signed import Signed
-
-
-@dataclass(frozen=True, slots=True)
-class DecisionProof:
-    """Shows which node a round chose: to committee members, and with a state channel to another coordinator."""
-
-    opened: Signed
-    inputs: Signed
-    members: tuple[int, ...]
-    """The members that made these partials."""
-    partials: tuple[Signed, ...]
-    result: bytes
-    place: int
+from veil.wire.placement.rounds import Countersigned, Exclusion, Leaf
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,7 +14,7 @@ class Accepted:
 
     leaf: Leaf
     expires_s: int
-    proof: DecisionProof | None
+    proof: ChoiceProof | None
     signed: Countersigned | None = None
     """The signatures by which the winner holds the replica already; then there is no proof."""
 
@@ -52,19 +38,3 @@ class RoundFailure:
     def outcome(self) -> str:
         """Returns the round's outcome for notes and metrics: one in which every offer was accepted has done its part."""
         return "Placed" if self.answers and self.answers.taken and not self.answers.refused else self.reason
-
-
-def key_request(
-    proof: DecisionProof, winner: PeerId, piece: Literal["resources", "template"], bound: AnyBound | None = None
-) -> KeyRequest:
-    """Returns what committee members are shown to release a content key's shares to ``winner``."""
-    return KeyRequest(
-        open=proof.opened,
-        inputs=proof.inputs,
-        winner=winner,
-        place=proof.place,
-        piece=piece,
-        partials=proof.partials,
-        result=proof.result,
-        bound=bound,
-    )

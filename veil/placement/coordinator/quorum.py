@@ -17,11 +17,12 @@ from veil.wire.signed import Signed
 
 @dataclass(frozen=True, slots=True)
 class MemberAnswer:
-    """Holds one member's answer: its partials, as signed, and the result that they decrypt."""
+    """Holds one member's answer: its partials, as signed, and either the result that they decrypt or the candidates' boxes."""
 
     partial: Partial
     signed: Signed
-    result: bytes
+    result: bytes = b""
+    boxes: tuple[bytes, ...] = ()
 
 
 @dataclass(slots=True)

@@ -1,29 +1,31 @@
-"""A coordinator runs one round: it opens, gathers commits, asks for partials, combines, offers, and hears acceptances.
+"""A coordinator runs one round: it opens, gathers commits, asks for partials, reads them, offers, and hears acceptances.
 
-It learns the order of nodes and who refused, nothing else. Every message may be lost, repeated or late: what does not belong to
-the present phase is dropped, and each phase has a named time limit. A round never places anything by itself: what it gives back
-are leaves that still have to be appended (:mod:`veil.placement.coordinator.appends`), and the log decides.
+It learns which nodes were chosen (:mod:`veil.placement.coordinator.readings`) and who refused, nothing else.
+Every message may be lost, repeated or late: what does not belong to the present phase is dropped, and each phase has a named
+time limit. A round never places anything by itself: what it gives back are leaves that still have to be appended
+(:mod:`veil.placement.coordinator.appends`), and the log decides.
 """
 
 import logging
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Sequence
 from enum import Enum, auto
 
 from veil import metrics, traces
 from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid
 from veil.placement import reasons
+from veil.placement.coordinator.marks import MarkReading
 from veil.placement.coordinator.notes import Noted
-from veil.placement.coordinator.offers import Decided, Offers
-from veil.placement.coordinator.outcome import Accepted, RoundFailure, key_request
+from veil.placement.coordinator.offering import Offering
+from veil.placement.coordinator.offers import Handout
+from veil.placement.coordinator.outcome import Accepted, RoundFailure
 from veil.placement.coordinator.quorum import MemberAnswer, Quorum
+from veil.placement.coordinator.readings import Reading, RoundQuestion, WholeReading
 from veil.placement.effects import Effects, Keep, Send
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
-from veil.placement.rules.decision import candidates_in_order, possible_checkers
-from veil.placement.rules.draws import read_result
-from veil.placement.rules.policies import FILL, Manner
+from veil.placement.rules.decision import possible_checkers
 from veil.types import Epoch, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
-from veil.wire.codec import sha256
+from veil.wire.placement.marks import MarkAnswer, SealedRelease
 from veil.wire.placement.rounds import (
     Accept,
     Commit,
@@ -32,26 +34,24 @@ from veil.wire.placement.rounds import (
     Exclusions,
     Inputs,
     MissingContents,
-    Offer,
     Open,
     Over,
     Partial,
     ReleaseRequest,
-    Transcript,
     Withheld,
 )
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
-KEYS_ASKED_MAX = 4
-"""How often the keys of an offer are asked for where nobody has checked the decision: members give them out once they, too, see
-that all who could have checked it are gone, and they may see it later than the coordinator."""
+FILLING = Handout()
 
 
 class Phase(Enum):
     COMMITTING = auto()
     RELEASING = auto()
+    SHOWING = auto()
+    """Candidates open their marks."""
     OFFERING = auto()
     OVER = auto()
 
@@ -73,7 +73,7 @@ class Round:
         *,
         base: int,
         members: Sequence[int],
-        manner: Manner = FILL,
+        handout: Handout = FILLING,
         exclusions: Sequence[Exclusion] = (),
         held: bool = False,
     ) -> None:
@@ -97,9 +97,9 @@ class Round:
         self.failed: RoundFailure | None = None
         self.silent: set[int] = set()
         """Committee members that did not answer in time."""
-        self.liars: tuple[int, ...] = ()
-        """Committee members whose partials were shown to be wrong."""
-        self._manner = manner
+        self.decided = False
+        """True once the committee's answers were opened."""
+        self._handout = handout
         self._signed_open = local.sign(opened)
         self._signed_exclusions = local.sign(Exclusions(round=opened.round, exclusions=tuple(exclusions)))
         self._signed_inputs: Signed | None = None
@@ -112,9 +112,11 @@ class Round:
         self._commits: dict[PeerId, Signed] = {}
         self._quorum = Quorum(parts.key_epoch.threshold, members)
         self._finding: RoundFailure | None = None
-        self._decided: Decided | None = None
-        self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it")
-        self._accepted: list[Accepted] = []
+        self._reading: Reading | None = None
+        self._offering: Offering | None = None
+        self._evaluation = b""
+        """The digest of the result that was last opened."""
+        self._last_kept: Keep | None = None
         self._withdrawn: set[int] = set()
 
     @property
@@ -140,8 +142,9 @@ class Round:
         return self.phase is Phase.OVER
 
     @property
-    def decided(self) -> bool:
-        return self._decided is not None
+    def liars(self) -> tuple[int, ...]:
+        """Returns the committee members whose partials were shown to be wrong."""
+        return tuple(sorted(self._reading.liars)) if self._reading else ()
 
     @property
     def undecided(self) -> bool:
@@ -150,7 +153,9 @@ class Round:
 
     def accepted(self) -> list[Accepted]:
         """Returns what was accepted since this was last asked."""
-        taken, self._accepted = self._accepted, []
+        if self._offering is None:
+            return []
+        taken, self._offering.accepted = self._offering.accepted, []
         return taken
 
     def start(self) -> Effects:
@@ -163,14 +168,14 @@ class Round:
     def withdraw(self, key: ReplicaKey) -> Effects:
         """Takes out a replica that a node holds, or that is not wanted any more. The round ends when it has no replica left."""
         self._withdrawn.add(key.replica)
-        if self._decided is not None:
-            self._decided.offers.withdraw(key.replica)
+        if self._offering is not None:
+            self._offering.withdraw(key.replica)
         return [] if self.keys else self.end()
 
     def end(self) -> Effects:
         """Ends the round. Members that work for it are told; others have time limits of their own."""
         effects = self._let_go()
-        self._is_over(self.failed.reason if self.failed else "Abandoned")
+        self._is_over(self.failed.outcome if self.failed else "Abandoned")
         return effects
 
     # what is heard
@@ -182,10 +187,16 @@ class Round:
         return self._close() if len(self._commits) == len(self.open.candidates) else []
 
     def on_release(self, signer: PeerId, signed: Signed, partial: Partial, result: bytes) -> Effects:
-        """Takes a member's partials, if they are for exactly the quorum that was asked."""
-        if self.phase is not Phase.RELEASING or self._index(signer) != partial.member or sha256(result) != partial.evaluation:
+        return self._on_answer(signer, MemberAnswer(partial, signed, result=result))
+
+    def on_sealed_release(self, signer: PeerId, partial: Partial, release: SealedRelease) -> Effects:
+        return self._on_answer(signer, MemberAnswer(partial, release.partial, boxes=release.boxes))
+
+    def _on_answer(self, signer: PeerId, answer: MemberAnswer) -> Effects:
+        """Takes a member's partials, if they have the epoch's form and are for exactly the quorum that was asked."""
+        if self.phase is not Phase.RELEASING or self._index(signer) != answer.partial.member:
             return []
-        if not self._quorum.give(MemberAnswer(partial, signed, result)):
+        if not self._read.takes(answer) or not self._quorum.give(answer):
             return []
         effects = self._ask_the_busy()
         if self._quorum.enough:
@@ -219,34 +230,26 @@ class Round:
     def _on_busy(self) -> Effects:
         if self._quorum.turned_away:
             message = "the committee has too many rounds to evaluate in time"
-            return self._fail(RoundFailure(reasons.COMMITTEE_BUSY, message, turned_away=True))
+            return self._give_up(RoundFailure(reasons.COMMITTEE_BUSY, message, turned_away=True))
         return self._ask_the_busy() + self._consider()
 
+    def on_mark(self, signer: PeerId, answer: MarkAnswer) -> Effects:
+        """Takes a candidate's answer to its boxes, also while an enlarged quorum is at work."""
+        if self.phase in (Phase.RELEASING, Phase.SHOWING):
+            self._read.on_mark(signer, answer)
+        return self._consider_marks() if self.phase is Phase.SHOWING else []
+
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
-        """Takes a node's reservations for its open offer; a late answer to an earlier offer just expires."""
-        decided = self._answering(signer, accept.offered)
-        if decided is None or not set(accept.replicas) <= set(accept.offered) or len(accept.salts) != len(accept.replicas):
-            return []
-        proof = decided.proof(signer)
-        for replica, salt in zip(accept.replicas, accept.salts, strict=True):
-            if replica not in self._withdrawn:
-                self._accepted.append(Accepted(decided.leaf(signer, replica, salt), accept.expires_s, proof))
-        if accept.replicas != accept.offered:
-            self._refusal = RoundFailure(reasons.CAPACITY_SHORT, "the chosen nodes did not accept it")
-            decided.refusals[signer] = signed
-        return self._go_on(decided, signer, accept.replicas)
+        return self._in_offering(lambda offering: offering.on_accept(signer, accept, signed))
 
     def on_decline(self, signer: PeerId, decline: Decline, signed: Signed) -> Effects:
-        decided = self._answering(signer, decline.replicas)
-        if decided is None:
-            return []
-        self._refusal = RoundFailure(decline.reason, "the chosen nodes did not accept it")
-        decided.refusals[signer] = signed
-        return self._go_on(decided, signer, ())
+        return self._in_offering(lambda offering: offering.on_decline(signer, decline, signed))
 
     def tick(self) -> Effects:
-        if self.phase is Phase.OFFERING and self._decided is not None:
-            return self._time_out_offers(self._decided)
+        if self.phase is Phase.OFFERING:
+            return self._in_offering(Offering.tick)
+        if self.phase is Phase.SHOWING:
+            return self._read.tick() + self._consider_marks()
         if self.phase is Phase.COMMITTING and self.local.now() >= self._look_s:
             return self._look_for_commits()
         if self.phase is Phase.OVER or self.local.now() < self._deadline_s:
@@ -271,10 +274,28 @@ class Round:
         ordered = tuple(self._commits[peer] for peer in map(PeerId, self.open.candidates) if peer in self._commits)
         self._reached("committed")
         self._signed_inputs = self.local.sign(Inputs(round=self.open.round, commits=ordered))
+        self._reading = self._reading_of(self._signed_inputs, tuple(PeerId(commit.signer) for commit in ordered))
         effects: Effects = [Send(peer, self._signed_inputs) for peer in self._commits]
         if not self._quorum.begin():
             return effects + self._fail(RoundFailure(reasons.QUORUM_MISSING, "too few committee members are reachable"))
         return effects + self._ask(b"")
+
+    def _reading_of(self, inputs: Signed, committed: tuple[PeerId, ...]) -> Reading:
+        question = RoundQuestion(
+            open=self.open,
+            signed_open=self._signed_open,
+            signed_inputs=inputs,
+            signed_exclusions=self._signed_exclusions,
+            committed=committed,
+        )
+        sealed = self.parts.key_epoch.seals_marks
+        return MarkReading(self.local, self.parts, question) if sealed else WholeReading(self.parts, question)
+
+    @property
+    def _read(self) -> Reading:
+        """Returns the reading, which exists once the inputs are fixed."""
+        assert self._reading is not None
+        return self._reading
 
     def _ask(self, evaluation: bytes) -> Effects:
         self.phase = Phase.RELEASING
@@ -320,7 +341,7 @@ class Round:
             return self._open_result()
         if quorum.enough and quorum.missing and self.local.now() < self._release_until_s:
             return []
-        return self._fail(self._finding or self._unanswered())
+        return self._give_up(self._finding or self._unanswered())
 
     def _could_be_checked(self) -> bool:
         """True if nobody has checked the decision although a member that is alive could: then no member gives out keys for it."""
@@ -338,115 +359,66 @@ class Round:
 
     def _open_result(self) -> Effects:
         quorum = self._quorum
-        given = quorum.agreeing
-        result = next(iter(given.values())).result
-        parts = {member: one.partial.partial for member, one in given.items()}
+        self._evaluation = next(iter(quorum.agreeing.values())).partial.evaluation
         try:
-            places, ciphertexts = read_result(self.open, result)
-            opened = self.parts.combiner.open(ciphertexts, quorum.asked, parts)
+            handed = self._read.open(quorum.asked, quorum.agreeing)
         except DecryptionDisputed as error:
-            evaluation = next(iter(given.values())).partial.evaluation
             if quorum.enlarge():
-                return self._ask(evaluation)
-            disputed = RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100])
-            return [self._transcript_kept(given, result), *self._fail(disputed)]
+                return self._ask(self._evaluation)
+            return [self._kept(), *self._give_up(RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100]))]
         except PartialInvalid as error:
             log.warning("round %s: %s", self.name, error.message)
             quorum.discard(error.member)
             self._finding = self._finding or RoundFailure(reasons.DECRYPTION_DISPUTED, error.message[:100])
             return self._consider(waited=True)
         except (CiphertextInvalid, FheUnavailable) as error:
-            return self._fail(RoundFailure(reasons.FHE_UNAVAILABLE, error.message[:100]))
-        kept: Effects = [self._transcript_kept(given, result)]
-        if opened.liars:
-            self.liars = opened.liars
-            given = {member: one for member, one in given.items() if member not in opened.liars}
-            log.error("round %s: wrong partial decryptions by committee members %s", self.name, list(opened.liars))
-        order = candidates_in_order(self.parts.key_epoch, self.open, places, opened.bits)
-        replicas = [replica for replica in self.open.replicas if replica not in self._withdrawn]
-        assert self._signed_inputs is not None
-        self._decided = Decided(
-            open=self.open,
-            signed_open=self._signed_open,
-            signed_inputs=self._signed_inputs,
-            given=given,
-            checked=opened.checked,
-            offers=Offers(order, replicas, self._manner),
-        )
-        if not order:
-            return kept + self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node has room for it"))
-        self._reached("decided")
-        kept += self._let_go()
-        self.phase = Phase.OFFERING
-        return kept + self._make_offers(self._decided)
+            return self._give_up(RoundFailure(reasons.FHE_UNAVAILABLE, error.message[:100]))
+        self.decided = True
+        if not self._read.somebody_fits:
+            return [self._kept(), *self._fail(RoundFailure(reasons.NO_NODE_FITS, "no eligible node has room for it"))]
+        let_go = self._let_go()
+        self.phase = Phase.SHOWING
+        return [*handed, *let_go, *self._consider_marks()]
 
-    def _transcript_kept(self, given: Mapping[int, MemberAnswer], result: bytes) -> Keep:
+    def _consider_marks(self) -> Effects:
+        """Waits on, asks one member more for candidates that could not open their marks, or begins the offers."""
+        if self._read.waits:
+            return []
+        if self._read.disputed and self._quorum.enlarge():
+            return self._ask(self._evaluation)
+        return self._begin_offers()
+
+    def _give_up(self, failed: RoundFailure) -> Effects:
+        """Stops asking the committee. Marks that the first quorum has shown still get their offers."""
+        return self._let_go() + self._begin_offers() if self.decided else self._fail(failed)
+
+    def _kept(self) -> Keep:
         """Keeps the decision and how it came about, wrong partials included, for a later audit."""
-        assert self._signed_inputs is not None
-        transcript = Transcript(
-            open=self._signed_open,
-            inputs=self._signed_inputs,
-            exclusions=self._signed_exclusions,
-            evaluation=sha256(result),
-            partials=tuple(one.signed for one in given.values()),
-            result=result,
-        )
-        return Keep(self.id, "coordinator", transcript)
+        return Keep(self.id, "coordinator", self._read.transcript(self._offering.offered if self._offering else ()))
 
     # offers
 
-    def _make_offers(self, decided: Decided) -> Effects:
-        effects: Effects = []
-        for peer, replicas in decided.offers.next():
-            decided.deadlines_s[peer] = self.local.now() + self.local.settings.offer_s
-            offer = Offer(
-                open=self._signed_open,
-                transcript=decided.transcript,
-                place=decided.offers.place(peer),
-                replicas=replicas,
-                checked=decided.checked,
-                held=self.held,
-            )
-            effects += [self.local.send(peer, offer), *self._ask_for_keys(decided, peer)]
-        return effects
+    def _begin_offers(self) -> Effects:
+        self._reached("decided")
+        offers = self._read.offers(self._handout, [key.replica for key in self.keys])
+        committee, proofs = self.parts.key_epoch.committee, self._read.chosen()
+        self.phase, self._offering = Phase.OFFERING, Offering(self.local, committee, self.open, proofs, offers, held=self.held)
+        return self._in_offering(Offering.make_offers)
 
-    def _ask_for_keys(self, decided: Decided, peer: PeerId) -> Effects:
-        """Has committee members give ``peer`` the key of what it is offered."""
-        decided.keys_asked_s = self.local.now()
-        proof = decided.proof(peer)
-        request = key_request(proof, peer, "resources")
-        return [self.local.send(self._peer(member), request) for member in proof.members]
-
-    def _answering(self, signer: PeerId, offered: Sequence[int]) -> Decided | None:
-        """Returns the decision, when ``signer`` answers the offer that is with it."""
-        decided = self._decided
-        if self.phase is not Phase.OFFERING or decided is None or not offered:
-            return None
-        return decided if decided.offers.offered(signer) == tuple(offered) else None
-
-    def _go_on(self, decided: Decided, peer: PeerId, accepted: Sequence[int]) -> Effects:
-        decided.offers.answered(peer, accepted)
-        decided.deadlines_s.pop(peer, None)
-        effects = self._make_offers(decided)
-        if not decided.offers.over:
+    def _in_offering(self, step: Callable[[Offering], Effects]) -> Effects:
+        """Takes one step with the offers, keeps the transcript if it has changed, and ends the round after the last answer."""
+        offering = self._offering
+        if self.phase is not Phase.OFFERING or offering is None:
+            return []
+        effects = step(offering)
+        if (kept := self._kept()) != self._last_kept:
+            self._last_kept, effects = kept, [kept, *effects]
+        if not offering.offers.over:
             return effects
-        if decided.offers.left:
-            refused = tuple(
-                Exclusion(peer=peer, reason=reasons.REFUSED, round=self.open.round, word=decided.refusals.get(peer))
-                for peer in sorted(decided.offers.refused)
-            )
-            return effects + self._fail(RoundFailure(self._refusal.reason, self._refusal.message, without=refused))
+        if offering.offers.left:
+            return effects + self._fail(self._read.shortfall(offering))
         self._reached("accepted")
         self._is_over("Placed")
-        return effects
-
-    def _time_out_offers(self, decided: Decided) -> Effects:
-        effects: Effects = []
-        if not decided.checked and self.local.now() >= decided.keys_asked_s + self.local.settings.offer_s / KEYS_ASKED_MAX:
-            effects += [effect for peer in decided.deadlines_s for effect in self._ask_for_keys(decided, peer)]
-        for peer in [peer for peer, deadline_s in decided.deadlines_s.items() if self.local.now() >= deadline_s]:
-            self._refusal = RoundFailure(reasons.KEY_UNAVAILABLE, "a chosen node did not answer in time")
-            effects += self._go_on(decided, peer, ())
         return effects
 
     def _fail(self, failed: RoundFailure) -> Effects:
@@ -463,6 +435,8 @@ class Round:
 
     def _is_over(self, outcome: str) -> None:
         if self.phase is not Phase.OVER:
+            if self.liars:
+                log.error("round %s: wrong partial decryptions by committee members %s", self.name, list(self.liars))
             metrics.ROUNDS.labels("coordinator", outcome).inc()
             self.noted.outcome, self.noted.message = outcome, self.failed.message if self.failed else ""
             took_s = self.local.now() - self._opened_s

@@ -14,7 +14,7 @@ from veil.placement.local import Local
 from veil.placement.log.leaves import hash_of
 from veil.types import Digest, PeerId, ReplicaKey, Shard, Term
 from veil.wire.merkle import proof_of
-from veil.wire.placement.rounds import Countersign, Countersignature, Countersigned
+from veil.wire.placement.rounds import Countersignature, Countersigned
 from veil.wire.signed import Signed
 
 
@@ -64,16 +64,7 @@ class Countersignatures:
         said = self._countersigner.sign(shard, after, leaves)
         if said is None:
             return []
-        request = Countersign(
-            open=proof.opened,
-            inputs=proof.inputs,
-            winner=leaves[0].peer,
-            place=proof.place,
-            partials=proof.partials,
-            result=proof.result,
-            leaves=leaves,
-            after=after,
-        )
+        request = proof.countersign(leaves, after)
         hashes, until_s = [hash_of(leaf) for leaf in leaves], self.local.now() + self.local.settings.countersign_s
         self._asked[Digest(said.root)] = _Asked(dict(enumerate(group)), hashes, said, self.local.sign(said), until_s)
         return [self.local.send(peer, request) for peer in others]

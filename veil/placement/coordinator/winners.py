@@ -4,7 +4,8 @@ from collections.abc import Callable
 
 from veil.placement import reasons
 from veil.placement.coordinator.leases import LeaseTable
-from veil.placement.coordinator.outcome import Accepted, DecisionProof, key_request
+from veil.placement.coordinator.outcome import Accepted
+from veil.placement.coordinator.proofs import ChoiceProof
 from veil.placement.effects import Effects
 from veil.placement.local import Local
 from veil.placement.rules.eligibility import anchored
@@ -19,7 +20,7 @@ class Winners:
     def __init__(self, local: Local, leases: LeaseTable) -> None:
         self.local = local
         self._leases = leases
-        self._proofs: dict[ReplicaKey, DecisionProof] = {}
+        self._proofs: dict[ReplicaKey, ChoiceProof] = {}
         self._due_s = 0.0
 
     def won(self, key: ReplicaKey, bound: AnyBound, accepted: Accepted) -> Effects:
@@ -45,7 +46,7 @@ class Winners:
                 effects += self._tell(lease.bound, self._proofs.get(key))
         return effects
 
-    def _tell(self, bound: AnyBound, proof: DecisionProof | None) -> Effects:
+    def _tell(self, bound: AnyBound, proof: ChoiceProof | None) -> Effects:
         """Sends the proof to the winner; for a confidential workload also its template's key."""
         winner = PeerId(bound.leaf.peer)
         effects: Effects = [self.local.send(winner, bound)]
@@ -53,6 +54,6 @@ class Winners:
         parts = self.local.parts_of(bound.leaf.epoch)
         if found is None or not found.envelope.template or proof is None or parts is None:
             return effects
-        request = key_request(proof, winner, "template", bound)
+        request = proof.key_request(winner, "template", bound)
         committee = parts.key_epoch.committee
         return effects + [self.local.send(PeerId(committee[member - 1]), request) for member in proof.members]

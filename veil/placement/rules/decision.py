@@ -5,6 +5,7 @@ from typing import Protocol
 
 from veil.errors import Untrusted
 from veil.fhe.decryption.decision import order_of
+from veil.fhe.ports import Opened
 from veil.placement.ports import EpochParts
 from veil.placement.rules.draws import Places, read_result
 from veil.placement.rules.eligibility import circuit_of
@@ -61,6 +62,15 @@ def possible_checkers(
     return [peer for peer in others if not cannot(peer, epoch.epoch)]
 
 
+def require_checked(epoch: KeyEpoch, opened: Opened, members: Collection[int], cannot: Callable[[PeerId, int], bool]) -> None:
+    """Raises Untrusted for an unchecked decision of ``members``, unless no other member can check it as this node sees it.
+
+    The node that shows a decision chooses whose partials it shows.
+    """
+    if not opened.checked and possible_checkers(epoch, members, cannot):
+        raise Untrusted("the decision is unchecked, although a live committee member could check it")
+
+
 def check_choice(
     cluster: ClusterId,
     parts: EpochParts,
@@ -72,10 +82,9 @@ def check_choice(
 
     They must be those of enough committee members, for exactly this opening and these inputs. Raises Untrusted, or
     FheUnavailable.
-
-    The coordinator chooses whose partials it shows. So an unchecked decision counts only if no other member can check it as the
-    node that is asked sees it, too.
     """
+    if parts.key_epoch.seals_marks:
+        raise Untrusted("the round's key epoch seals its marks: a whole result proves nothing")
     evaluation = sha256(said.result)
     transcript = transcript_root(said.open, said.inputs, evaluation)
     committee = parts.key_epoch.committee
@@ -94,8 +103,7 @@ def check_choice(
         raise Untrusted("the partials do not come from enough members of one quorum")
     places, ciphertexts = read_result(opened, said.result)
     decided = parts.combiner.open(ciphertexts, members, shares)
-    if not decided.checked and possible_checkers(parts.key_epoch, shares, cannot):
-        raise Untrusted("the decision is unchecked, although a live committee member could check it")
+    require_checked(parts.key_epoch, decided, shares, cannot)
     order = candidates_in_order(parts.key_epoch, opened, places, decided.bits)[: shown_max(len(opened.replicas))]
     if said.place >= len(order) or order[said.place] != said.winner:
         raise Untrusted("the decision does not name that node at that place")

@@ -23,6 +23,7 @@ from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.placement.winner.holdings import Holdings
+from veil.placement.winner.marks import OwnMarks
 from veil.placement.winner.opening import is_asked_for, is_member, open_with
 from veil.placement.winner.pads import OwnPads, RoundTelemetry
 from veil.placement.winner.recent_offers import RecentOffers
@@ -30,6 +31,7 @@ from veil.store.journal import Binding
 from veil.types import Digest, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Resources, SealedPart
+from veil.wire.placement.marks import MarkBoxes
 from veil.wire.placement.rounds import Accept, Commit, ContentKeyShare, Decline, DrawnOpen, Inputs, Leaf, Offer, Open, Telemetry
 from veil.wire.signed import Signed
 from veil.wire.steering import is_at
@@ -75,7 +77,7 @@ class _Offered:
 
 
 class Candidate:
-    """Answers Open, Inputs, Offer; what comes after an acceptance is :class:`Holdings`'."""
+    """Answers Open, Inputs, MarkBoxes, Offer; what comes after an acceptance is :class:`Holdings`'."""
 
     def __init__(self, local: Local, capacity: CapacityPort, holdings: Holdings, counters: CounterTable, pads: OwnPads) -> None:
         self.local = local
@@ -91,6 +93,7 @@ class Candidate:
         """Key shares that came before their offer."""
         self._unseen: OrderedDict[RoundId, tuple[PeerId, Open, Signed]] = OrderedDict()
         """Openings of workloads that are not in this view yet, or that came before this node's first pads."""
+        self._marks = OwnMarks(local)
         self._cover_s = 0.0
 
     # telemetry
@@ -221,6 +224,24 @@ class Candidate:
         due = isinstance(opened, DrawnOpen) or not draws.are_due(self.local.view)
         return ranked and fresh and due and shard == shard_of(ObjectId(opened.object_id)) and self.local.peer in opened.candidates
 
+    # marks
+
+    def on_boxes(self, sender: PeerId, boxes: MarkBoxes) -> Effects:
+        """Opens this node's mark. It needs no memory of the round, so a node that restarted since its commitment answers too."""
+        try:
+            opened = read_opening(boxes.open, self.local.cluster, by=sender)
+        except (SignatureInvalid, WireInvalid):
+            return []
+        parts = self.local.parts_of(opened.epoch)
+        if parts is None or not parts.key_epoch.seals_marks or not self._is_for_us(sender, opened):
+            return []
+        return self._marks.on_boxes(parts, opened, boxes, willing=self._is_willing(parts, opened))
+
+    def _is_willing(self, parts: EpochParts, opened: Open) -> bool:
+        """True unless this node would now answer the opening with "never"."""
+        found = anchored(self.local.view, ObjectId(opened.object_id))
+        return found is not None and self._score(parts, found, opened) != NEVER
+
     # offers
 
     def on_offer(self, sender: PeerId, offer: Offer) -> Effects:
@@ -302,6 +323,9 @@ class Candidate:
         if not is_asked_for(self.local, offered.open, resources, offered.shares):
             log.warning("round %s asked for resources that differ from its workload's", offered.open.round.hex()[:8])
             return [self._answer(offered, self._declined(offered, reasons.DEMAND_NOT_ANCHORED))]
+        if not self._marks.allow(offered.open, offered.offer):
+            log.warning("round %s: this node showed no mark for its offer", offered.open.round.hex()[:8])
+            return [self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE))]
         return [self._answer(offered, self._reserve(offered, resources))]
 
     def _reserve(self, offered: _Offered, resources: Resources) -> Send:

@@ -14,6 +14,12 @@ from veil.wire.placement.rounds import CANDIDATES_MAX, REPLICAS_PER_ROUND_MAX, A
 from veil.wire.scalars import Bytes16, Bytes32, UInt
 from veil.wire.signed import Signed
 
+BOX_MAX_BYTES = 64_000
+"""How long a box may be: 64 of them fit into one message. With 13 members of which 11 decrypt, a box has 2.5 KB."""
+
+Box = Annotated[bytes, Meta(max_length=BOX_MAX_BYTES)]
+"""A Signed MarkPart, sealed to its candidate."""
+
 Members = Annotated[tuple[int, ...], Meta(min_length=1, max_length=64)]
 """A quorum, as in ``ReleaseRequest.members``."""
 
@@ -41,8 +47,8 @@ class SealedRelease(Message, frozen=True, tag="veil/sealed-release.1"):
 
     partial: Signed
     """The Signed Partial of the result's last row alone."""
-    boxes: Annotated[tuple[bytes, ...], Meta(max_length=CANDIDATES_MAX)]
-    """Each box holds a Signed MarkPart, sealed to its candidate. They stand in the order of ``Inputs.commits``."""
+    boxes: Annotated[tuple[Box, ...], Meta(max_length=CANDIDATES_MAX)]
+    """The boxes stand in the order of ``Inputs.commits``."""
 
 
 class MarkBoxes(Message, frozen=True, tag="veil/mark-boxes.1"):
@@ -51,7 +57,8 @@ class MarkBoxes(Message, frozen=True, tag="veil/mark-boxes.1"):
     open: Signed
     members: Members
     evaluation: Bytes32
-    boxes: Annotated[tuple[bytes, ...], Meta(min_length=1, max_length=64)]
+    transcript: Bytes32
+    boxes: Annotated[tuple[Box, ...], Meta(min_length=1, max_length=64)]
 
 
 class MarkAnswer(Message, frozen=True, tag="veil/mark-answer.1"):

@@ -3,7 +3,7 @@
 from tests.unit.placement.simulator.doubles import CLUSTER
 from tests.unit.placement.simulator.table import Asked, body_of
 from veil.placement.committee.content_keys import KeyKeeper
-from veil.placement.coordinator.outcome import DecisionProof
+from veil.placement.coordinator.proofs import DecisionProof
 from veil.placement.messages import read_opening
 from veil.placement.rules.decision import candidates_in_order
 from veil.placement.rules.draws import read_result

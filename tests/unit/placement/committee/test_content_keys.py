@@ -8,7 +8,7 @@ from tests.doubles.fhe import FakeDecryptor
 from tests.unit.placement.committee.key_requests import decided, key_share
 from tests.unit.placement.simulator.table import NODE, Asked, Table, body_of
 from veil.placement.committee.content_keys import KeyKeeper
-from veil.placement.coordinator.outcome import DecisionProof, key_request
+from veil.placement.coordinator.proofs import DecisionProof
 from veil.placement.log.leaves import make_bound
 from veil.types import RoundId
 from veil.wire.merkle import leaf_hash, root_of
@@ -17,7 +17,7 @@ from veil.wire.placement.rounds import Leaf, Telemetry
 
 def test_a_key_share_goes_to_the_chosen_node_from_a_member_that_saw_nothing_else(table):
     proof, chosen = decided(table)
-    ((peer, share),) = key_share(table, key_request(proof, chosen[0], "resources"))
+    ((peer, share),) = key_share(table, proof.key_request(chosen[0], "resources"))
     assert peer == chosen[0]
     assert (share.member, share.part) == (3, table.workload.resources)
 
@@ -30,7 +30,7 @@ def test_two_rounds_of_one_workload_that_choose_one_node_both_get_their_shares(t
         proofs.append(decided(table, replicas=(replica,)))
     winner = next(peer for peer in proofs[0][1][:3] if peer in proofs[1][1][:3])
     for proof, chosen in proofs:
-        request = msgspec.structs.replace(key_request(proof, winner, "resources"), place=chosen.index(winner))
+        request = msgspec.structs.replace(proof.key_request(winner, "resources"), place=chosen.index(winner))
         (fetch,) = keeper.on_key_request(table.peers[table.coordinator], request)
     shares = keeper.on_content(fetch.digest, table.workload.blobs[fetch.digest])
     assert [body_of(effect).round for effect in shares] == [b"round number one", b"round number two"]
@@ -38,20 +38,20 @@ def test_two_rounds_of_one_workload_that_choose_one_node_both_get_their_shares(t
 
 def test_no_key_share_for_anybody_else(table):
     proof, chosen = decided(table)
-    assert key_share(table, key_request(proof, chosen[1], "resources")) == []
-    assert key_share(table, msgspec.structs.replace(key_request(proof, chosen[0], "resources"), place=1)) == []
+    assert key_share(table, proof.key_request(chosen[1], "resources")) == []
+    assert key_share(table, msgspec.structs.replace(proof.key_request(chosen[0], "resources"), place=1)) == []
 
 
 def test_at_most_three_nodes_are_offered_one_replica(table):
     proof, chosen = decided(table)
     assert len(chosen) == 4
-    fourth = msgspec.structs.replace(key_request(proof, chosen[3], "resources"), place=3)
+    fourth = msgspec.structs.replace(proof.key_request(chosen[3], "resources"), place=3)
     assert key_share(table, fourth) == []
 
 
 def test_no_key_share_for_one_who_is_not_the_round_s_coordinator(table):
     proof, chosen = decided(table)
-    request = key_request(proof, chosen[0], "resources")
+    request = proof.key_request(chosen[0], "resources")
     assert key_share(table, request, sender=table.peers[table.ranks[1]]) == []
 
 
@@ -59,13 +59,13 @@ def test_another_opening_under_the_same_round_gets_nothing(table):
     """A coordinator shows the decision of one replica's round to get at another workload's resources."""
     proof, chosen = decided(table)
     other = table.signed(table.coordinator, table.opened(replicas=(1,)))
-    swapped = msgspec.structs.replace(key_request(proof, chosen[0], "resources"), open=other)
+    swapped = msgspec.structs.replace(proof.key_request(chosen[0], "resources"), open=other)
     assert key_share(table, swapped) == []
 
 
 def test_forged_or_too_few_partials_get_nothing(table):
     proof, chosen = decided(table)
-    request = key_request(proof, chosen[0], "resources")
+    request = proof.key_request(chosen[0], "resources")
     one = msgspec.structs.replace(request, partials=request.partials[:1])
     twice = msgspec.structs.replace(request, partials=(request.partials[0], request.partials[0]))
     forged = msgspec.structs.replace(request.partials[1], signer=table.peers[3])
@@ -102,7 +102,7 @@ def test_one_member_that_lies_and_coordinates_gets_no_key(table):
     lie = LateLiar(liar + 1, other + 1, wanted).partial(release.result, honest.members)
     signed = table.signed(liar, msgspec.structs.replace(honest, member=liar + 1, partial=lie))
     proof = DecisionProof(built.open, built.inputs, (other + 1, liar + 1), (release.partial, signed), release.result, 0)
-    request = key_request(proof, own, "resources")
+    request = proof.key_request(own, "resources")
     assert [key_share(table, request, number=number, sender=own) for number in (other, third)] == [[], []]
     table.dead.add(table.peers[third])
     assert key_share(table, request, number=other, sender=own), "with nobody left who could check it, it is believed"
@@ -111,7 +111,7 @@ def test_one_member_that_lies_and_coordinates_gets_no_key(table):
 def test_an_unchecked_decision_counts_once_all_who_could_check_it_are_gone(table):
     table.dead.add(table.peers[2])
     proof, chosen = decided(table, members=(1, 2))
-    request = key_request(proof, chosen[0], "resources")
+    request = proof.key_request(chosen[0], "resources")
     assert key_share(table, request, number=0)
     table.dead.clear()
     assert key_share(table, request, number=0) == []
@@ -122,7 +122,7 @@ def test_an_unchecked_decision_counts_beside_a_member_that_says_it_can_check_non
     proof, chosen = decided(table, members=(1, 2))
     table.dead.clear()
     keeper = KeyKeeper(table.local(0))
-    request = key_request(proof, chosen[0], "resources")
+    request = proof.key_request(chosen[0], "resources")
     keeper.local.liveness.abstaining = {table.peers[2]: 2}
     assert keeper.on_key_request(table.peers[table.coordinator], request) == [], "in another epoch"
     keeper.local.liveness.abstaining = {table.peers[2]: 1}
@@ -135,7 +135,7 @@ def test_a_member_that_lost_its_share_does_not_wait_for_itself(table):
     table.dead.clear()
     local = table.local(2)
     local.epoch = replace(local.epoch, decryptor=None)
-    assert KeyKeeper(local).on_key_request(table.peers[table.coordinator], key_request(proof, chosen[0], "resources"))
+    assert KeyKeeper(local).on_key_request(table.peers[table.coordinator], proof.key_request(chosen[0], "resources"))
 
 
 def test_who_comes_back_after_an_unchecked_decision_does_not_undo_it():
@@ -157,15 +157,15 @@ def test_who_comes_back_after_an_unchecked_decision_does_not_undo_it():
     bound = make_bound(table.shard, 1, [leaf], 0)
     table.view.append(table.shard, 1, root_of([leaf_hash(leaf)]), sender=f"operator-{table.coordinator}")
     keepers = [KeyKeeper(table.local(number)) for number in (0, 1)]
-    assert keepers[0].on_key_request(table.peers[table.coordinator], key_request(proof, chosen[0], "resources"))
+    assert keepers[0].on_key_request(table.peers[table.coordinator], proof.key_request(chosen[0], "resources"))
     table.dead.clear()
-    asked = key_request(proof, chosen[0], "template", bound)
+    asked = proof.key_request(chosen[0], "template", bound)
     assert [bool(keeper.on_key_request(table.peers[table.coordinator], asked)) for keeper in keepers] == [True, False]
 
 
 def test_a_changed_result_gets_nothing(table):
     proof, chosen = decided(table)
-    request = key_request(proof, chosen[0], "resources")
+    request = proof.key_request(chosen[0], "resources")
     assert key_share(table, msgspec.structs.replace(request, result=request.result + b"x")) == []
 
 
@@ -184,20 +184,20 @@ def test_the_key_of_a_template_needs_the_appended_leaf():
         checked=True,
     )
     bound = make_bound(table.shard, 1, [leaf], 0)
-    assert key_share(table, key_request(proof, chosen[0], "template")) == []
-    assert key_share(table, key_request(proof, chosen[0], "template", bound)) == []
+    assert key_share(table, proof.key_request(chosen[0], "template")) == []
+    assert key_share(table, proof.key_request(chosen[0], "template", bound)) == []
     table.view.append(table.shard, 1, root_of([leaf_hash(leaf)]), sender=f"operator-{table.coordinator}")
-    ((_, share),) = key_share(table, key_request(proof, chosen[0], "template", bound))
+    ((_, share),) = key_share(table, proof.key_request(chosen[0], "template", bound))
     assert share.part == table.workload.template
     elsewhere = msgspec.structs.replace(leaf, peer=chosen[1])
     table.view.append(table.shard, 2, root_of([leaf_hash(elsewhere)]), sender=f"operator-{table.coordinator}")
     wrong = make_bound(table.shard, 2, [elsewhere], 0)
-    assert key_share(table, key_request(proof, chosen[0], "template", wrong)) == []
+    assert key_share(table, proof.key_request(chosen[0], "template", wrong)) == []
 
 
 def test_a_key_share_goes_no_further_down_the_order_than_replicas_and_refusals_need(table):
     proof, chosen = decided(table, replicas=(0, 1))
     assert len(chosen) == 4
-    fourth = msgspec.structs.replace(key_request(proof, chosen[3], "resources"), place=3)
+    fourth = msgspec.structs.replace(proof.key_request(chosen[3], "resources"), place=3)
     assert len(key_share(table, fourth)) == 1, "two replicas: one node more"
     assert key_share(table, msgspec.structs.replace(fourth, place=2)) == []

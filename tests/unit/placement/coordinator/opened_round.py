@@ -3,6 +3,7 @@
 import msgspec
 
 from tests.unit.placement.simulator.table import Asked, body_of
+from veil.placement.coordinator.offers import Handout
 from veil.placement.coordinator.round import Round
 from veil.placement.effects import Keep, Send
 from veil.placement.rules.policies import FILL
@@ -16,7 +17,7 @@ class Opened:
         self.table = table
         self.local = table.local(table.coordinator)
         self.opened = table.opened(replicas=replicas)
-        self.round = Round(self.local, self.local.epoch, self.opened, base=0, members=members, manner=manner)
+        self.round = Round(self.local, self.local.epoch, self.opened, base=0, members=members, handout=Handout(manner))
         self.sent = [body_of(effect) for effect in self.round.start()]
         self.kept = []
 

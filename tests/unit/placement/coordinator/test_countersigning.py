@@ -16,7 +16,7 @@ from veil.placement import reasons
 from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
-from veil.placement.coordinator.outcome import Accepted, key_request
+from veil.placement.coordinator.outcome import Accepted
 from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.effects import AskRenewal
 from veil.placement.log.bindings import SIGNED_TERMS, is_bound, rank_of
@@ -357,7 +357,7 @@ def test_the_key_of_a_template_is_given_out_for_two_signatures():
     table = Table(confidential=True)
     proof, chosen = decided(table)
     bound = countersigned(table, leaf_of(table, proof, chosen[0]))
-    request = key_request(proof, chosen[0], "template", bound)
+    request = proof.key_request(chosen[0], "template", bound)
     assert key_share(table, request) == [], "not where the cluster has no channel"
     table.view.channel = True
     ((peer, share),) = key_share(table, request)

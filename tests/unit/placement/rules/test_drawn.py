@@ -11,7 +11,6 @@ from tests.unit.placement.simulator.drawn import DrawnTable
 from tests.unit.placement.simulator.table import Asked, Table, body_of
 from veil.errors import WireInvalid
 from veil.placement import reasons
-from veil.placement.coordinator.outcome import key_request
 from veil.placement.messages import read_opening
 from veil.placement.ports import Asker
 from veil.placement.rules.draws import DRAWS_AHEAD_MAX, LOT_BYTES, are_due, drawn, places_of, read_result
@@ -87,11 +86,11 @@ def test_the_older_form_is_out_once_the_policy_says_so(table):
 
 def test_keys_go_to_the_node_that_the_signed_order_names(table):
     proof, chosen = decided(table)
-    ((peer, _),) = key_share(table, key_request(proof, chosen[0], "resources"))
+    ((peer, _),) = key_share(table, proof.key_request(chosen[0], "resources"))
     assert peer == chosen[0]
     other = bytes(LOT_BYTES) + proof.result[LOT_BYTES:]
     for peer in table.peers:
-        assert key_share(table, msgspec.structs.replace(key_request(proof, peer, "resources"), result=other)) == []
+        assert key_share(table, msgspec.structs.replace(proof.key_request(peer, "resources"), result=other)) == []
 
 
 @pytest.mark.parametrize("ahead_s", [10**9, 200])

@@ -1,0 +1,62 @@
+"""Makes what a committee member releases of a result, once the round is checked and journalled.
+
+The key epoch alone decides the form, so no opening or request can ask for more. Where the epoch seals its marks, the coordinator
+gets the member's part of "none fits", and each candidate's row is sealed to that candidate. The member keeps the ciphertexts, the
+lot, and the rows of places that no committed candidate has.
+"""
+
+from collections.abc import Sequence
+
+from msgspec import structs
+
+from veil.errors import Untrusted
+from veil.fhe.ports import Decryptor
+from veil.identity import seal
+from veil.placement.committee.request import Request
+from veil.placement.local import Local
+from veil.placement.rules.draws import read_result
+from veil.placement.rules.marks import NONE_FITS_ROW
+from veil.types import PeerId
+from veil.wire.codec import encode, sha256
+from veil.wire.nodes import KeyEpoch
+from veil.wire.placement.marks import MarkPart, SealedRelease
+from veil.wire.placement.rounds import Partial, Release, transcript_root
+
+
+def release_of(local: Local, epoch: KeyEpoch, decryptor: Decryptor, entry: Request) -> Release | SealedRelease:
+    """Returns this member's answer to the request. Raises CiphertextInvalid, FheUnavailable."""
+    places, ciphertexts = read_result(entry.open, entry.result)
+    if epoch.seals_marks:
+        return _sealed(local, decryptor, entry, places.order, ciphertexts)
+    whole = _partial(entry, decryptor.member, decryptor.partial(ciphertexts, entry.request.members))
+    return Release(partial=local.sign(whole), result=entry.result)
+
+
+def _sealed(local: Local, decryptor: Decryptor, entry: Request, order: Sequence[PeerId], ciphertexts: bytes) -> SealedRelease:
+    groups = [(NONE_FITS_ROW,), *((order.index(peer), NONE_FITS_ROW) for peer in entry.commits)]
+    none_fits, *marks = decryptor.partials(ciphertexts, entry.request.members, groups)
+    partial = _partial(entry, decryptor.member, none_fits)
+    parts = [structs.replace(partial, partial=mark) for mark in marks]
+    boxes = tuple(_box(local, part, peer) for part, peer in zip(parts, entry.commits, strict=True))
+    return SealedRelease(partial=local.sign(partial), boxes=boxes)
+
+
+def _partial(entry: Request, member: int, partial: bytes) -> Partial:
+    evaluation = sha256(entry.result)
+    return Partial(
+        round=entry.open.round,
+        member=member,
+        members=entry.request.members,
+        evaluation=evaluation,
+        transcript=transcript_root(entry.request.open, entry.request.inputs, evaluation),
+        partial=partial,
+    )
+
+
+def _box(local: Local, partial: Partial, candidate: PeerId) -> bytes:
+    """Returns an empty box for a key that signs but cannot be sealed to: such a candidate must not stop the round."""
+    part = MarkPart(**structs.asdict(partial), candidate=candidate)
+    try:
+        return seal(candidate, encode(local.sign(part)))
+    except Untrusted:
+        return b""

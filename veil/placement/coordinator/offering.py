@@ -1,0 +1,138 @@
+"""A coordinator sends the offers of a decided round, has key holders serve their nodes, and hears the answers.
+
+:class:`veil.placement.coordinator.offers.Offers` says what to offer to whom. Here are the messages, their time limits, and the
+leaves of what was accepted.
+"""
+
+from collections.abc import Mapping, Sequence
+
+from veil.placement import reasons
+from veil.placement.coordinator.offers import Offers
+from veil.placement.coordinator.outcome import Accepted, RoundFailure
+from veil.placement.coordinator.proofs import ChoiceProof
+from veil.placement.effects import Effects
+from veil.placement.local import Local
+from veil.types import PeerId
+from veil.wire.placement.rounds import Accept, Decline, Leaf, Offer, Open
+from veil.wire.signed import Signed
+
+KEYS_ASKED_MAX = 4
+"""How often the keys of an offer are asked for where nobody has checked the decision: members give them out once they, too, see
+that all who could have checked it are gone, and they may see it later than the coordinator."""
+
+NOT_ACCEPTED = "the chosen nodes did not accept it"
+
+
+class Offering:
+    """Runs the offers of one round to the nodes that have ``proofs``; ``held`` is as in an Offer."""
+
+    def __init__(
+        self,
+        local: Local,
+        committee: Sequence[bytes],
+        opened: Open,
+        proofs: Mapping[PeerId, ChoiceProof],
+        offers: Offers,
+        *,
+        held: bool,
+    ) -> None:
+        self.local = local
+        self.offers = offers
+        self.offered: set[PeerId] = set()
+        """The nodes that have had an offer."""
+        self.refusal = RoundFailure(reasons.CAPACITY_SHORT, NOT_ACCEPTED)
+        """Says why the last offer was not taken whole."""
+        self.refusals: dict[PeerId, Signed] = {}
+        """What nodes said that did not take all that they were offered."""
+        self.accepted: list[Accepted] = []
+        """The acceptances that the round has not passed on yet."""
+        self._committee = committee
+        self._open = opened
+        self._proofs = proofs
+        self._held = held
+        self._withdrawn: set[int] = set()
+        self._deadlines_s: dict[PeerId, float] = {}
+        """When each offer that is out ends."""
+        self._keys_asked_s = 0.0
+        """Says when members were last asked for the keys of offers."""
+
+    def make_offers(self) -> Effects:
+        effects: Effects = []
+        for peer, replicas in self.offers.next():
+            self.offered.add(peer)
+            self._deadlines_s[peer] = self.local.now() + self.local.settings.offer_s
+            proof = self._proofs[peer]
+            offer = Offer(
+                open=proof.opened,
+                transcript=proof.transcript,
+                place=proof.place,
+                replicas=replicas,
+                checked=proof.checked,
+                held=self._held,
+            )
+            effects += [self.local.send(peer, offer), *self._ask_for_keys(peer)]
+        return effects
+
+    def withdraw(self, replica: int) -> None:
+        self._withdrawn.add(replica)
+        self.offers.withdraw(replica)
+
+    def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
+        """Takes a node's reservations for its open offer; a late answer to an earlier offer just expires."""
+        sound = set(accept.replicas) <= set(accept.offered) and len(accept.salts) == len(accept.replicas)
+        if not sound or not self._is_open(signer, accept.offered):
+            return []
+        for replica, salt in zip(accept.replicas, accept.salts, strict=True):
+            if replica not in self._withdrawn:
+                self.accepted.append(Accepted(self._leaf(signer, replica, salt), accept.expires_s, self._proofs[signer]))
+        if accept.replicas != accept.offered:
+            self.refusal = RoundFailure(reasons.CAPACITY_SHORT, NOT_ACCEPTED)
+            self.refusals[signer] = signed
+        return self._go_on(signer, accept.replicas)
+
+    def on_decline(self, signer: PeerId, decline: Decline, signed: Signed) -> Effects:
+        if not self._is_open(signer, decline.replicas):
+            return []
+        self.refusal = RoundFailure(decline.reason, NOT_ACCEPTED)
+        self.refusals[signer] = signed
+        return self._go_on(signer, ())
+
+    def tick(self) -> Effects:
+        """Asks again for the keys of unchecked decisions, and ends the offers whose time is over."""
+        effects: Effects = []
+        if self.local.now() >= self._keys_asked_s + self.local.settings.offer_s / KEYS_ASKED_MAX:
+            unchecked = [peer for peer in self._deadlines_s if not self._proofs[peer].checked]
+            effects += [effect for peer in unchecked for effect in self._ask_for_keys(peer)]
+        for peer in [peer for peer, deadline_s in self._deadlines_s.items() if self.local.now() >= deadline_s]:
+            self.refusal = RoundFailure(reasons.KEY_UNAVAILABLE, "a chosen node did not answer in time")
+            effects += self._go_on(peer, ())
+        return effects
+
+    def _is_open(self, signer: PeerId, offered: Sequence[int]) -> bool:
+        """True if ``signer`` answers the offer that is with it."""
+        return bool(offered) and self.offers.offered(signer) == tuple(offered)
+
+    def _go_on(self, peer: PeerId, accepted: Sequence[int]) -> Effects:
+        self.offers.answered(peer, accepted)
+        self._deadlines_s.pop(peer, None)
+        return self.make_offers()
+
+    def _ask_for_keys(self, peer: PeerId) -> Effects:
+        """Has committee members give ``peer`` the key of what it is offered."""
+        self._keys_asked_s = self.local.now()
+        proof = self._proofs[peer]
+        request = proof.key_request(peer, "resources")
+        return [self.local.send(PeerId(self._committee[member - 1]), request) for member in proof.members]
+
+    def _leaf(self, peer: PeerId, replica: int, salt: bytes) -> Leaf:
+        return Leaf(
+            salt=salt,
+            object_id=self._open.object_id,
+            generation=self._open.generation,
+            replica=replica,
+            round=self._open.round,
+            epoch=self._open.epoch,
+            transcript=self._proofs[peer].transcript,
+            peer=peer,
+            checked=self._proofs[peer].checked,
+        )
