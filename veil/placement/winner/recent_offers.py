@@ -5,9 +5,7 @@ Where marks are sealed, no round announces who refused or who took a replica. Th
 node and asks for more marks.
 """
 
-from dataclasses import dataclass
-
-from msgspec.structs import astuple
+from dataclasses import astuple, dataclass
 
 from veil.placement.local import Local
 from veil.placement.settings import ROUNDS_HELD_MAX
