@@ -165,7 +165,7 @@ test-gvisor: setup .setup/runsc ## the containerd runtime's whole suite with gVi
 .PHONY: soak-fhe
 soak-fhe: setup ## every circuit 30 times on real ciphertexts, every malformed digit (half an hour)
 	@SOAK_FHE_CASES=30 nice $(PYTEST) -s tests/integration/fhe/test_sizes.py tests/integration/fhe/test_malformed.py \
-		tests/integration/fhe/test_flooded.py tests/integration/fhe/test_circuit.py
+		tests/integration/fhe/test_flooded.py tests/integration/fhe/test_circuit.py tests/integration/fhe/test_top.py
 
 .PHONY: soak-chain
 soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a fresh replay (30 seeds); every client in every case

@@ -3,6 +3,9 @@
 Everything is the product's own: a key ceremony, public-key encryption, evaluators in child processes, a quorum that decrypts.
 The time of a single bootstrap (PBS) is the slope of one-thread wall time over the number of bootstraps, between two circuits
 under the same keys in the same run, so that what an evaluation costs besides bootstraps counts against the efficiency.
+
+With ``--replicas`` above 1 it reports the processor time of one evaluation instead, on one thread: of the marks that an epoch
+with sealed marks computes, beside the order that other epochs compute. The two take turns, so that both see the same load.
 """
 
 import argparse
@@ -13,7 +16,10 @@ import random
 import statistics
 import time
 from collections.abc import Sequence
+from contextlib import AsyncExitStack
 from dataclasses import dataclass
+from pathlib import Path
+from typing import get_args
 
 import msgspec
 
@@ -21,14 +27,14 @@ from bench.packing.__main__ import PROFILES, loss_of
 from bench.rounds import measure as measure_rounds
 from veil.errors import ConfigInvalid
 from veil.fhe.circuits import clear
-from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, lookups
+from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, circuits_of, lookups
 from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.encoding import Encoding, default_encoding
 from veil.fhe.encryptor import PublicKeyEncryptor
 from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.keys.ceremony import CeremonyResult, hold_ceremony
-from veil.fhe.material import Profile
+from veil.fhe.material import Parameters, Profile
 from veil.identity import Identity
 from veil.types import Epoch, Figures, Secret
 
@@ -42,6 +48,27 @@ SIZES = (*range(2, EXACT_MAX + 1), 16, 32, 64)
 RESOURCES = (2, 3, 4)
 ROUNDS = 5
 """Whole rounds that are measured (:mod:`bench.rounds`)."""
+SEVERAL_NODES = (8, 16)
+"""Decisions for several replicas are measured among so many nodes, unless ``--nodes`` says otherwise."""
+SEVERAL_DEADLINE_S = 180.0
+"""An order of 64 takes half a minute of one thread on an idle machine."""
+
+
+class Comparison(msgspec.Struct, frozen=True, kw_only=True):
+    """Holds the medians of one decision for several replicas, by marks and by an order."""
+
+    nodes: int
+    replicas: int
+    parameters: str
+    circuit: str
+    pbs: int
+    """Counts all bootstraps, the wide ones too."""
+    cpu_s: float
+    order_circuit: str
+    order_pbs: int
+    order_cpu_s: float
+    wrong: int
+    load_average: float
 
 
 class Figure(msgspec.Struct, frozen=True, kw_only=True):
@@ -76,6 +103,7 @@ class Decisions:
     """What a series of evaluations of one circuit took, each figure a median, and how many were not as in clear."""
 
     wall_s: float
+    cpu_s: float
     encrypt_ms: float
     decrypt_ms: float
     checked_ms: float
@@ -97,10 +125,13 @@ class Bench:
         self._decryptors = [ThresholdDecryptor(Secret(one.open(box))) for one, box in zip(members, ceremony.sealed, strict=True)]
         self._combiner = ThresholdCombiner(self.material.public_key, self.material.threshold)
 
-    async def decide(self, evaluator: ChildEvaluator, spec: CircuitSpec, nodes: int, rounds: int) -> Decisions:
-        """``rounds`` decisions on random figures, after one that is not counted."""
+    async def decide(
+        self, evaluator: ChildEvaluator, spec: CircuitSpec, nodes: int, rounds: int, *, warm: bool = False
+    ) -> Decisions:
+        """``rounds`` decisions on random figures, after one that is not counted unless the evaluator is ``warm``."""
+        cpu_s = []
         wall_s, encrypt_ms, decrypt_ms, checked_ms, sizes, wrong = [], [], [], [], set(), 0
-        for count in range(rounds + 1):
+        for count in range(warm, rounds + 1):
             free = [self._figures(1.0) for _ in range(nodes)]
             scores = [self._encryptor.left_over(figures, NODE) for figures in free]
             demand = self._figures(0.5)
@@ -109,11 +140,14 @@ class Bench:
             encrypted_s = time.perf_counter()
             pad, table = self._encryptor.remake_pad(os.urandom(32))
             asked = self._encryptor.add(pad, self._encryptor.ask(table, demand))
+            used_s = _processor_s(evaluator)
             done = await evaluator.evaluate(spec.name, asked, telemetry)
+            used_s = _processor_s(evaluator) - used_s
             bits, opened_ms = self._open(done.result, self.material.threshold)
             again, checking_ms = self._open(done.result, self.material.threshold + 1)
             if count:
                 wall_s.append(done.wall_s)
+                cpu_s.append(used_s)
                 encrypt_ms.append((encrypted_s - begin_s) / nodes * 1e3)
                 decrypt_ms.append(opened_ms)
                 checked_ms.append(checking_ms)
@@ -122,7 +156,7 @@ class Bench:
             wrong += not bits == again == clear.reference(spec, tables, self._encoding.slots(demand))
         middle = statistics.median
         (size,) = sizes
-        return Decisions(middle(wall_s), middle(encrypt_ms), middle(decrypt_ms), middle(checked_ms), wrong, size)
+        return Decisions(middle(wall_s), middle(cpu_s), middle(encrypt_ms), middle(decrypt_ms), middle(checked_ms), wrong, size)
 
     def _open(self, result: bytes, count: int) -> tuple[list[int], float]:
         """The bits by the first ``count`` members' partials, one member after the other, and milliseconds."""
@@ -137,28 +171,86 @@ class Bench:
         return Figures(**drawn)
 
 
-async def measure(nodes: int, resources: int, profile: Profile, rounds: int, *, whole: bool = True) -> Figure:
-    """Raises ConfigInvalid for sizes that are not built."""
+def _processor_s(evaluator: ChildEvaluator) -> float:
+    """Returns the processor time that all threads of the evaluator's child have used (utime and stime of proc(5))."""
+    fields = Path(f"/proc/{evaluator.child_pid}/stat").read_text().rpartition(")")[2].split()
+    return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+
+def _encoding_for(nodes: int, resources: int, profile: Profile) -> Encoding:
+    """Returns the encoding of so many resources. Raises ConfigInvalid for sizes that are not built."""
     if profile not in PROFILES or resources not in RESOURCES or not NODES_MIN <= nodes <= NODES_MAX:
         raise ConfigInvalid(
             f"profile {profile!r} with {nodes} nodes and {resources} resources",
             hint=f"one of {', '.join(PROFILES)}; {NODES_MIN} to {NODES_MAX} nodes; one of {list(RESOURCES)} resources",
         )
     encoding = default_encoding()
-    encoding = encoding.resized(encoding.resources[:resources])
-    size = next(size for size in SIZES if size >= nodes)
+    return encoding.resized(encoding.resources[:resources])
+
+
+def _places(nodes: int) -> int:
+    return next(size for size in SIZES if size >= nodes)
+
+
+async def _bench(specs: Sequence[CircuitSpec], parameters: Parameters, encoding: Encoding) -> Bench:
+    members = [Identity.generate() for _ in range(MEMBERS)]
+    peers = [member.peer_id for member in members]
+    ceremony = await hold_ceremony(
+        Epoch(1), peers, threshold=THRESHOLD, circuits=tuple(specs), parameters=parameters, encoding=encoding
+    )
+    return Bench(ceremony, members, encoding, specs)
+
+
+def several(nodes: int, replicas: int, profile: Profile) -> tuple[CircuitSpec, CircuitSpec]:
+    """Returns the ``top`` with the most marks that ``replicas`` allow, and the order of the same size."""
+    places = _places(nodes)
+    marks = places if replicas >= nodes else replicas
+    tops = [spec for spec in circuits_of((), (places,), sealed=True) if spec.marks <= marks]
+    return tops[-1], circuits_of((profile,), (places,))[-1]
+
+
+async def compare(nodes: int, replicas: int, resources: int, profile: Profile, parameters: Parameters, rounds: int) -> Comparison:
+    """Measures marks and an order, each under an epoch of its own. Raises ConfigInvalid for sizes that are not built."""
+    encoding = _encoding_for(nodes, resources, profile)
+    top, order = several(nodes, replicas, profile)
+    benches = {
+        top: await _bench((top,), parameters, msgspec.structs.replace(encoding, inputs="rerandomised")),
+        order: await _bench((order,), parameters, encoding),
+    }
+    evaluators = {
+        spec: ChildEvaluator(bench.material, threads=1, evaluate_deadline_s=SEVERAL_DEADLINE_S) for spec, bench in benches.items()
+    }
+    taken: dict[CircuitSpec, list[Decisions]] = {top: [], order: []}
+    async with AsyncExitStack() as stack:
+        for evaluator in evaluators.values():
+            stack.push_async_callback(evaluator.close)
+            await evaluator.start()  # evaluates the known input, which warms it
+        for spec in (top, order) * rounds:
+            taken[spec].append(await benches[spec].decide(evaluators[spec], spec, nodes, 1, warm=True))
+    cpu_s = {spec: round(statistics.median(one.cpu_s for one in series), 2) for spec, series in taken.items()}
+    pbs = {spec: lookups(spec, parameters) + (spec.result_bits if parameters == "flooded" else 0) for spec in taken}
+    return Comparison(
+        nodes=nodes,
+        replicas=replicas,
+        parameters=parameters,
+        circuit=top.name,
+        pbs=pbs[top],
+        cpu_s=cpu_s[top],
+        order_circuit=order.name,
+        order_pbs=pbs[order],
+        order_cpu_s=cpu_s[order],
+        wrong=sum(one.wrong for series in taken.values() for one in series),
+        load_average=round(os.getloadavg()[0], 2),
+    )
+
+
+async def measure(nodes: int, resources: int, profile: Profile, rounds: int, *, whole: bool = True) -> Figure:
+    """Raises ConfigInvalid for sizes that are not built."""
+    encoding = _encoding_for(nodes, resources, profile)
+    size = _places(nodes)
     other = size // 2 if size > 4 else size * 2
     spec, beside = (CircuitSpec(profile, "choose", places) for places in (size, other))
-    members = [Identity.generate() for _ in range(MEMBERS)]
-    ceremony = await hold_ceremony(
-        Epoch(1),
-        [member.peer_id for member in members],
-        threshold=THRESHOLD,
-        circuits=(spec, beside),
-        parameters="plain",
-        encoding=encoding,
-    )
-    bench = Bench(ceremony, members, encoding, (spec, beside))
+    bench = await _bench((spec, beside), "plain", encoding)
     load_average = os.getloadavg()[0]
     cores = len(os.sched_getaffinity(0))
     evaluator = ChildEvaluator(bench.material)
@@ -208,26 +300,43 @@ async def _single_pbs_s(bench: Bench, rounds: int) -> tuple[float, int]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="python -m bench.placement", description="What one placement decision costs.")
-    parser.add_argument("--nodes", type=int, default=4)
+    parser.add_argument("--nodes", type=int, help="4 for one replica; 8 and 16 for several")
+    parser.add_argument("--replicas", type=int, default=1, help="above 1: the processor time of marks, beside that of an order")
+    parser.add_argument("--parameters", choices=get_args(Parameters), help="for several replicas; flooded unless given")
     parser.add_argument("--resources", type=int, default=4)
     parser.add_argument("--profile", choices=PROFILES, default="default")
     parser.add_argument("--rounds", type=int, default=5, help="decisions that are measured; times are medians")
     parser.add_argument("--no-round", action="store_true", help="leave round_s out: no cluster is brought up")
-    parser.add_argument("--json", action="store_true", help="one line of JSON")
+    parser.add_argument("--json", action="store_true", help="one line of JSON for each measurement")
     arguments = parser.parse_args()
-    if arguments.rounds < 1:
-        parser.error("--rounds: at least 1")
+    if min(arguments.rounds, arguments.replicas) < 1:
+        parser.error("--rounds and --replicas: at least 1")
+    if arguments.parameters and arguments.replicas == 1:
+        parser.error("--parameters needs --replicas above 1: one replica is measured with plain")
     try:
-        asked = measure(arguments.nodes, arguments.resources, arguments.profile, arguments.rounds, whole=not arguments.no_round)
-        figure = asyncio.run(asked)
+        asyncio.run(_report(arguments))
     except ConfigInvalid as error:
         parser.error(f"{error.message}; {error.hint}")
+
+
+async def _report(asked: argparse.Namespace) -> None:
+    if asked.replicas == 1:
+        nodes = 4 if asked.nodes is None else asked.nodes
+        _show(await measure(nodes, asked.resources, asked.profile, asked.rounds, whole=not asked.no_round), as_json=asked.json)
+        return
+    for nodes in SEVERAL_NODES if asked.nodes is None else (asked.nodes,):
+        found = await compare(nodes, asked.replicas, asked.resources, asked.profile, asked.parameters or "flooded", asked.rounds)
+        _show(found, as_json=asked.json)
+
+
+def _show(figure: Figure | Comparison, *, as_json: bool) -> None:
     values = msgspec.to_builtins(figure)
-    if arguments.json:
+    if as_json:
         print(json.dumps(values))
         return
     for name, value in values.items():
         print(f"{name:16} {'-' if value is None else value}")
+    print(flush=True)
 
 
 if __name__ == "__main__":

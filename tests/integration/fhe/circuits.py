@@ -1,8 +1,19 @@
 """Circuits of four candidates, by who makes them."""
 
+import os
+
 from veil.fhe.circuits.spec import CircuitSpec, circuits_of
 
 OF_TODAY = circuits_of(("default", "precise"), (4,))
 
 RELEASED = (CircuitSpec("default", "rank", 4), CircuitSpec("precise", "rank", 4))
 """Epochs of earlier versions order few candidates by these; today's by pairs."""
+
+SOAK = int(os.environ.get("SOAK_FHE_CASES", "0"))
+
+SEALED = (
+    circuits_of(("default",), (*range(2, 9), 16, 32, 64), sealed=True)
+    if SOAK
+    else (*circuits_of(("default",), (4,), sealed=True), CircuitSpec("default", "top", 16, 3))
+)
+"""An epoch that seals its marks has these, under keys of its own level of security."""

@@ -1,4 +1,4 @@
-"""One real key epoch, 2 of 3 with every circuit of four candidates, for all tests here; evaluators are child processes."""
+"""Real key epochs of 2 of 3 for all tests here: one with orders, and one that seals its marks. Evaluators are child processes."""
 
 import asyncio
 import fcntl
@@ -11,9 +11,10 @@ import pytest
 import pytest_asyncio
 
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
-from tests.integration.fhe.circuits import OF_TODAY, RELEASED
+from tests.integration.fhe.circuits import OF_TODAY, RELEASED, SEALED, SOAK
 from tests.integration.fhe.dealt import Dealt, deal
 from veil.fhe import frames
+from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption.combiner import ThresholdCombiner
 from veil.fhe.decryption.decryptor import ThresholdDecryptor
 from veil.fhe.encryption import selection
@@ -45,22 +46,21 @@ class World:
         return selection.encrypt_demand(self.key, SLOTS_ASKED)
 
 
-def dealt_once(directory: Path) -> Dealt:
+def dealt_once(directory: Path, name: str, circuits: tuple[CircuitSpec, ...], parameters: str) -> Dealt:
     """One epoch for all processes that have ``directory``: the first of them makes it."""
-    kept = directory / "epoch"
-    with (directory / "epoch.lock").open("w") as lock:
+    kept = directory / name
+    with (directory / f"{name}.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
         if not kept.exists():
-            made = asyncio.run(deal(Epoch(1), circuits=(*OF_TODAY, *RELEASED)))
+            made = asyncio.run(deal(Epoch(1), circuits=circuits, parameters=parameters))
             kept.write_bytes(frames.pack([made.material.to_bytes(), *(share.reveal() for share in made.shares)]))
     material, *shares = frames.unpack(kept.read_bytes())
     return Dealt(EpochMaterial.from_bytes(material), tuple(map(Secret, shares)))
 
 
-@pytest.fixture(scope="session")
-def world(tmp_path_factory: pytest.TempPathFactory) -> World:
-    own = tmp_path_factory.getbasetemp()
-    ceremony = dealt_once(own.parent if "PYTEST_XDIST_WORKER" in os.environ else own)
+def world_of(factory: pytest.TempPathFactory, name: str, circuits: tuple[CircuitSpec, ...], parameters: str = "plain") -> World:
+    own = factory.getbasetemp()
+    ceremony = dealt_once(own.parent if "PYTEST_XDIST_WORKER" in os.environ else own, name, circuits, parameters)
     material = ceremony.material
     return World(
         ceremony=ceremony,
@@ -69,6 +69,24 @@ def world(tmp_path_factory: pytest.TempPathFactory) -> World:
         combiner=ThresholdCombiner(material.public_key, material.threshold),
         key=PublicKey.from_bytes(material.public_key),
     )
+
+
+@pytest.fixture(scope="session")
+def world(tmp_path_factory: pytest.TempPathFactory) -> World:
+    return world_of(tmp_path_factory, "epoch", (*OF_TODAY, *RELEASED))
+
+
+@pytest.fixture(scope="session", params=["plain", "flooded"] if SOAK else ["plain"])
+def sealed_world(tmp_path_factory: pytest.TempPathFactory, request: pytest.FixtureRequest) -> World:
+    return world_of(tmp_path_factory, f"sealed-epoch-{request.param}", SEALED, request.param)
+
+
+@pytest_asyncio.fixture(scope="session", loop_scope="session")
+async def sealed_evaluator(sealed_world: World) -> AsyncIterator[ChildEvaluator]:
+    running = ChildEvaluator(sealed_world.ceremony.material)
+    await running.start()
+    yield running
+    await running.close()
 
 
 @pytest_asyncio.fixture(scope="session", loop_scope="session")

@@ -9,7 +9,7 @@ import pytest
 
 from veil.fhe import values
 from veil.fhe.circuits import clear, layout
-from veil.fhe.circuits.spec import CircuitSpec, lookups
+from veil.fhe.circuits.spec import CANDIDATES_MAX, CircuitSpec, circuits_of, lookups
 from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
 from veil.fhe.encryption import vectors
 from veil.fhe.levels import FINER_LEVELS
@@ -108,6 +108,22 @@ def test_flooded_circuits_differ_by_one_wide_look_up_for_each_output_bit() -> No
             for gates in (inputs, outputs)
         ]
         assert forms == [{(4, vectors.DIMENSION)}, {(22, vectors.DIMENSION)}]
+
+
+@pytest.mark.parametrize("parameters", ["plain", "flooded"])
+def test_every_top_takes_the_stated_look_ups_under_the_epochs_keys(parameters) -> None:
+    """The sum of 16 is the noisiest. One more look-up writes each output bit."""
+    from veil.fhe.circuits.build import compiled
+
+    counts = {(8, 3): 27, (16, 3): 52, (16, 16): 17}
+    sizes = range(2, CANDIDATES_MAX + 1) if SOAK else ()
+    specs = [*(CircuitSpec("default", "top", *key) for key in counts), *circuits_of((), sizes, sealed=True)]
+    assert [lookups(spec, "flooded") for spec in specs[: len(counts)]] == list(counts.values())
+    for spec, circuit in compiled(specs, parameters).items():
+        found = circuit.server.programmable_bootstrap_count_per_parameter("main")
+        wide = {654: spec.result_bits} if parameters == "flooded" else {}
+        assert {key.input_lwe_dimension(): count for key, count in found.items()} == {835: lookups(spec, parameters), **wide}
+        assert circuit.server.p_error <= 2.0**-64
 
 
 def test_a_circuit_that_is_too_noisy_for_the_stated_keys_is_refused(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,7 +1,7 @@
 """Whatever a candidate or a demander encrypts, what comes out is what some honest tables give: run on real ciphertexts.
 
-One of four candidates lies, or all are honest and the demand is none. For each honest score 0..6 and finer level 0..5 the clear
-circuit says what may come out.
+One of four candidates lies (two in a ``top``), or all are honest and the demand is none. For each honest score 0..6 and
+finer level 0..5 the clear circuit says what may come out.
 """
 
 import itertools
@@ -26,6 +26,7 @@ pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest
 SOAK = int(os.environ.get("SOAK_FHE_CASES", "0"))
 WHOLE, OTHER = CircuitSpec("default", "choose", 4), CircuitSpec("precise", "pairs", 4)
 SPECS = (*OF_TODAY, *RELEASED) if SOAK else (WHOLE, OTHER)
+TOPS = [CircuitSpec("default", "top", 4, marks) for marks in (2, 3, 4)]
 SEED = 2026
 OTHERS = [(4, 1), (4, 3), (12, 0)]
 """Levels and finer levels: two that fit and tie but for their finer levels, and one without room."""
@@ -116,6 +117,54 @@ async def test_a_demander_gets_what_some_honest_tables_give(world, evaluator: Ch
         done = await evaluator.evaluate(spec.name, demand, telemetry)
         assert tuple(world.open(done.result)) in honest
     assert evaluator.child_pid == pid
+
+
+def marks_beside_liars(spec: CircuitSpec, honest: Sequence[int]) -> set[tuple[int, ...]]:
+    """The marks of the last candidates, which are honest, and "none fits", for all honest levels of those before them."""
+    liars = spec.candidates - len(honest)
+    return {bits[liars:] for bits in outcomes(spec, [*[None] * liars, *((level, 0) for level in honest)])}
+
+
+def pairs_of_liars(world, rng: random.Random, good: bytes) -> list[Sequence[bytes]]:
+    """Every phase, two at a time; noise, nothing and copies; and phases between two levels, where each look-up tosses a coin."""
+    every = lies(world, rng, good, WHOLE)
+    found = every[: 2 * VALUES] + every[-6:]
+    pairs: list[Sequence[bytes]] = [*zip(found[::2], found[1::2], strict=True), (good, good)]
+    for level in (0, 1, 3, 4, VALUES, 2 * VALUES - 1) * 4 if SOAK else (0, VALUES):
+        table = table_of((level, 0))
+        table[SLOTS_ASKED[1]] += STEP // np.uint64(2)
+        pairs.append([vectors.pack_telemetry(world.key.name, world.key.encrypt(table)) for _ in range(2)])
+    return pairs
+
+
+@pytest.mark.turn("malformed")
+async def test_liars_give_others_the_marks_that_honest_tables_would(sealed_world, sealed_evaluator: ChildEvaluator) -> None:
+    """They are as many as the marks, so they decide both counts alone. "None fits" is never said beside a candidate that fits."""
+    world, rng = sealed_world, random.Random(SEED)
+    print(f"seed {SEED}")
+    demand, seen = world.raw_demand(), set()
+    beside = [(1, 4), (3, 15), (12, 4), (5, 14)]
+    for number, liars in enumerate(pairs_of_liars(world, rng, world.raw_telemetry(0))):
+        for spec, honest in itertools.product(TOPS, beside) if SOAK else [(TOPS[0], beside[number % len(beside)])]:
+            done = await sealed_evaluator.evaluate(spec.name, demand, [*liars, *map(world.raw_telemetry, honest)])
+            bits = tuple(world.open(done.result))
+            assert bits[2:] in marks_beside_liars(spec, honest), (spec.name, number)
+            assert not (bits[-1] and any(bits[:-1]))
+            seen.add(bits)
+    assert len(seen) > 3
+
+
+@pytest.mark.turn("malformed")
+async def test_a_demander_gets_the_marks_of_some_honest_tables(sealed_world, sealed_evaluator: ChildEvaluator) -> None:
+    """Or no mark although one is said to fit, as when a marked candidate keeps silent. An empty place is never marked."""
+    world, rng = sealed_world, random.Random(SEED)
+    print(f"seed {SEED}")
+    telemetry = [world.raw_telemetry(*one) for one in OTHERS]
+    for spec in TOPS if SOAK else TOPS[:1]:
+        honest = outcomes(spec, [None, None, None, (INFEASIBLE_LEVEL, 0)]) | {(0,) * spec.result_bits}
+        for demand in misfit_demands(world, rng)[:: 1 if SOAK else 2]:
+            done = await sealed_evaluator.evaluate(spec.name, demand, telemetry)
+            assert tuple(world.open(done.result)) in honest
 
 
 async def test_a_circuit_whose_scores_are_not_closed_lets_out_what_no_honest_table_gives(monkeypatch: pytest.MonkeyPatch) -> None:
