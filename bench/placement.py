@@ -213,9 +213,10 @@ async def compare(nodes: int, replicas: int, resources: int, profile: Profile, p
     """Measures marks and an order, each under an epoch of its own. Raises ConfigInvalid for sizes that are not built."""
     encoding = _encoding_for(nodes, resources, profile)
     top, order = several(nodes, replicas, profile)
+    first = CircuitSpec("default", "choose", NODES_MIN)  # as in every epoch: the known input is for it
     benches = {
-        top: await _bench((top,), parameters, msgspec.structs.replace(encoding, inputs="rerandomised")),
-        order: await _bench((order,), parameters, encoding),
+        top: await _bench((first, top), parameters, msgspec.structs.replace(encoding, inputs="rerandomised")),
+        order: await _bench((first, order), parameters, encoding),
     }
     evaluators = {
         spec: ChildEvaluator(bench.material, threads=1, evaluate_deadline_s=SEVERAL_DEADLINE_S) for spec, bench in benches.items()
