@@ -3,35 +3,15 @@
 import json
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, condition, hold, key, own_status, switch_to
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
-
-NODES = ("node-1", "node-2", "node-3")
-HEAD = "apiVersion: veil.dev/v1alpha1\nkind: Committee\nmetadata:\n  name: all\nspec:\n  members:\n"
-PLAN = ROOT / "manifests" / "keys" / "small.yaml"
-PLAIN = ("--parameters", "plain")
-"""As `veil dev` has it: quicker to compile."""
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(480)]
 
 CONFIDENTIAL = "  confidential: true"
-
-
-def key(cluster: Cluster, *arguments: str, at: str = "node-1", check: bool = True) -> Any:
-    return cluster.veil("key", *arguments, "--dir", cluster.members[at]["directory"], check=check)
-
-
-def epochs(cluster: Cluster) -> dict[int, Any]:
-    return {one["epoch"]: one for one in json.loads(key(cluster, "list", "-o", "json").stdout)}
-
-
-def condition(cluster: Cluster, name: str, kind: str) -> str:
-    """Its reason, asked at the node itself."""
-    node = json.loads(cluster.veil("get", "node", name, "-o", "json", at=name).stdout)
-    return next((entry["reason"] for entry in node["status"]["conditions"] if entry["type"] == kind), "")
 
 
 def nodes_of(cluster: Cluster, workload: str) -> dict[str, str]:
@@ -39,63 +19,40 @@ def nodes_of(cluster: Cluster, workload: str) -> dict[str, str]:
     return {one["metadata"]["name"]: one["status"].get("node", "") for one in found}
 
 
-def as_large_as_before(directory: Path) -> Path:
-    """A plan for what `veil dev` can place: other tests go on with its keys."""
-    text = (
-        PLAN.read_text()
-        .replace("cpu: {maximum: 8}", "cpu: {maximum: 32}")
-        .replace("memory: {maximum: 32Gi}", "memory: {maximum: 256Gi}")
-    )
-    (directory / "plan.yaml").write_text(text)
-    assert "maximum: 32}" in text
-    return directory / "plan.yaml"
+def doctor_names_open_marks(cluster: Cluster) -> bool:
+    checks = json.loads(cluster.veil("doctor", "-o", "json", check=False).stdout)["checks"]
+    return any(one["check"] == "SealedMarks" for one in checks)
 
 
 @pytest.mark.turn("cluster")
 def test_keys_are_rotated_under_running_workloads(cluster: Cluster, manifest: Callable[..., Path], tmp_path: Path) -> None:
-    cluster.veil("apply", "-f", str(manifest("open", replicas=2)))
-    cluster.veil("apply", "-f", str(manifest("closed", extra=CONFIDENTIAL)))
-    for name in ("open", "closed"):
-        cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", "60s")
+    """From an epoch as 0.4.0 makes them to one that seals its marks."""
+
+    def run(*, public: int, confidential: int) -> None:
+        cluster.veil("apply", "-f", str(manifest("open", replicas=public)))
+        cluster.veil("apply", "-f", str(manifest("closed", replicas=confidential, extra=CONFIDENTIAL)))
+        for name in ("open", "closed"):
+            cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", "90s")
+
+    assert own_status(cluster, "node-1")["keyEpoch"]["sealsMarks"], "`veil dev` makes an epoch that seals its marks"
+    committee = committee_of_all(cluster, tmp_path)
+    switch_to(cluster, hold(cluster, committee, "--open-marks"), workloads=0)
+    assert doctor_names_open_marks(cluster)
+    run(public=2, confidential=1)
     containers, placed = cluster.all_containers(), nodes_of(cluster, "open")
-    last = max(epochs(cluster))
 
-    committee = tmp_path / "committee.yaml"
-    committee.write_text(HEAD + "".join(key(cluster, "classes", *PLAIN, at=name).stdout for name in NODES))
-    made, admin = tmp_path / "epoch", str(cluster.directory / "admin.key")
-    key(
-        cluster,
-        "ceremony",
-        "--committee",
-        str(committee),
-        "--config",
-        str(as_large_as_before(tmp_path)),
-        *PLAIN,
-        "--out",
-        str(made),
-    )
-    refused = key(cluster, "publish", str(made), check=False)
+    dealt = hold(cluster, committee)
+    assert dealt["sealsMarks"]
+    refused = key(cluster, "publish", dealt["directory"], check=False)
     assert (refused.returncode, "KEY_ADMIN" in refused.stderr) == (1, True)
-    key(cluster, "publish", str(made), "--keystore", admin)
-    new = last + 1
-    assert (epochs(cluster)[last]["state"], epochs(cluster)[new]["state"]) == ("Active", "Prepared")
-    for name in NODES:
-        eventually(
-            lambda name=name: condition(cluster, name, "NextKeysReady") == "Prepared", timeout_s=60, what=f"{name} prepared"
-        )  # type: ignore[misc]
-    eventually(lambda: epochs(cluster)[new]["demands"] == 2, timeout_s=60, what="demand for the next epoch")
-
-    key(cluster, "activate", str(new), "--keystore", admin)
-    assert (epochs(cluster)[last]["state"], epochs(cluster)[new]["state"]) == ("Retired", "Active")
-    cluster.veil("apply", "-f", str(manifest("open", replicas=4)))
-    cluster.veil("apply", "-f", str(manifest("closed", replicas=2, extra=CONFIDENTIAL)))
-    for name in ("open", "closed"):
-        cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", "90s")
+    switch_to(cluster, dealt, workloads=2)
+    assert not doctor_names_open_marks(cluster)
+    run(public=4, confidential=2)
     now = cluster.all_containers()
     assert all(before <= now[name] for name, before in containers.items()), "a container was replaced by the rotation"
     assert sum(map(len, now.values())) == 6
     assert nodes_of(cluster, "open").items() >= placed.items()
-    for name in NODES:
+    for name in cluster.members:
         assert condition(cluster, name, "FheReady") == "InClass"
         assert condition(cluster, name, "NextKeysReady") == "NoNextEpoch"
     for name in ("open", "closed"):

@@ -20,8 +20,9 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import processes_of
+from tests.e2e.cluster.rotation import committee_of_all, hold, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
-from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, node_dir, workload
+from tests.upgrade.user import APART, NODES, TOKEN, UP_TIMEOUT_S, apply, containers, node_dir, wait_for, workload
 
 pytestmark = [
     pytest.mark.e2e,
@@ -188,3 +189,20 @@ def test_nodes_of_the_last_release_work_beside_present_ones(mixed: Mixed) -> Non
     all_work_for_all([Space(mixed, "c", "node-2", "node-3"), Space(mixed, "d", "node-3", "node-2")])
     mixed.new.veil("cluster", "upgrade", "--keystore", str(mixed.new.directory / "admin.key"), *node_dir(mixed.new, "node-1"))
     all_work_for_all([Space(mixed, "e", "node-1", "node-3"), Space(mixed, "f", "node-3", "node-1")])
+
+
+def test_a_mixed_cluster_rotates_to_an_epoch_with_open_marks(mixed: Mixed, tmp_path: Path) -> None:
+    """The present code deals. Members of the last release evaluate and decrypt: there is no quorum without them."""
+    mixed.update("node-1")
+    apply(mixed.new, workload("closed", confidential=True))
+    wait_for(mixed.new, "closed")
+    before = containers(mixed.new, "closed")
+    dealt = hold(mixed.new, committee_of_all(mixed.new, tmp_path, mixed.of), "--open-marks")
+    assert (dealt["sealsMarks"], dealt["abstaining"]) == (False, [])
+    switch_to(mixed.new, dealt, workloads=1)
+    apply(
+        mixed.new, workload("closed", replicas=REPLICAS, confidential=True), workload("apart", replicas=REPLICAS, placement=APART)
+    )
+    wait_for(mixed.new, "closed", "apart")
+    assert before < containers(mixed.new, "closed")
+    assert {node for node, _ in containers(mixed.new, "apart")} == set(NODES)

@@ -1,12 +1,13 @@
 """What a released version stored opens in this one: a cluster loses its power under the old code and comes back under the new.
 
 One cluster, one flow: the released version brings it up and fills it; the power goes in the middle of a rollout; two nodes come
-back with the present code and one with the old, work together, and then the third is updated as well. What runs is judged by the
-machine's processes, rights by who is refused.
+back with the present code and one with the old, work together, and then the third is updated as well, and the keys are rotated.
+What runs is judged by the machine's processes, rights by who is refused.
 """
 
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -23,6 +24,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import Watched, cut_power, processes_of, running
+from tests.e2e.cluster.rotation import committee_of_all, hold, key, own_status, switch_to
 from tests.upgrade.released import EACH_RELEASE, ReleasedCluster, check_out, strangers
 from tests.upgrade.user import (
     APART,
@@ -192,8 +194,9 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
     both = [workload("steady", replicas=3, placement=APART, minReadySeconds=0), workload("closed", confidential=True)]
     for one in both:
         one["metadata"]["labels"] = labels
-    refused = apply(new, both[0], check=False)
-    assert (refused.returncode, "--least-version 0.4.0" in refused.stderr) == (1, True), refused.stderr
+    if new.get("clusterpolicy", "cluster")["spec"].get("leastVersion") != "0.4.0":  # clusters of 0.4.0 begin with it
+        refused = apply(new, both[0], check=False)
+        assert (refused.returncode, "--least-version 0.4.0" in refused.stderr) == (1, True), refused.stderr
     there, templates = running(new.directory), template_generations(new)
     least = (
         "policy",
@@ -216,6 +219,26 @@ def the_extensible_form_replaces_no_container(new: Cluster) -> None:
 def template_generations(cluster: Cluster, node: str = "") -> dict[str, str]:
     listed = json.loads(cluster.veil("get", "workloads", "-o", "json", at=node).stdout)["items"]
     return {one["metadata"]["name"]: one["metadata"]["annotations"]["veil.dev/template-generation"] for one in listed}
+
+
+def the_ceremony_waits_for_the_old_node(new: Cluster) -> None:
+    """It looks at the members before it reads the committee file."""
+    refused = key(new, "ceremony", "--threshold", "2", "--committee", os.devnull, check=False)
+    assert (refused.returncode, re.findall(r"(node-\d) \(", refused.stderr)) == (1, ["node-3"]), refused.stderr
+
+
+def rotation_to_sealed_marks_replaces_no_container(new: Cluster) -> None:
+    """Afterwards the release's workloads get more replicas, by the demands and sealed parts that were made for the new epoch."""
+    assert not own_status(new, "node-1")["keyEpoch"]["sealsMarks"], "the release's epoch has served until now"
+    there, files = running(new.directory), new.directory.parent
+    switch_to(new, hold(new, committee_of_all(new, files)), workloads=len(new.get("workloads", "-A")["items"]))
+    assert own_status(new, "node-1")["keyEpoch"]["sealsMarks"]
+    wanted = {"rolling": 5, "closed": 2}
+    for name, replicas in wanted.items():
+        new.veil("scale", f"workload/{name}", "--replicas", str(replicas))
+    eventually(lambda: {name: len(containers(new, name)) for name in wanted} == wanted, timeout_s=90, what="the new replicas")
+    now = running(new.directory)
+    assert all(set(ids) <= set(now[name]) for name, ids in there.items()), "a container was replaced by the rotation"
 
 
 def all_can_be_changed_and_deleted(new: Cluster, kept: Kept) -> None:
@@ -244,8 +267,10 @@ def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
         both_versions_work_together(old, new)
     assert watched.looks
     assert not watched.twins, f"ran twice, in so many looks: {watched.twins}"
+    the_ceremony_waits_for_the_old_node(new)
     a_node_is_updated_under_its_containers(new, "node-3")
     the_extensible_form_replaces_no_container(new)
+    rotation_to_sealed_marks_replaces_no_container(new)
     all_can_be_changed_and_deleted(new, kept)
 
 

@@ -38,7 +38,14 @@ class KeyPlan:
     parameters: Parameters = DEFAULT_PARAMETERS
     profiles: tuple[Profile, ...] = ("default",)
     candidates: tuple[int, ...] = DEFAULT_CANDIDATES
-    encoding: Encoding = ENCODING
+    sizes: Encoding = ENCODING
+    seals_marks: bool = True
+    """False makes an epoch that nodes before 0.5.0 can use: its decisions show the committee the order of the candidates."""
+
+    @property
+    def encoding(self) -> Encoding:
+        """The plan's sizes. Inputs are re-randomised where marks are sealed: older nodes cannot read such an encoding."""
+        return msgspec.structs.replace(self.sizes, inputs="rerandomised") if self.seals_marks else self.sizes
 
     @property
     def circuits(self) -> tuple[CircuitSpec, ...]:
@@ -46,7 +53,7 @@ class KeyPlan:
 
         Raises ConfigInvalid for a size that a profile does not have.
         """
-        return epoch_circuits(self.profiles, self.candidates)
+        return epoch_circuits(self.profiles, self.candidates, sealed=self.seals_marks)
 
     def for_committee(self, members: int) -> "KeyPlan":
         """The same for exactly ``members``. Raises ConfigInvalid for a number that is not the plan's, or is impossible."""
@@ -81,7 +88,7 @@ def read_plan(path: Path) -> KeyPlan:
     located = documents[0]
     spec = default(validate(located, kinds=("KeyPlan",)))["spec"]
     try:
-        encoding = _encoding(spec)
+        sizes = _encoding(spec)
     except VeilError as error:
         raise ManifestInvalid([located.error(("spec", "sizes"), error.message)], hint="`veil explain keyplan`") from error
     return KeyPlan(
@@ -91,7 +98,8 @@ def read_plan(path: Path) -> KeyPlan:
         parameters=cast(Parameters, spec.get("parameters", DEFAULT_PARAMETERS)),
         profiles=tuple(spec["profiles"]),
         candidates=tuple(spec["candidates"]),
-        encoding=encoding,
+        sizes=sizes,
+        seals_marks=spec["sealsMarks"],
     )
 
 

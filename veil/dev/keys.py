@@ -4,11 +4,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from veil.ceremony.keyplan import ENCODING
+from veil.ceremony.keyplan import KeyPlan
 from veil.ceremony.publication import publication
 from veil.chain.client import RegistryChain
 from veil.chain.records import EpochDigests
-from veil.fhe.circuits.spec import CircuitSpec, epoch_circuits
 from veil.fhe.keys.ceremony import hold_ceremony
 from veil.mesh.blobs import BlobStore
 from veil.types import Digest, Epoch, PeerId
@@ -28,11 +27,6 @@ class DevEpoch:
     blobs: dict[Digest, bytes]
 
 
-def circuits_for(nodes: int) -> tuple[CircuitSpec, ...]:
-    """The profile ``default`` in both shapes, in every size that rounds among ``nodes`` may need."""
-    return epoch_circuits(("default",), sizes_for(nodes))
-
-
 def sizes_for(nodes: int) -> tuple[int, ...]:
     """The sizes up to the first that takes all of ``nodes``; all of them when none does."""
     return tuple(size for place, size in enumerate(SIZES) if place == 0 or SIZES[place - 1] < nodes)
@@ -40,13 +34,14 @@ def sizes_for(nodes: int) -> tuple[int, ...]:
 
 async def run_dev_ceremony(committee: Sequence[PeerId]) -> DevEpoch:
     """A majority of all nodes, parameters ``plain``: for development, as the epoch itself says."""
+    plan = KeyPlan(threshold=len(committee) // 2 + 1, parameters="plain", candidates=sizes_for(len(committee)))
     result = await hold_ceremony(
         FIRST_EPOCH,
         committee,
-        threshold=len(committee) // 2 + 1,
-        circuits=circuits_for(len(committee)),
-        parameters="plain",
-        encoding=ENCODING,
+        threshold=plan.threshold,
+        circuits=plan.circuits,
+        parameters=plan.parameters,
+        encoding=plan.encoding,
     )
     epoch, blobs = publication(result, committee)
     return DevEpoch(epoch, blobs)

@@ -24,6 +24,7 @@ def key_epoch(number: int, phase: str, content: KeyEpoch | None) -> Obj:
         spec |= {
             "mode": content.mode,
             "parameters": content.parameters,
+            "sealsMarks": content.seals_marks,
             "threshold": content.threshold,
             "committee": [peer_id_text(PeerId(peer)) for peer in content.committee],
             "maxDecryptions": content.max_decryptions,

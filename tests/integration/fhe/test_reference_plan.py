@@ -64,9 +64,9 @@ async def test_a_plan_becomes_an_epoch_that_decides(tmp_path: Path, designated: 
     material = material_of(epoch, {digest: store.read(digest) for digest in material_digests(epoch)})
     shares = [Secret(one.open(store.read(Digest(sealed)))) for one, sealed in zip(peers, epoch.shares, strict=True)]
     encryptor = PublicKeyEncryptor(material.public_key, material.encoding)
-    circuit = choose_circuit(epoch, "default", candidates=3, replicas=3)
+    circuit = choose_circuit(epoch, "default", candidates=3, replicas=2, marks=2)
     assert circuit is not None
-    assert (circuit.shape, circuit.candidates) == ("pairs", 3)
+    assert (circuit.shape, circuit.marks, circuit.candidates) == ("top", 2, 3)
     asked = Figures(cpu_milli=2000, memory_bytes=4 * GIB, disk_bytes=0, gpu_count=0)
     free = [Figures(cpu_milli=cpu, memory_bytes=8 * GIB, disk_bytes=0, gpu_count=0) for cpu in (1000, 3000, 8000)]
     evaluator = ChildEvaluator(material)
@@ -80,7 +80,7 @@ async def test_a_plan_becomes_an_epoch_that_decides(tmp_path: Path, designated: 
     partials = {member: ThresholdDecryptor(shares[member - 1]).partial(done.result, quorum) for member in quorum}
     opened = ThresholdCombiner(material.public_key, epoch.threshold).open(done.result, quorum, partials)
     assert opened.checked is (not designated)
-    assert order_of(circuit.shape, opened.bits, 3) == [1, 2], "the fullest that fits goes first, and what does not fit nowhere"
+    assert order_of(circuit.shape, opened.bits, 3) == [1, 2], "both that fit are marked, and the third is not"
     noise = noise_of(shares, done.result, PublicKey.from_bytes(material.public_key).name, opened.bits)
     assert np.log2(np.abs(noise).max()) < OUTPUT_NOISE_LOG2[plan.parameters] + 3
     texts = [path.read_bytes() for path in directory.rglob("*") if path.is_file()]

@@ -98,3 +98,16 @@ def test_new_epochs_have_pads_whatever_their_sizes(tmp_path: Path) -> None:
     assert (KeyPlan(threshold=2).encoding.telemetry, own.encoding.telemetry) == ("pads", "pads")
     assert {plan.encoding.demands for plan in (KeyPlan(threshold=2), own)} == {"pads"}
     assert {plan.encoding.levels for plan in (KeyPlan(threshold=2), own)} == {"even"}
+
+
+@pytest.mark.parametrize("path", FILES, ids=lambda path: path.stem)
+def test_a_plan_seals_its_marks_unless_it_says_otherwise(path: Path) -> None:
+    plan = read_plan(path)
+    assert ({circuit.shape for circuit in plan.circuits}, plan.encoding.inputs) == ({"choose", "top"}, "rerandomised")
+
+
+def test_a_plan_for_older_nodes_has_nothing_that_they_cannot_read(tmp_path: Path) -> None:
+    plan = plan_of(tmp_path, "  members: 3\n  threshold: 2\n  sealsMarks: false")
+    assert {circuit.shape for circuit in plan.circuits} == {"choose", "pairs", "rank"}
+    assert len(plan.circuits) <= 32, "0.4.0 refuses an epoch with more"
+    assert b"inputs" not in plan.encoding.to_json()

@@ -55,6 +55,7 @@ async def test_they_follow_the_registry() -> None:
         epochs = await seen("KeyEpoch")
         assert {name: obj["status"]["phase"] for name, obj in epochs.items()} == {"epoch-1": "Active", "epoch-2": "Next"}
         assert (len(epochs["epoch-2"]["spec"]["committee"]), epochs["epoch-2"]["spec"]["threshold"]) == (3, 2)
+        assert epochs["epoch-2"]["spec"]["sealsMarks"] is False
         await node.chain.retire_epoch(EPOCH)
         epochs = await seen("KeyEpoch")
         assert {name: obj["status"]["phase"] for name, obj in epochs.items()} == {"epoch-1": "Retired", "epoch-2": "Active"}

@@ -9,6 +9,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from veil.chain.endpoints import finality
+from veil.cli.registry.sealed_marks import ROTATE, SHOWS_ORDER
 from veil.errors import ConfigInvalid, Untrusted
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj
@@ -167,6 +168,8 @@ def _of_epoch(own: Obj) -> Iterator[CheckResult]:
         )
     else:
         yield CheckResult("KeyEpoch", Level.OK, said)
+    if not epoch.get("sealsMarks"):
+        yield CheckResult("SealedMarks", Level.WARN, f"in epoch {epoch['epoch']} {SHOWS_ORDER}", ROTATE)
 
 
 def _of_others(nodes: Sequence[Obj], own: Obj | None) -> Iterator[CheckResult]:

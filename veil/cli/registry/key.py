@@ -3,6 +3,7 @@
 import asyncio
 import hashlib
 import json
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -22,11 +23,13 @@ from veil.cli.registry.administration import (
     registry_read,
 )
 from veil.cli.registry.registration import fetched_epoch
+from veil.cli.registry.sealed_marks import OR_FORCE, OR_OPEN_MARKS, ROTATE, SHOWS_ORDER, check_all_open_marks
 
 if TYPE_CHECKING:
     from veil.ceremony.dealing import Dealt
     from veil.ceremony.epoch_admin import EpochState
     from veil.ceremony.keyplan import KeyPlan
+    from veil.store.projection import Projection
     from veil.wire.nodes import KeyEpoch
 
 
@@ -98,6 +101,9 @@ async def _classes(parameters: str | None, directory: Path) -> None:
     type=click.Path(path_type=Path),
     help="a KeyPlan file, or one of designated, precise, small, standard",
 )
+@click.option(
+    "--open-marks", is_flag=True, help="make an epoch that nodes before 0.5.0 can use, and that shows the committee more"
+)
 @click.option("--out", type=PATH, help="a new directory for the files to publish (default: ./epoch-NUMBER)")
 @output_option
 @directory_option
@@ -108,6 +114,7 @@ def ceremony(
     parameters: str | None,
     mode: str | None,
     plan_file: Path | None,
+    open_marks: bool,
     out: Path | None,
     output: str,
     directory: Path,
@@ -116,15 +123,18 @@ def ceremony(
 
     You trust this machine while the command runs: a program that can read its memory gets the key. The --out directory holds no
     readable secret. Publish it with `veil key publish`.
+
+    The epoch seals its marks: each node opens only its own part of a decision. The command refuses that while the node in --dir
+    does not know that every member of the cluster runs 0.5.0 or later.
     """
     plan = _plan(plan_file, threshold, parameters, mode)
+    if open_marks:
+        plan = replace(plan, seals_marks=False)
     dealt, where = asyncio.run(_ceremony(plan, committee, epoch, out, directory))
     _show_dealt(dealt, where, output)
 
 
 def _plan(plan_file: Path | None, threshold: int | None, parameters: str | None, mode: str | None) -> "KeyPlan":
-    from dataclasses import replace
-
     from veil.ceremony.keyplan import KeyPlan, read_plan
     from veil.errors import ConfigInvalid
     from veil.manifest.bundled import look_up_plan
@@ -151,6 +161,8 @@ async def _ceremony(
 
     steps = Steps()
     async with registry_read(directory, None) as (chain, projection):
+        if plan.seals_marks:
+            check_all_open_marks(directory, projection.members(), otherwise=OR_OPEN_MARKS)
         committee = read_committee(committee_file, chain.cluster, projection.members())
         epoch = next_number(projection, number)
     plan = plan.for_committee(len(committee.peers))
@@ -175,6 +187,7 @@ def _show_dealt(dealt: "Dealt", where: Path, output: str) -> None:
         click.echo(json.dumps(fields, indent=2))
         return
     print_fields(fields)
+    _warn_of_open_marks(fields)
     for peer in abstaining:
         click.echo(f"warning: {peer} does not reach the epoch's determinism class: it will abstain", err=True)
     click.echo(f"publish it with `veil key publish {where} --dir …`, on the machine of a node", err=True)
@@ -188,26 +201,31 @@ def publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> No
     """Give a ceremony's files to the node in --dir, and announce the epoch on the chain.
 
     The other nodes fetch the files from that node. The first epoch is active at once. A later one waits for `veil key activate`.
+    An epoch that seals its marks is refused while a member of the cluster is older than 0.5.0, or its version is unknown.
     """
     asyncio.run(_publish(epoch_directory, keystore, directory))
 
 
 async def _publish(epoch_directory: Path, keystore: Path | None, directory: Path) -> None:
-    from veil.ceremony.epoch_files import hand_over
+    from veil.ceremony.epoch_files import hand_over, load_epoch
     from veil.chain.records import EpochDigests
     from veil.mesh.blobs import BlobStore
     from veil.types import Epoch
     from veil.wire.codec import digest
 
+    epoch, _ = load_epoch(epoch_directory)
+    if epoch.seals_marks:  # nodes may have joined since the ceremony
+        async with registry_read(directory, None) as (_, projection):
+            check_all_open_marks(directory, projection.members(), otherwise=OR_OPEN_MARKS)
     async with registry(directory, keystore) as chain:
-        epoch = hand_over(epoch_directory, BlobStore(directory / "blobs"))
+        hand_over(epoch_directory, BlobStore(directory / "blobs"))
         await chain.publish_epoch(Epoch(epoch.epoch), digest(epoch), EpochDigests.of(epoch))
     click.echo(f"epoch {epoch.epoch} published")
 
 
 @key.command(short_help="switch to a published epoch")
 @click.argument("epoch", type=click.IntRange(1))
-@click.option("--force", is_flag=True, help="switch even if some workloads cannot be placed in it")
+@click.option("--force", is_flag=True, help="switch even if some workloads cannot be placed in it, or some nodes are too old")
 @keystore_option
 @directory_option
 def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) -> None:
@@ -218,7 +236,10 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
         from veil.types import Epoch
 
         async with registry_read(directory, keystore) as (chain, projection):
-            here = fetched_epoch(directory, epoch_admin.state_of(projection, epoch).digest)
+            found = epoch_admin.state_of(projection, epoch)
+            here = fetched_epoch(directory, found.digest)
+            if found.state == "Prepared" and not force:
+                _check_successor(here, projection, directory)
             threshold = here.threshold if here is not None else 0
             retired = await epoch_admin.activate(chain, projection, Epoch(epoch), threshold=threshold, force=force)
         for one in retired:
@@ -228,9 +249,18 @@ def activate(epoch: int, force: bool, keystore: Path | None, directory: Path) ->
     asyncio.run(act())
 
 
+def _check_successor(epoch: "KeyEpoch | None", projection: "Projection", directory: Path) -> None:
+    """Raises Conflict if a member is too old for the epoch that is about to take over: it may have joined since the epoch was
+    published. None is an epoch that the node in ``directory`` has not fetched."""
+    if epoch is not None and epoch.seals_marks:
+        check_all_open_marks(directory, projection.members(), otherwise=OR_FORCE)
+
+
 @key.command(short_help="retire an epoch for good")
 @click.argument("epoch", type=click.IntRange(1))
-@click.option("--force", is_flag=True, help="retire even the only epoch, which stops all placement")
+@click.option(
+    "--force", is_flag=True, help="retire even the only epoch, which stops all placement, or one that older nodes still need"
+)
 @keystore_option
 @directory_option
 def retire(epoch: int, force: bool, keystore: Path | None, directory: Path) -> None:
@@ -241,6 +271,9 @@ def retire(epoch: int, force: bool, keystore: Path | None, directory: Path) -> N
         from veil.types import Epoch
 
         async with registry_read(directory, keystore) as (chain, projection):
+            successor = projection.next_epoch()
+            if successor is not None and epoch_admin.state_of(projection, epoch).state == "Active" and not force:
+                _check_successor(fetched_epoch(directory, successor.digest), projection, directory)
             await epoch_admin.retire(chain, projection, Epoch(epoch), force=force)
         click.echo(f"epoch {epoch} retired")
 
@@ -311,6 +344,13 @@ def show(epoch: int, output: str, directory: Path) -> None:
         click.echo(json.dumps(fields, indent=2))
     else:
         print_fields(fields)
+        if fields["state"] != "Retired":
+            _warn_of_open_marks(fields)
+
+
+def _warn_of_open_marks(fields: dict[str, Any]) -> None:
+    if fields.get("sealsMarks") is False:
+        click.echo(f"warning: in epoch {fields['epoch']} {SHOWS_ORDER}; {ROTATE}", err=True)
 
 
 @key.command(short_help="write the public keys to a file")
@@ -371,6 +411,7 @@ def _epoch_fields(epoch: "KeyEpoch") -> dict[str, Any]:
         "epoch": epoch.epoch,
         "mode": epoch.mode,
         "parameters": epoch.parameters,
+        "sealsMarks": epoch.seals_marks,
         "threshold": epoch.threshold,
         "committee": [peer_id_text(PeerId(peer)) for peer in epoch.committee],
         "circuits": [circuit.name for circuit in epoch.circuits],

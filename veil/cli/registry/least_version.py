@@ -43,19 +43,25 @@ def older_members(nodes: Iterable[Obj], least: tuple[int, ...]) -> list[str]:
     return sorted(found)
 
 
-def check_members(directory: Path, least: tuple[int, ...]) -> None:
-    """Raises Conflict, with the names, while a member known to the node in ``directory`` is older; NodeUnavailable."""
+def nodes_known_to(directory: Path, *, otherwise: str) -> list[Obj]:
+    """Returns the Node objects of the node in ``directory``. Raises NodeUnavailable, whose hint ends with ``otherwise``."""
     from veil.client.blocking import BlockingClient, unix_config
     from veil.client.kinds import NODES
-    from veil.errors import Conflict, NodeUnavailable
+    from veil.errors import NodeUnavailable
 
-    force = "or give --force: until they are updated they take no part in placement, and may stop replicas that are changed"
     try:
         with BlockingClient(unix_config(directory / "api.sock")) as client:
-            older = older_members(client.list(NODES)["items"], least)
+            return list(client.list(NODES)["items"])
     except NodeUnavailable as error:
         message = f"the members' versions are unknown, because the node in {directory} does not answer"
-        raise NodeUnavailable(message, hint=f"start it, {force}") from error
-    if older:
+        raise NodeUnavailable(message, hint=f"start it, {otherwise}") from error
+
+
+def check_members(directory: Path, least: tuple[int, ...]) -> None:
+    """Raises Conflict, with the names, while a member known to the node in ``directory`` is older; NodeUnavailable."""
+    from veil.errors import Conflict
+
+    force = "or give --force: until they are updated they take no part in placement, and may stop replicas that are changed"
+    if older := older_members(nodes_known_to(directory, otherwise=force), least):
         named = f"older than {'.'.join(map(str, least))}: {', '.join(older)}"
         raise Conflict(named, hint=f"update them (`veil get nodes` shows versions), {force}")

@@ -11,7 +11,8 @@ def facts_of(parts: EpochParts | None) -> Obj:
         return {"keyEpoch": {}}
     epoch = parts.key_epoch
     shown = {"epoch": epoch.epoch, "mode": epoch.mode, "parameters": epoch.parameters, "threshold": epoch.threshold}
-    return {"keyEpoch": shown | {"committee": len(epoch.committee), "holdsShare": parts.decryptor is not None}}
+    shown |= {"committee": len(epoch.committee), "sealsMarks": epoch.seals_marks}
+    return {"keyEpoch": shown | {"holdsShare": parts.decryptor is not None}}
 
 
 def sealing_keys(parts: EpochParts | None) -> EpochKeys | None:

@@ -30,7 +30,15 @@ from veil.store.journal import Journal
 
 ROOT = Path(__file__).parents[4]
 NOW_S = 1_700_000_000.0
-EPOCH = {"epoch": 1, "mode": "threshold", "parameters": "flooded", "threshold": 2, "committee": 3, "holdsShare": True}
+EPOCH = {
+    "epoch": 1,
+    "mode": "threshold",
+    "parameters": "flooded",
+    "threshold": 2,
+    "committee": 3,
+    "holdsShare": True,
+    "sealsMarks": True,
+}
 
 
 def condition(kind: str, value: str = "True", reason: str = "Fine", message: str = "") -> dict[str, str]:
@@ -177,6 +185,19 @@ def test_a_node_that_members_marked_down_is_named() -> None:
 def test_an_epoch_that_promises_less_is_a_warning(changed: dict[str, Any], said: str) -> None:
     finding = told(a_node("n1", condition("Registered"), keyEpoch=EPOCH | changed))["KeyEpoch"]
     assert (finding.level, said in finding.todo) == (Level.WARN, True)
+
+
+@pytest.mark.parametrize("reported", [{"sealsMarks": False}, {}], ids=["this release", "a node before 0.5.0"])
+def test_an_epoch_that_shows_the_order_is_a_warning(reported: dict[str, bool]) -> None:
+    epoch = {name: value for name, value in EPOCH.items() if name != "sealsMarks"} | reported
+    found = told(a_node("n1", condition("Registered"), keyEpoch=epoch))
+    finding = found["SealedMarks"]
+    assert (finding.level, "the order of all nodes" in finding.said, "rotate the keys" in finding.todo) == (
+        Level.WARN,
+        True,
+        True,
+    )
+    assert exit_code(list(found.values())) == 0
 
 
 # what the directory says
