@@ -352,18 +352,23 @@ class NodeSettings:
         (),
     )
     priority: int = _setting(
-        "VEIL_NODE_PRIORITY", "for the policy PriorityRoundRobin: 0 (first) to 2; encrypted in rounds", value.at_most(2), 1
+        "VEIL_NODE_PRIORITY",
+        "for the policy PriorityRoundRobin: 0 (first) to 2; encrypted, but placements reveal the class, and what a node has "
+        "free if it alone is in the best class",
+        value.at_most(2),
+        1,
     )
     cost: int = _setting(
         "VEIL_NODE_COST",
         "for the policy LowestCost: 0 to 1000, in the unit the cluster agreed on; encrypted, but placements reveal the "
-        "cheapest node",
+        "cheapest node, and what it has free",
         value.at_most(1000),
         1000,
     )
     latencies_ms: tuple[tuple[str, float], ...] = _setting(
         "VEIL_NODE_LATENCIES",
-        "for the policy LowestLatency: region=milliseconds, comma separated; encrypted in rounds",
+        "for the policy LowestLatency: region=milliseconds, comma separated; encrypted, but placements reveal the nearest "
+        "node, and what it has free",
         value.latencies,
         (),
     )

@@ -378,6 +378,13 @@ HARMLESS = {
 }
 """Capabilities that databases ask for and do without, and why nothing comes of them."""
 
+_AHEAD = {
+    "LowestCost": "which node is the cheapest",
+    "LowestLatency": "which node is the nearest",
+    "PriorityRoundRobin": "which node has the best priority",
+}
+"""What a placement reveals under each policy that ranks nodes by a figure of their operators."""
+
 
 def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
     """Yields the fields of a valid object that mean something else than its author may think."""
@@ -387,6 +394,7 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
             "opens its ports at those home nodes of its namespace that its owner operates, and at no other address",
         )
     yield from _without_network(obj)
+    yield from _revealing_policy(obj)
     yield from _unheard_capabilities(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
     yield from _mounted_by_operators(obj["spec"]["template"] if obj["kind"] == "Workload" else {})
     for index, container in enumerate(obj["spec"]["template"]["containers"] if obj["kind"] == "Workload" else ()):
@@ -411,6 +419,18 @@ def _without_network(obj: dict[str, Any]) -> Iterator[Broken]:
     listed = any(container.get("ports") for container in template["containers"])
     if "network" not in template and not listed and not template.get("hostNetwork"):
         yield (*where, "network"), "is none, as no container lists ports: set bridge for outside access, or none to confirm this"
+
+
+def _revealing_policy(obj: dict[str, Any]) -> Iterator[Broken]:
+    """Yields a remark for a policy under which one node can be ahead in every decision, as if it were asked alone."""
+    if obj["kind"] not in ("Workload", "CronJob"):
+        return
+    is_run = obj["kind"] == "CronJob"
+    where: Path = ("spec", "workload", "spec") if is_run else ("spec",)
+    policy = (obj["spec"]["workload"] if is_run else obj)["spec"].get("placement", {}).get("policy")
+    if policy in _AHEAD:
+        reveals = f"({policy}) reveals {_AHEAD[policy]}, and whether that node has room: BinPack and Spread reveal less"
+        yield (*where, "placement", "policy"), reveals
 
 
 def _mounted_by_operators(template: dict[str, Any]) -> Iterator[Broken]:

@@ -6,6 +6,7 @@ import pytest
 
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate_object
+from veil.placement.rules.policies import POLICIES
 from veil.types import Obj
 
 LISTENS = {"name": "main", "image": "busybox", "ports": [{"containerPort": 80}]}
@@ -24,3 +25,13 @@ def test_who_lists_no_ports_is_told_that_there_is_no_network(template: dict[str,
     cronjob = written("CronJob", {"schedule": "@daily", "workload": {"spec": run}})
     for obj, where in ((written("Workload", run), ("spec",)), (cronjob, ("spec", "workload", "spec"))):
         assert [path for path, _ in remarks(obj)] == [(*where, "template", "network")] * said
+
+
+@pytest.mark.parametrize("policy", POLICIES)
+def test_a_policy_that_can_ask_one_node_alone_says_what_it_reveals(policy: str) -> None:
+    placement = {"policy": policy} | ({"region": "north"} if policy == "LowestLatency" else {})
+    run = {"placement": placement, "template": {"containers": [LISTENS], "restartPolicy": "Never"}}
+    cronjob = written("CronJob", {"schedule": "@daily", "workload": {"spec": run}})
+    for obj, where in ((written("Workload", run), ("spec",)), (cronjob, ("spec", "workload", "spec"))):
+        said = [(path, text.startswith(f"({policy}) reveals which node")) for path, text in remarks(obj)]
+        assert said == ([] if policy in ("BinPack", "Spread") else [((*where, "placement", "policy"), True)])
