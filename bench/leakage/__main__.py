@@ -6,40 +6,76 @@ each defence; and the demand that packing loses for them.
 
 import sys
 import time
+from dataclasses import replace
 from typing import Any
 
 import click
 import msgspec
 
-from bench.leakage.bulk import bulk
-from bench.leakage.model import AS_IT_IS, BEFORE, LEVELS, RESOURCES, Cluster, Rounds, learn
+from bench.leakage.bulk import Replicas, bulk
+from bench.leakage.model import AS_IT_IS, BEFORE, LEVELS, RESOURCES, Cluster, Rounds, Watcher, learn
 from bench.leakage.price import price
+from bench.leakage.sealed import Offered, OwnMark
+from veil.placement.rules.decision import shown_max
 from veil.wire.policy import MIN_CANDIDATES
 
 AFTER = (1, 8, 24)
-"""Decisions."""
+"""Workloads, one after the other. Each takes one decision, unless it fills nodes."""
 
 BULKS = (1, 8, 32)
-"""Replicas of one workload that are asked for in one round."""
+"""Replicas of one workload, with all the decisions that place them."""
 
 PINNED = Rounds(sees="fits", candidates=1)
 
-PARTIES: dict[str, dict[str, Rounds | None]] = {
-    "tenant, workload pinned to the node": {"with leave": PINNED, AS_IT_IS: None},
+OLD = "keys without sealed marks"
+"""Epochs of releases up to 0.4: the committee and the coordinator open the whole result."""
+
+THREE = Offered(marks=3, seen=3)
+"""Three replicas with anti-affinity. Where no node refuses, the nodes with an offer are the nodes that run them."""
+
+ALL_MARKED = Offered(marks=3, seen=16)
+
+PARTIES: dict[str, dict[str, Watcher | None]] = {
+    "tenant, workload pinned to the node": {"with permission": PINNED, AS_IT_IS: None},
     "tenant, as few candidates as it may select": {AS_IT_IS: Rounds(candidates=MIN_CANDIDATES)},
     "tenant, 16 candidates": {AS_IT_IS: Rounds(), BEFORE: Rounds()},
     "tenant, 64 candidates": {AS_IT_IS: Rounds(candidates=64)},
     "tenant, 16 candidates, policy Spread": {AS_IT_IS: Rounds(policy="Spread")},
     "tenant, the node alone is cheapest, nearest or first": {AS_IT_IS: PINNED},
-    "tenant in the committee, 16 candidates, several replicas each time": {AS_IT_IS: Rounds(sees="order")},
-    "tenant in the committee, 16 candidates, one replica each time": {AS_IT_IS: Rounds(sees="marks")},
-    "committee member alone, 16 candidates": {AS_IT_IS: Rounds(sees="order", own_demand=False)},
+    "tenant in the committee, 1 replica": {AS_IT_IS: Offered(marks=1, seen=1), OLD: Rounds(sees="marks")},
+    "tenant that coordinates, 1 replica": {AS_IT_IS: Rounds(sees="marks")},
+    "tenant, 3 replicas apart": {AS_IT_IS: THREE},
+    "tenant in the committee, 3 replicas apart": {AS_IT_IS: THREE, OLD: Rounds(sees="order")},
+    "tenant in the committee, 3 replicas apart, every offer refused": {AS_IT_IS: Offered(marks=3, seen=shown_max(3))},
+    "tenant that coordinates, 3 replicas apart": {AS_IT_IS: ALL_MARKED, OLD: Rounds(sees="order")},
+    "tenant whose own node is a candidate, 3 replicas apart": {AS_IT_IS: OwnMark(marks=3, seen=3)},
+    "tenant, in the committee or not, 3 replicas that fill nodes": {AS_IT_IS: Replicas(replicas=3)},
+    "tenant that coordinates, 3 replicas that fill nodes": {AS_IT_IS: Replicas(replicas=3, sees="marks")},
+    "tenant, 16 replicas apart": {AS_IT_IS: Offered(marks=16, seen=16)},
+    "committee member without workloads, 3 replicas apart": {
+        AS_IT_IS: replace(THREE, own_demand=False),
+        OLD: Rounds(sees="order", own_demand=False),
+    },
+    "coordinator without workloads, 3 replicas apart": {
+        AS_IT_IS: replace(ALL_MARKED, own_demand=False),
+        OLD: Rounds(sees="order", own_demand=False),
+    },
     "any member that hears who won, 16 candidates": {AS_IT_IS: Rounds(own_demand=False)},
 }
-"""By who watches and what is in force. None: the round is refused."""
+"""By who watches and what is in force; among 16 candidates unless it says otherwise. None: the round is refused."""
+
+ONE_WORKLOAD = {
+    **{f"tenant, in the committee or not, {count} that fill nodes": Replicas(replicas=count) for count in BULKS},
+    "tenant that coordinates, 8 that fill nodes": Replicas(replicas=8, sees="marks"),
+    f"tenant, 8 that fill nodes, {OLD}": Replicas(replicas=8, sees="order"),
+    "tenant, in the committee or not, 8 apart": Replicas(replicas=8, apart=True),
+    "tenant that coordinates, 8 apart": Replicas(replicas=8, apart=True, sees="marks"),
+    f"tenant, 8 apart, {OLD}": Replicas(replicas=8, apart=True, sees="order"),
+}
+"""By who watches, and the replicas of the workload."""
 
 
-def bits(cluster: Cluster, rounds: Rounds | None, targets: int) -> dict[str, dict[int, tuple[float, float]]]:
+def bits(cluster: Cluster, rounds: Watcher | None, targets: int) -> dict[str, dict[int, tuple[float, float]]]:
     """By resource and number of decisions: mean and standard error."""
     if rounds is None:
         return {name: dict.fromkeys(AFTER, (0.0, 0.0)) for name in RESOURCES}
@@ -53,8 +89,9 @@ def bits(cluster: Cluster, rounds: Rounds | None, targets: int) -> dict[str, dic
 @click.command(context_settings={"help_option_names": ["-h", "--help"]})
 @click.option("--seed", default=60, show_default=True, type=click.IntRange(min=0), help="The first of the seeds.")
 @click.option("--targets", default=48, show_default=True, type=click.IntRange(2, 1000), help="Nodes that are asked about.")
+@click.option("--party", "word", default="", help="Only the rows whose party contains this text.")
 @click.option("--json", "as_json", is_flag=True, help="One line of JSON instead of tables.")
-def main(seed: int, targets: int, as_json: bool) -> None:
+def main(seed: int, targets: int, word: str, as_json: bool) -> None:
     """Simulate who learns how much of a node from decisions, and print it."""
     started_s = time.monotonic()
     clusters = {name: Cluster.simulated(seeds=range(seed, seed + 4), jobs=3000, levels=scale) for name, scale in LEVELS.items()}
@@ -65,22 +102,24 @@ def main(seed: int, targets: int, as_json: bool) -> None:
         click.echo("| who watches | in force | " + " | ".join(f"{name} after {n}" for name in RESOURCES for n in AFTER) + " |")
         click.echo("|---" * (2 + len(RESOURCES) * len(AFTER)) + "|")
     told: list[dict[str, Any]] = []
-    for party, defences in PARTIES.items():
-        for defence, rounds in defences.items():
+    for party in (party for party in PARTIES if word in party):
+        for defence, rounds in PARTIES[party].items():
             found = bits(clusters.get(defence, cluster), rounds, targets)
             told.append({"party": party, "defences": defence, "bits": found})
             if not as_json:
                 cells = [f"{mean:.2f} ± {error:.2f}" for by_count in found.values() for mean, error in by_count.values()]
                 click.echo(f"| {party} | {defence if rounds else 'refused'} | " + " | ".join(cells) + " |")
-    at_once = {count: {name: bulk(cluster, about, replicas=count) for about, name in enumerate(RESOURCES)} for count in BULKS}
+    at_once = {
+        party: dict(zip(RESOURCES, bulk(cluster, one), strict=True)) for party, one in ONE_WORKLOAD.items() if word in party
+    }
     losses = price(seeds=range(seed, seed + 4), nodes=32)
     if as_json:
         result = {"seed": seed, "targets": targets, "entropy": entropy, "told": told, "at_once": at_once, "loss_pct": losses}
         sys.stdout.write(msgspec.json.encode(result | {"wall_s": time.monotonic() - started_s}).decode() + "\n")
         return
-    click.echo("\n| one workload of so many replicas, 16 candidates | " + " | ".join(RESOURCES) + " |\n|---|---|---|")
-    for count, by_name in at_once.items():
-        click.echo(f"| {count} | " + " | ".join(f"{bits:.2f}" for bits in by_name.values()) + " |")
+    click.echo("\n| one workload, 16 candidates: who watches, and its replicas | " + " | ".join(RESOURCES) + " |\n|---|---|---|")
+    for party, by_name in at_once.items():
+        click.echo(f"| {party} | " + " | ".join(f"{bits:.2f}" for bits in by_name.values()) + " |")
     click.echo("\n| accepted demand lost, % | mean of mixes | worst mix |\n|---|---|---|")
     for name, (mean, worst) in losses.items():
         click.echo(f"| {name} | {mean:.2f} | {worst:.2f} |")

@@ -7,9 +7,9 @@ size of the encoding. What nodes answer is what the encoding has them answer: th
 
 from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import cached_property
+from functools import cached_property, lru_cache
 from math import comb
-from typing import Literal
+from typing import Literal, Protocol
 
 import numpy as np
 from msgspec import structs
@@ -47,7 +47,7 @@ class _Watched(Encoded):
         return super().keys(step, free)
 
 
-@dataclass(frozen=True)
+@dataclass(frozen=True, eq=False)
 class Cluster:
     """``free``: (2, samples), what nodes have free now and then; ``left_over``: the same as parts of the node, their mean."""
 
@@ -144,8 +144,21 @@ def entropy(probabilities: Floats, axis: int = -1) -> Floats:
     return found
 
 
+class Watcher(Protocol):
+    """Says what one party sees of one workload's placement."""
+
+    @property
+    def own_demand(self) -> bool:
+        """True if the party also chose what is asked."""
+        ...
+
+    def channel(self, cluster: Cluster, asked: tuple[float, float]) -> Floats:
+        """(outcomes, steps, steps): how likely each is, by what the target has free."""
+        ...
+
+
 Sees = Literal["fits", "winner", "marks", "order"]
-"""Whether the only candidate fits; who won; who is among the best; in which order all are that fit."""
+"""Whether the only candidate fits; who won; which nodes `choose` marks; the order of all that fit, in an epoch without marks."""
 
 _LOT = (np.arange(200) + 0.5) / 200
 """A node's place in the order by which ties are broken, to take the mean over."""
@@ -171,11 +184,11 @@ class Rounds:
             levels = _likely_fullness(cluster)
         else:
             levels = np.eye(INFEASIBLE_LEVEL + 1)[mine, :-1].reshape(cluster.steps, cluster.steps, -1)
-        told = self._told(np.bincount(others, minlength=INFEASIBLE_LEVEL + 1) / len(others))
+        told = self.told(np.bincount(others, minlength=INFEASIBLE_LEVEL + 1) / len(others))
         found: Floats = np.einsum("xyl,lo->oxy", levels * fits[..., None], told[:-1]) + told[-1][:, None, None] * ~fits
         return found
 
-    def _told(self, others: Floats) -> Floats:
+    def told(self, others: Floats) -> Floats:
         """(levels + 1, outcomes), by the target's level; ``others`` is how likely each level is of another node."""
         rows = range(INFEASIBLE_LEVEL + 1)
         if self.sees == "fits":
@@ -244,7 +257,7 @@ class Learnt:
     error: Sequence[float]
 
 
-def learn(cluster: Cluster, rounds: Rounds, about: int, *, decisions: int, targets: int) -> Learnt:
+def learn(cluster: Cluster, rounds: Watcher, about: int, *, decisions: int, targets: int) -> Learnt:
     """Of the target's cpu (0) or memory (1), by whoever asks each time what promises most.
 
     Counted is the expected fall of entropy given all answers before: the mean of the falls themselves, with less scatter.
@@ -269,13 +282,15 @@ def learn(cluster: Cluster, rounds: Rounds, about: int, *, decisions: int, targe
     return Learnt(told.mean(axis=0).tolist(), error.tolist())
 
 
-def _channels(cluster: Cluster, rounds: Rounds) -> Floats:
+@lru_cache(maxsize=1)
+def _channels(cluster: Cluster, rounds: Watcher) -> Floats:
     """(questions, outcomes, steps, steps). Of somebody else's demand only the mean is known."""
     if rounds.own_demand:
         found = [rounds.channel(cluster, asked) for asked in cluster.questions()]
     else:
         found = [np.mean([rounds.channel(cluster, asked) for asked in cluster.usual()], axis=0)]
-    return np.stack(found).astype(np.float32)
+    channels = np.stack(found, dtype=np.float32)
+    return np.ascontiguousarray(channels[:, channels.any(axis=(0, 2, 3))])
 
 
 def _truths(cluster: Cluster, about: int, count: int) -> list[tuple[int, int]]:

@@ -98,6 +98,8 @@ class History:
     """Whoever leaves, in the order of the arrival before which it leaves."""
     gone_from: Ints
     """[A + 1]: those who leave before arrival k are gone_from[k] to gone_from[k + 1]."""
+    replicas: int = 1
+    """Of every workload. ``demand`` and ``weight`` are those of one replica."""
 
 
 def cluster(rng: np.random.Generator, nodes: int, resources: int, *, alike: bool) -> Ints:
@@ -121,7 +123,7 @@ def workloads(rng: np.random.Generator, mix: str, count: int, resources: int) ->
     return figures[:resources]
 
 
-def history(*, seeds: range, nodes: int, jobs: int, resources: int, alike: bool = False) -> History:
+def history(*, seeds: range, nodes: int, jobs: int, resources: int, alike: bool = False, replicas: int = 1) -> History:
     """Poisson arrivals, exponential life times of mean 1, one lane for each mix, load and seed."""
     lanes = tuple(Lane(mix, load, seed) for mix in MIXES for load in LOADS for seed in seeds)
     capacity = np.empty((resources, len(lanes), nodes), np.int64)
@@ -133,10 +135,10 @@ def history(*, seeds: range, nodes: int, jobs: int, resources: int, alike: bool 
         rng = np.random.default_rng([lane.seed, 1 + list(MIXES).index(lane.mix)])
         demand[:, :, index] = workloads(rng, lane.mix, jobs, resources)
         part = demand[:, :, index] / np.maximum(1, capacity[:, index].sum(axis=1))[:, None]
-        arrivals = np.cumsum(rng.exponential(size=jobs)) * part[:3].mean(axis=1).max() / lane.load
+        arrivals = np.cumsum(rng.exponential(size=jobs)) * part[:3].mean(axis=1).max() * replicas / lane.load
         gone_before[:, index] = np.searchsorted(arrivals, arrivals + rng.exponential(size=jobs))
         weight[:, index] = part.sum(axis=0)
     weight[: int(jobs * WARM_UP_PART)] = 0
     order = np.argsort(gone_before, axis=None, kind="stable")
     gone_from = np.searchsorted(gone_before.ravel()[order], np.arange(jobs + 1))
-    return History(lanes, capacity, demand, weight, order % len(lanes), order // len(lanes), gone_from)
+    return History(lanes, capacity, demand, weight, order % len(lanes), order // len(lanes), gone_from, replicas)

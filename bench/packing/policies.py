@@ -92,6 +92,12 @@ class Encoded:
         fits, finest = self._answers(step, free)
         return np.where(fits, finest // FINER_LEVELS, INFEASIBLE_LEVEL)
 
+    def scores_by(self, step: int, free: Ints, optimistic: Bools) -> Ints:
+        """[L, N]: the scores of a single decision, which is ``optimistic`` [L] in some lanes. Needs ``fallback``."""
+        assert self._second is not None
+        needed = np.where(optimistic, self._second[:, step], self._needed[:, step])
+        return np.where((free >= needed[:, :, None]).all(axis=0), self._finest(step, free) // FINER_LEVELS, INFEASIBLE_LEVEL)
+
     def finer(self, step: int, free: Ints) -> Ints:
         """[L, N]: the finer level."""
         return self._finest(step, free) % FINER_LEVELS

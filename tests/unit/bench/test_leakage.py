@@ -5,9 +5,10 @@ The bounds are what it says today, and a little. `python -m bench.leakage` has t
 
 import pytest
 
-from bench.leakage.__main__ import PINNED
-from bench.leakage.bulk import bulk
-from bench.leakage.model import Cluster, Rounds, learn
+from bench.leakage.__main__ import ALL_MARKED, PINNED, THREE
+from bench.leakage.bulk import Replicas, bulk
+from bench.leakage.model import Cluster, Rounds, Watcher, learn
+from bench.leakage.sealed import OwnMark
 from veil.wire.policy import ClusterPolicy
 
 ONE, EIGHT = 0.25, (1.20, 1.35)
@@ -16,13 +17,16 @@ ONE, EIGHT = 0.25, (1.20, 1.35)
 BULK = 1.0
 """Bits of free memory from one workload of eight replicas."""
 
+EVERY = 16
+"""The slower models try only every sixteenth size."""
+
 
 @pytest.fixture(scope="module")
 def cluster() -> Cluster:
     return Cluster.simulated(seeds=range(60, 61), jobs=1500)
 
 
-def told(cluster: Cluster, rounds: Rounds, about: int, decisions: int = 8) -> list[float]:
+def told(cluster: Cluster, rounds: Watcher, about: int, decisions: int = 8) -> list[float]:
     return list(learn(cluster, rounds, about, decisions=decisions, targets=24).bits)
 
 
@@ -57,9 +61,14 @@ def test_a_committee_member_that_asks_sees_more_than_who_won(cluster: Cluster) -
 
 def test_one_workload_of_eight_replicas_tells_less_than_eight_workloads(cluster: Cluster) -> None:
     """So a new workload takes more from a namespace's hour than another replica."""
-    found = [bulk(cluster, 1, replicas=count) for count in (1, 8)]
-    assert found[0] <= ONE
-    assert found[1] <= BULK
+    assert ONE < bulk(cluster, Replicas(replicas=8), every=EVERY)[1] <= BULK
+
+
+def test_sealed_marks_reveal_less_than_an_order_and_most_to_the_coordinator(cluster: Cluster) -> None:
+    """Of one decision about three replicas: a committee member, a candidate, the coordinator, a member of an older epoch."""
+    found = [bulk(cluster, one, every=EVERY)[1] for one in (THREE, OwnMark(marks=3, seen=3), ALL_MARKED, Rounds(sees="order"))]
+    assert found[0] < min(found[1:3])
+    assert max(found[1:3]) < found[3]
 
 
 def test_who_asks_alone_needs_leave_in_every_cluster_that_says_nothing_of_it() -> None:
