@@ -49,7 +49,10 @@ async def report(layout: Layout, namespace: str, name: str) -> None:
     console = Console(file=unguarded(sys.stdout), highlight=False)
     console.print(_leaves(instances, events))
     console.print(_parts(envelope, demand, epoch, blobs))
-    console.print(parties(public_template=public, winners=winners, threshold=epoch.threshold, committee=len(epoch.committee)))
+    threshold, committee = epoch.threshold, len(epoch.committee)
+    console.print(
+        parties(public_template=public, winners=winners, threshold=threshold, committee=committee, sealed=epoch.seals_marks)
+    )
 
 
 async def _events(record: ClusterRecord) -> list[tuple[int, ChainEvent]]:
@@ -113,10 +116,15 @@ def _parts(envelope: bytes, demand: bytes, epoch: KeyEpoch, blobs: BlobStore) ->
     return table
 
 
-def parties(*, public_template: bool, winners: Iterable[str], threshold: int, committee: int) -> Table:
-    """Lists what each role saw, as ``veil.access.table`` allows it. Each row adds to that of the members."""
+def parties(*, public_template: bool, winners: Iterable[str], threshold: int, committee: int, sealed: bool) -> Table:
+    """Lists what each role saw, as ``veil.access.table`` allows it. Each row adds to that of the members.
+
+    ``sealed`` is true in a key epoch that seals its marks.
+    """
     template = "image and command"
-    decision = "the decision: which nodes are best or, for several replicas, the order of all that have room"
+    whole = "the decision: which nodes are best or, for several replicas, the order of all that have room"
+    of_committee = "which nodes got an offer" if sealed else whole
+    of_coordinator = "whether any node fits; all marked nodes (the best, in no order)" if sealed else "the decision"
     table = _table("What each party saw", "PARTY", "IN CLEAR", "ENCRYPTED OR HASHED", lines=True)
     table.add_row("readers of the chain", "name, labels, selectors, policy, number of replicas", "hashes of the rest")
     table.add_row(
@@ -124,8 +132,10 @@ def parties(*, public_template: bool, winners: Iterable[str], threshold: int, co
         "the same; " + (f"{template}; " if public_template else "") + "which nodes won lately",
         "what a replica needs" + ("" if public_template else f"; {template}"),
     )
-    table.add_row(f"the committee ({threshold} of {committee} decrypt)", decision, "what each node has free")
-    table.add_row("the coordinator and its stand-ins", "the decision; where each replica runs", "the exact resources")
+    table.add_row(f"the committee ({threshold} of {committee} decrypt)", of_committee, "what each node has free")
+    table.add_row("the coordinator and its stand-ins", f"{of_coordinator}; where each replica runs", "the exact resources")
+    if sealed:
+        table.add_row("each candidate", "whether it is marked itself; whether any node fits", "")
     table.add_row("nodes with an offer", "the exact resources", "")
     table.add_row(f"winners: {', '.join(sorted(set(winners))) or 'none yet'}", "everything of the replicas that they run", "")
     table.add_row("home nodes, viewers", "the whole workload, with its logs", "")

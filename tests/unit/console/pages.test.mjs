@@ -4,7 +4,7 @@ import { createHash } from "node:crypto";
 import test from "node:test";
 import { nothing, take } from "../../../veil/console/static/changes.js";
 import { addText, endText, forget, LINES_MAX, noLines } from "../../../veil/console/static/lines.js";
-import { checksOf, PARTIES, STEPS, withInstances } from "../../../veil/console/static/steps.js";
+import { checksOf, PARTIES, sealsMarks, STEPS, withInstances } from "../../../veil/console/static/steps.js";
 import { allowedAfter, differences, says } from "../../../veil/console/static/policy_words.js";
 import { tokenFor, tokensIn } from "../../../veil/console/static/tokens.js";
 import { age, fares, labelsOf, ownNode, reasons, shortImage, subjectOf, tally, together, used } from "../../../veil/console/static/words.js";
@@ -65,6 +65,13 @@ test("each check of an audit is shown once, also one that no step knows", () => 
   const steps = checksOf(audit);
   assert.deepEqual(steps.flatMap(({ checks }) => checks.map(({ check }) => check)), [...known, "of a later version"]);
   assert.ok(steps.every(({ saw }) => saw.length === PARTIES.length));
+});
+
+test("the committee is said to see an order only where the epoch does not seal its marks", () => {
+  const epoch = (...names) => ({ spec: { circuits: names.map((name) => ({ name })) } });
+  const committee = (of) => checksOf({ checks: [] }, [], sealsMarks(of)).find(({ name }) => name === "Decrypted").saw[PARTIES.indexOf("Committee")].as;
+  assert.equal(committee(epoch("default-choose-4", "default-top-2-of-4")), "sealed");
+  for (const other of [epoch("default-choose-4", "default-pairs-4"), { spec: {} }, undefined]) assert.equal(committee(other), "clear");
 });
 
 test("a placement names its instance by the leaf alone", () => {

@@ -12,19 +12,26 @@ export const STEPS = [
   ["Opened", [clear("the workload's labels and policy"), clear("the same"), clear("the same"), , ,], ["opening", "left out", "demand"]],
   ["Committed", [sealed("a hash of each candidate's figures"), sealed("the same"), clear("only their own figures"), , ,], ["inputs", "one story"]],
   ["Evaluated", [sealed("the result"), sealed("demand and figures, encrypted"), , , ,], ["telemetry", "evaluation"]],
-  ["Decrypted", [clear("the order of the nodes that have room"), clear("the same order"), , , ,], ["partials", "decision"]],
-  ["Offered", [clear("which node accepted"), , , clear("exact resources, the template"), ,], []],
+  ["Decrypted", [clear("all marked nodes: the best, in no order"), sealed("the marks"), clear("only their own mark"), , ,], ["partials", "decision"]],
+  ["Offered", [clear("which nodes accepted or refused"), clear("which nodes got an offer"), , clear("exact resources, the template"), ,], []],
   ["Appended", [clear("the leaf"), , , clear("the leaf"), sealed("a salted hash")], ["log", "leaves", "leaf", "contract", "signed", "named"]],
 ];
 
+/** What PARTIES saw instead, in a key epoch that does not seal its marks. */
+const UNSEALED = { Decrypted: [clear("at most the order of the nodes that have room"), clear("the same"), , , ,] };
+
+/** True if the KeyEpoch is known to seal its marks: it has a circuit of the shape `top`. */
+export const sealsMarks = (epoch) => Boolean(epoch?.spec.circuits?.some(({ name }) => name.includes("-top-")));
+
 /** The audit's checks by step; those that belong to none come last. `noted`: the steps that the round's coordinator remembers. */
-export const checksOf = (audit, noted = []) => {
+export const checksOf = (audit, noted = [], marksSealed = true) => {
   const left = new Map(audit.checks.map((check) => [check.check, check]));
   const steps = STEPS.map(([name, saw, about]) => {
     const checks = about.flatMap((check) => left.get(check) ?? []);
     for (const { check } of checks) left.delete(check);
     const after = noted.find(({ step }) => step === NOTED[name])?.afterMilliseconds;
-    return { name, after, saw: PARTIES.map((_, party) => saw[party]), checks };
+    const seen = marksSealed ? saw : UNSEALED[name] ?? saw;
+    return { name, after, saw: PARTIES.map((_, party) => seen[party]), checks };
   });
   return left.size ? [...steps, { name: "Other checks", saw: PARTIES.map(() => undefined), checks: [...left.values()] }] : steps;
 };

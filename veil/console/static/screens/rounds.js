@@ -1,5 +1,5 @@
 import { ask } from "../session.js";
-import { checksOf, PARTIES, withInstances } from "../steps.js";
+import { checksOf, PARTIES, sealsMarks, withInstances } from "../steps.js";
 import { Table, useFilter } from "../table.js";
 import { Away, Command, Facts, html, useEffect, useMemo, useObjects, usePolled, useState, Wide } from "../ui.js";
 
@@ -24,8 +24,8 @@ const verdict = ({ verdict, checks, reevaluated, liars }) => {
   return `${checks.length} checks agree${reevaluated ? ", evaluated again here" : ""}`;
 };
 
-const Steps = ({ audit, noted }) => html`<${Wide} label="Steps"><table class="steps"><thead><tr><th>Step</th>${PARTIES.map((name) => html`<th key=${name}>${name}</th>`)}<th>Checked</th></tr></thead>
-  <tbody>${checksOf(audit, noted).map(({ name, after, saw, checks }) => html`<tr key=${name}><th scope="row">${name}${after !== undefined && html`<br /><span class="note">${(after / 1000).toFixed(1)} s</span>`}</th>
+const Steps = ({ audit, noted, epoch }) => html`<${Wide} label="Steps"><table class="steps"><thead><tr><th>Step</th>${PARTIES.map((name) => html`<th key=${name}>${name}</th>`)}<th>Checked</th></tr></thead>
+  <tbody>${checksOf(audit, noted, sealsMarks(epoch)).map(({ name, after, saw, checks }) => html`<tr key=${name}><th scope="row">${name}${after !== undefined && html`<br /><span class="note">${(after / 1000).toFixed(1)} s</span>`}</th>
     ${saw.map((one, party) => html`<td key=${party}>${one ? html`<span class=${one.as}>${one.what}</span>` : html`<span class="note">–</span>`}</td>`)}
     <td>${checks.map(({ check, state, message, liars }) => html`<div key=${check}>${SIGNS[state]} ${message} ${liars.map(named).join(", ")}</div>`)}</td></tr>`)}</tbody></table><//>
   <p class="note">◉ in clear, ▒ encrypted or hashed, – nothing. The round compares free capacity and demand without decrypting them.</p>`;
@@ -38,6 +38,7 @@ const Round = ({ name }) => {
   }, [name]);
   const [namespace, workload] = audit?.workload?.split("/") ?? [];
   const rounds = usePolled(workload && `${API}/namespaces/${namespace}/workloads/${workload}/rounds`, 60_000);
+  const epoch = useObjects(`${API}/keyepochs`).list.find(({ spec }) => spec.epoch === audit?.epoch);
   const noted = rounds.find(({ round }) => round === audit.round);
   return html`<h1>${audit?.round ? `Round ${audit.round.slice(0, 8)} placed ${audit.workload}` : `Placement ${name}`}</h1>
     ${problem && html`<p role="alert" class="bad">${problem}</p>`}${!audit && !problem && html`<p role="status">Checking the placement, and evaluating it again…</p>`}
@@ -45,7 +46,7 @@ const Round = ({ name }) => {
       Verdict: html`<span class=${VERDICTS[audit.verdict]}>${verdict(audit)}</span>`, Replica: audit.replica, Winner: audit.winner && named(audit.winner),
       Asked: noted && `${noted.candidates} nodes, by ${named(noted.coordinator)}; left out: ${noted.leftOut.map((left) => `${named(left)} (${left.reason})`).join(", ") || "nobody"}`,
       "Key epoch": audit.epoch, Block: audit.block,
-    }} /><${Steps} audit=${audit} noted=${noted?.steps} />`}
+    }} /><${Steps} audit=${audit} noted=${noted?.steps} epoch=${epoch} />`}
     <${Command}>veil audit ${name}<//>`;
 };
 
