@@ -11,7 +11,7 @@ import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually
 from veil.wire.codec import decode, encode, sha256
-from veil.wire.placement.rounds import Transcript
+from veil.wire.placement.marks import MarkTranscript
 
 pytestmark = pytest.mark.e2e
 
@@ -46,10 +46,10 @@ def directory(cluster: Cluster, name: str) -> Path:
 
 
 @contextmanager
-def altered(path: Path, change: Callable[[Transcript], Transcript]) -> Iterator[None]:
+def altered(path: Path, change: Callable[[MarkTranscript], MarkTranscript]) -> Iterator[None]:
     """The kept file with another content, and a digest that fits it."""
     before = path.read_bytes()
-    data = encode(change(decode(before[32:], Transcript)))
+    data = encode(change(decode(before[32:], MarkTranscript)))
     path.write_bytes(sha256(data) + data)
     try:
         yield
@@ -72,7 +72,7 @@ def test_a_coordinator_with_a_changed_transcript_is_named(cluster: Cluster, plac
     with altered(path, lambda one: msgspec.structs.replace(one, evaluation=bytes(32))):
         code, report = audit(cluster, placement, asked)
         assert (code, [liar["node"] for liar in report["liars"]]) == (3, [coordinator]), report
-    with altered(path, lambda one: msgspec.structs.replace(one, partials=one.partials[:1])):
+    with altered(path, lambda one: msgspec.structs.replace(one, shown=())):
         code, report = audit(cluster, placement, asked)
         assert (code, [liar["node"] for liar in report["liars"]]) == (3, [coordinator]), report
     assert audit(cluster, placement, asked)[0] == 0

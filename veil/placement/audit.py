@@ -12,21 +12,32 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import StrEnum
 
-from veil.errors import CiphertextInvalid, DecryptionDisputed, FheUnavailable, PartialInvalid, SignatureInvalid, WireInvalid
+from veil.errors import (
+    CiphertextInvalid,
+    DecryptionDisputed,
+    FheUnavailable,
+    PartialInvalid,
+    SignatureInvalid,
+    Untrusted,
+    WireInvalid,
+)
 from veil.fhe.ports import Opened
 from veil.placement.committee.exclusions import read_exclusions
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_signed
 from veil.placement.log.leaves import proves
 from veil.placement.messages import read_commits, read_round
+from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import candidates_in_order, shown_max
 from veil.placement.rules.draws import read_result
 from veil.placement.rules.eligibility import anchored, anchored_demand
+from veil.placement.rules.marks import is_marked, open_mark, read_parts
 from veil.placement.rules.ranking import shard_of
 from veil.store.rows import LogRow
 from veil.types import Digest, ObjectId, PeerId, Shard, Term
 from veil.wire.codec import sha256
 from veil.wire.merkle import leaf_hash, root_of
+from veil.wire.placement.marks import MarkTranscript
 from veil.wire.placement.rounds import Bound, Countersigned, Inputs, Leaf, LeafBatch, Open, Partial, Transcript, transcript_root
 from veil.wire.signed import Signed, open_signed
 
@@ -356,46 +367,64 @@ def _decision(case: _Case) -> Result | None:
     transcript, opened, parts, leaf = case.evidence.coordinator, case.opened, case.local.epoch, case.leaf
     if not case.partials or transcript is None or opened is None or parts is None or leaf is None or case.coordinator is None:
         return None
-    if sha256(transcript.result) != transcript.evaluation:
-        return Result("decision", CheckState.LIE, "the result is not the one that the members signed", (case.coordinator,))
-    found = _opened(case, opened, transcript.result)
-    if isinstance(found, Result):
-        return found
-    places, _ = read_result(opened, transcript.result)
-    order = candidates_in_order(parts.key_epoch, opened, places, found.bits)[: shown_max(len(opened.replicas))]
-    if leaf.peer not in order:
-        message = "the decision does not name the winner at a place that is offered"
-        return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
-    if leaf.checked and not found.checked:
-        return Result(
-            "decision", CheckState.LIE, "the leaf claims that the decision was checked, but it was not", case.answers_for_leaf
-        )
-    if found.liars:
-        liars = tuple(PeerId(parts.key_epoch.committee[member - 1]) for member in found.liars)
-        return Result("decision", CheckState.LIE, "it names the winner in spite of a wrong partial", liars)
-    note = "" if found.checked else "; only the minimum number of members took part, so a wrong partial would not show"
-    return Result("decision", CheckState.OK, f"the partials open to a decision that names the winner{note}")
-
-
-def _opened(case: _Case, opened: Open, result: bytes) -> Opened | Result:
-    parts = case.local.epoch
-    assert parts is not None
     committee = [PeerId(peer) for peer in parts.key_epoch.committee]
-    quorum = next(iter(case.partials.values())).members
+    read = _winners_mark if parts.key_epoch.seals_marks else _winners_place
     try:
-        _, ciphertexts = read_result(opened, result)
-        return parts.combiner.open(ciphertexts, quorum, {member: one.partial for member, one in case.partials.items()})
+        found = read(case, parts, transcript, opened, PeerId(leaf.peer))
     except PartialInvalid as error:
         return Result("decision", CheckState.LIE, f"a partial is malformed: {error.message}", (committee[error.member - 1],))
     except DecryptionDisputed:
-        return Result(
-            "decision", CheckState.LIE, "the partials contradict each other, and do not show which member gave a wrong one"
-        )
+        message = "the partials contradict each other, and do not show which member gave a wrong one"
+        return Result("decision", CheckState.LIE, message)
     except CiphertextInvalid as error:
         signers = tuple(committee[member - 1] for member in case.partials)
         return Result("decision", CheckState.LIE, f"the result that the members signed is invalid: {error.message}", signers)
     except FheUnavailable as error:
         return Result("decision", CheckState.MISSING, error.message)
+    if isinstance(found, Result):
+        return found
+    if leaf.checked and not found.checked:
+        message = "the leaf claims that the decision was checked, but it was not"
+        return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
+    if found.liars:
+        liars = tuple(committee[member - 1] for member in found.liars)
+        return Result("decision", CheckState.LIE, "it names the winner in spite of a wrong partial", liars)
+    note = "" if found.checked else "; only the minimum number of members took part, so a wrong partial would not show"
+    return Result("decision", CheckState.OK, f"the partials open to a decision that names the winner{note}")
+
+
+def _winners_mark(case: _Case, parts: EpochParts, transcript: Transcript, opened: Open, winner: PeerId) -> Opened | Result:
+    """Opens the mark that the winner showed. Raises what the combiner raises."""
+    shown = transcript.shown if isinstance(transcript, MarkTranscript) else ()
+    mark = next((one for one in shown if one.candidate == winner), None)
+    if mark is None:
+        return Result("decision", CheckState.LIE, "the coordinator has no mark of the winner", case.kept_by)
+    try:
+        name, partials = read_parts(case.local.cluster, parts.key_epoch, mark.parts)
+    except Untrusted as error:
+        return Result("decision", CheckState.LIE, f"the winner's mark is forged: {error.message}", case.kept_by)
+    root = transcript_root(transcript.open, transcript.inputs, Digest(transcript.evaluation))
+    if (name.round, name.transcript, name.candidate) != (opened.round, root, winner):
+        return Result("decision", CheckState.LIE, "the mark belongs to another round or node", case.kept_by)
+    if len(partials) < parts.key_epoch.threshold:
+        return Result("decision", CheckState.LIE, "the mark has parts of too few members", case.kept_by)
+    found = open_mark(parts, name, partials)
+    if not is_marked(found):
+        return Result("decision", CheckState.LIE, "the decision does not mark the winner", case.answers_for_leaf)
+    return found
+
+
+def _winners_place(case: _Case, parts: EpochParts, transcript: Transcript, opened: Open, winner: PeerId) -> Opened | Result:
+    """Opens the whole result, in an epoch that shows it to the coordinator. Raises what the combiner raises."""
+    if sha256(transcript.result) != transcript.evaluation:
+        return Result("decision", CheckState.LIE, "the result is not the one that the members signed", case.kept_by)
+    places, ciphertexts = read_result(opened, transcript.result)
+    quorum = next(iter(case.partials.values())).members
+    found = parts.combiner.open(ciphertexts, quorum, {member: one.partial for member, one in case.partials.items()})
+    if winner not in candidates_in_order(parts.key_epoch, opened, places, found.bits)[: shown_max(len(opened.replicas))]:
+        message = "the decision does not name the winner at a place that is offered"
+        return Result("decision", CheckState.LIE, message, case.answers_for_leaf)
+    return found
 
 
 # what only a committee member can check

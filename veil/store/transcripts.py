@@ -10,12 +10,14 @@ import logging
 import os
 from collections import OrderedDict
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
 from typing import Literal, NamedTuple, TypeVar
 
 from veil.errors import DigestMismatch, LimitExceeded, StorageUnavailable, WireInvalid
 from veil.types import DIGEST_BYTES, Clock, Digest, RoundId
 from veil.wire.codec import Message, decode, encode, sha256
+from veil.wire.placement.marks import MarkTranscript
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Transcript
 from veil.wire.policy import ClusterPolicy
 
@@ -88,7 +90,7 @@ class Transcripts:
 
     def find(self, round: RoundId, role: Role) -> Transcript | None:
         """None when it was never kept, or not for so long. Raises DigestMismatch for a damaged file, naming it."""
-        return self._read(_name(round, role), Transcript)
+        return self._read(_name(round, role), _transcript_in)
 
     # leaves
 
@@ -98,11 +100,11 @@ class Transcripts:
 
     def find_leaf(self, leaf: Digest) -> Bound | None:
         """Raises DigestMismatch for a damaged file, naming it."""
-        return self._read(f"{leaf.hex()}.leaf", Bound)
+        return self._read(f"{leaf.hex()}.leaf", partial(decode, kind=Bound))
 
     def find_signed(self, leaf: Digest) -> Countersigned | None:
         """Raises DigestMismatch for a damaged file, naming it."""
-        return self._read(f"{leaf.hex()}.signed", Countersigned)
+        return self._read(f"{leaf.hex()}.signed", partial(decode, kind=Countersigned))
 
     # files
 
@@ -134,7 +136,7 @@ class Transcripts:
         self._files[name] = _Kept(size_bytes, now_s)
         self._total_bytes += size_bytes
 
-    def _read(self, name: str, kind: type[M]) -> M | None:
+    def _read(self, name: str, read: Callable[[bytes], M]) -> M | None:
         if name not in self._files:
             return None
         path = self._directory / name
@@ -148,7 +150,7 @@ class Transcripts:
         try:
             if sha256(data) != content[:DIGEST_BYTES]:
                 raise WireInvalid("its content does not match its digest")
-            return decode(data, kind)
+            return read(data)
         except WireInvalid as error:
             raise DigestMismatch(
                 f"{path} is damaged: {error.message}", hint="remove it, and check the disk for errors"
@@ -160,6 +162,14 @@ class Transcripts:
         except OSError as error:
             raise _unavailable(self._directory / name, error) from error
         self._total_bytes -= self._files.pop(name).size_bytes
+
+
+def _transcript_in(data: bytes) -> Transcript:
+    """Returns a transcript of either form. Raises WireInvalid."""
+    try:
+        return decode(data, MarkTranscript)
+    except WireInvalid:
+        return decode(data, Transcript)
 
 
 def _on_disk(size_bytes: int) -> int:

@@ -185,6 +185,7 @@ messages:
     veil/port-open.1: "d51c2b1"
     veil/restart-one.1: "889d845"
     veil/audit-answer.3: "19558f8"
+    veil/audit-answer.4: "0.5.0"
     veil/channel-attested.1: "e95d518"
     veil/channel-update.1: "e95d518"
     veil/channel-row.1: "e95d518"

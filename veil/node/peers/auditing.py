@@ -1,7 +1,8 @@
 """Gathers what there is of a placement, here and elsewhere, has it evaluated again, lets :mod:`veil.placement.audit` judge.
 
-Who is told what: a member of the round's committee gets leaf and coordinator's transcript, because it decided and could open
-the decision already; a home node of the workload gets the leaf, which each renewal brings it anyway; nobody else gets anything.
+Who is told what: a member of the round's committee gets leaf and coordinator's transcript, which has the marks of only those
+nodes whose keys the committee was asked for. A home node of the workload gets the leaf, which each renewal brings it anyway.
+Nobody else gets anything.
 Telemetry is never given away: who has it evaluates again itself.
 """
 
@@ -29,7 +30,7 @@ from veil.types import SHARDS, Digest, Obj, ObjectId, PeerId, RoundId, Shard
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash, proof_of
 from veil.wire.objects import KINDS
-from veil.wire.peers.audits import AuditAnswer, AuditQuestion, SignedAuditAnswer, read_answer
+from veil.wire.peers.audits import AuditAnswer, AuditQuestion, MarkAuditAnswer, SignedAuditAnswer, answer_with, read_answer
 from veil.wire.placement.rounds import Bound, LeafBatch, Transcript, read_bound
 
 log = logging.getLogger(__name__)
@@ -167,7 +168,7 @@ class Auditing:
                 known |= {"bound": answer.bound, "bound_from": peer}
             if answer.transcript is not None and "coordinator" not in known:
                 known |= {"coordinator": answer.transcript, "coordinator_from": peer}
-            if isinstance(answer, SignedAuditAnswer):
+            if isinstance(answer, SignedAuditAnswer | MarkAuditAnswer) and answer.signed is not None:
                 known |= {"signed": answer.signed}
         return known
 
@@ -222,9 +223,7 @@ class Auditing:
             gaps["bound"] = error.message
             bound = signed = None
         transcript = self._kept(RoundId(bound.leaf.round), "coordinator", gaps) if bound is not None else None
-        if signed is not None:
-            return SignedAuditAnswer(bound=bound, transcript=transcript, signed=signed)
-        return AuditAnswer(bound=bound, transcript=transcript)
+        return answer_with(bound, transcript, signed)
 
     def _kept(self, round: RoundId, role: Role, gaps: dict[str, str]) -> Transcript | None:
         try:

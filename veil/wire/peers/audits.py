@@ -1,7 +1,10 @@
 """Lets an auditor ask a coordinator or a winner for what it keeps of a placement."""
 
+from contextlib import suppress
+
 from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
+from veil.wire.placement.marks import MarkTranscript
 from veil.wire.placement.rounds import Bound, Countersigned, Transcript
 from veil.wire.scalars import Bytes32
 
@@ -28,9 +31,25 @@ class SignedAuditAnswer(AuditAnswer, frozen=True, tag="veil/audit-answer.3"):
     signed: Countersigned
 
 
+class MarkAuditAnswer(AuditAnswer, frozen=True, tag="veil/audit-answer.4"):
+    """Answers for a leaf of a round with sealed marks."""
+
+    transcript: MarkTranscript
+    signed: Countersigned | None
+
+
+def answer_with(bound: Bound | None, transcript: Transcript | None, signed: Countersigned | None) -> AuditAnswer:
+    """Returns the oldest form of answer that holds all of this, which the most versions read."""
+    if isinstance(transcript, MarkTranscript):
+        return MarkAuditAnswer(bound=bound, transcript=transcript, signed=signed)
+    if signed is not None:
+        return SignedAuditAnswer(bound=bound, transcript=transcript, signed=signed)
+    return AuditAnswer(bound=bound, transcript=transcript)
+
+
 def read_answer(content: bytes) -> AuditAnswer:
-    """Returns an audit answer of either kind. Raises WireInvalid."""
-    try:
-        return decode(content, AuditAnswer)
-    except WireInvalid:
-        return decode(content, SignedAuditAnswer)
+    """Returns an audit answer of any form. Raises WireInvalid."""
+    for form in (MarkAuditAnswer, SignedAuditAnswer):
+        with suppress(WireInvalid):
+            return decode(content, form)
+    return decode(content, AuditAnswer)
