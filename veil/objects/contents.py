@@ -6,13 +6,12 @@ from typing import Any
 from veil.errors import Forbidden, MeshUnavailable, NotFound, Untrusted
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
-from veil.types import Digest, PeerId, Secret
+from veil.types import Digest, ObjectId, PeerId, Secret
 from veil.wire.codec import decode
 from veil.wire.objects import BODY_MAX_BYTES, Annex, Body, Envelope, Resources, SealedPart
-from veil.wire.sealed import home_key, open_part
+from veil.wire.sealed import home_key, open_part, part_of
 
 FETCH_TIMEOUT_S = 5.0
-SEALED_MAX_BYTES = 2 * BODY_MAX_BYTES
 CACHE_MAX = 4096
 
 
@@ -23,8 +22,8 @@ class Contents:
         self._mesh = mesh
         self._identity = identity
         self._bodies: dict[Digest, Body] = {}
-        self._parts: dict[Digest, bytes | None] = {}
-        self._keys: dict[Digest, Secret | None] = {}
+        self._parts: dict[tuple[ObjectId, Digest], bytes | None] = {}
+        self._keys: dict[tuple[ObjectId, Digest], Secret | None] = {}
         self._lent: dict[Digest, Secret] = {}
         self.lendings = 0
         """How often :meth:`lend` changed what can be opened."""
@@ -43,7 +42,7 @@ class Contents:
         """Returns the exact resources, where this node may read them; None elsewhere. Raises MeshUnavailable, Untrusted."""
         if envelope.kind == "GitSource":
             return None
-        opened = await self._opened(Digest(envelope.resources))
+        opened = await self._opened(envelope, Digest(envelope.resources))
         return None if opened is None else decode(opened, Resources)
 
     async def record(self, envelope: Envelope) -> Body | None:
@@ -53,7 +52,7 @@ class Contents:
         """
         if envelope.kind != "GitSource":
             return None
-        opened = await self._opened(Digest(envelope.resources))
+        opened = await self._opened(envelope, Digest(envelope.resources))
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
 
     async def template(self, envelope: Envelope) -> Body | None:
@@ -61,47 +60,49 @@ class Contents:
 
         Raises MeshUnavailable, Untrusted.
         """
-        opened = await self._opened(Digest(envelope.template))
+        opened = await self._opened(envelope, Digest(envelope.template))
         return None if opened is None else decode(opened, Body, max_bytes=BODY_MAX_BYTES)
 
-    async def key(self, digest: Digest) -> Secret | None:
-        """Returns the key to a sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
-        if digest not in self._keys:
-            part = await self._sealed(digest)
+    async def key(self, envelope: Envelope, digest: Digest) -> Secret | None:
+        """Returns the key to an object's sealed part, on a home node; None elsewhere. Raises MeshUnavailable, Untrusted."""
+        named = envelope.object_id, digest
+        if named not in self._keys:
+            part = await self._sealed(envelope, digest)
             try:
-                self._keys[digest] = home_key(part, self._identity)
+                self._keys[named] = home_key(part, self._identity)
             except Forbidden:
-                self._keys[digest] = None
+                self._keys[named] = None
             _bound(self._keys)
-        return self._keys[digest]
+        return self._keys[named]
 
-    async def readers(self, digest: Digest) -> frozenset[PeerId]:
+    async def readers(self, envelope: Envelope, digest: Digest) -> frozenset[PeerId]:
         """Returns the home nodes to which a part is sealed. Raises MeshUnavailable, Untrusted."""
-        return frozenset(PeerId(home) for home, _ in (await self._sealed(digest)).homes)
+        return frozenset(PeerId(home) for home, _ in (await self._sealed(envelope, digest)).homes)
 
     def lend(self, keys: Mapping[Digest, Secret], *, instead_of: Iterable[Digest]) -> None:
         """Opens these sealed parts with ``keys``, which home nodes gave away, and stops opening those in ``instead_of``."""
-        for digest in {*instead_of, *keys}:
-            self._lent.pop(digest, None)
-            self._parts.pop(digest, None)
-        self._lent |= keys
+        changed = {*instead_of, *keys}
+        self._parts = {named: opened for named, opened in self._parts.items() if named[1] not in changed}
+        self._lent = {digest: key for digest, key in self._lent.items() if digest not in changed} | dict(keys)
         self.lendings += 1
 
     def is_lent(self, envelope: Envelope) -> bool:
         """True if a home node lent this node a key to one of the envelope's sealed parts."""
         return bool({envelope.resources, envelope.template} & self._lent.keys())
 
-    async def _opened(self, digest: Digest) -> bytes | None:
+    async def _opened(self, envelope: Envelope, digest: Digest) -> bytes | None:
         if not digest:
             return None
-        if digest not in self._parts:
-            key = self._lent.get(digest) or await self.key(digest)
-            self._parts[digest] = None if key is None else open_part(await self._sealed(digest), key)
+        named = envelope.object_id, digest
+        if named not in self._parts:
+            key = self._lent.get(digest) or await self.key(envelope, digest)
+            opened = None if key is None else open_part(await self._sealed(envelope, digest), key)
+            self._parts[named] = opened
             _bound(self._parts)
-        return self._parts[digest]
+        return self._parts[named]
 
-    async def _sealed(self, digest: Digest) -> SealedPart:
-        return decode(await _fetch(self._mesh, digest), SealedPart, max_bytes=SEALED_MAX_BYTES)
+    async def _sealed(self, envelope: Envelope, digest: Digest) -> SealedPart:
+        return part_of(await _fetch(self._mesh, digest), envelope.object_id)
 
 
 async def fetch_annex(mesh: Mesh, envelope: Envelope) -> Annex | None:
@@ -121,7 +122,7 @@ async def _fetch(mesh: Mesh, digest: Digest) -> bytes:
         raise MeshUnavailable(f"no reachable member has content {digest.hex()[:16]}") from error
 
 
-def _bound(cache: dict[Digest, Any]) -> None:
+def _bound(cache: dict[Any, Any]) -> None:
     """Drops the oldest entries past CACHE_MAX."""
     while len(cache) > CACHE_MAX:
         cache.pop(next(iter(cache)))

@@ -27,6 +27,7 @@ from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, ObjectId
 from veil.wire.codec import decode, sha256
 from veil.wire.objects import KINDS, DemandEnvelope, Envelope, SealedPart, demand_id, encode_envelope
+from veil.wire.sealed import part_of
 
 log = logging.getLogger(__name__)
 
@@ -208,8 +209,8 @@ class Demands:
         parts = SealedParts(
             object_id=row.object_id,
             envelope=envelope,
-            resources=await self._part(envelope.resources),
-            template=await self._part(envelope.template) if envelope.template else None,
+            resources=await self._part(envelope, envelope.resources),
+            template=await self._part(envelope, envelope.template) if envelope.template else None,
         )
         turn = whose_turn(parts.homes, self._copies.is_alive)
         if turn == self._identity.peer_id:
@@ -229,8 +230,8 @@ class Demands:
         )
         return _Made(demand, replaces=turn is not None)
 
-    async def _part(self, digest: bytes) -> SealedPart:
-        return decode(await self._mesh.get(Digest(digest)), SealedPart)
+    async def _part(self, envelope: Envelope, digest: bytes) -> SealedPart:
+        return part_of(await self._mesh.get(Digest(digest)), envelope.object_id)
 
 
 @dataclass(frozen=True, slots=True)

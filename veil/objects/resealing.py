@@ -90,7 +90,7 @@ class Resealing:
         sealed = Digest(envelope.template)
         if self._readable.get(row.object_id) == (sealed, homes):
             return
-        readers = await self._contents.readers(sealed)
+        readers = await self._contents.readers(envelope, sealed)
         if readers.issuperset(homes):
             self._readable[row.object_id] = (sealed, homes)
             return

@@ -22,7 +22,7 @@ from veil.types import Digest, Epoch, ObjectId, PeerId, Secret
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.forms import write_resources
 from veil.wire.objects import BODY_MAX_BYTES, Body, Demand, Resources, SealedPart
-from veil.wire.sealed import PAD_BYTES, make_part, new_content_key
+from veil.wire.sealed import PAD_BYTES, make_part, name_of, new_content_key
 
 log = logging.getLogger(__name__)
 
@@ -40,6 +40,8 @@ class EpochKeys:
     encryptor: Encryptor
     pads: DemandPads | None = None
     """This node's own pads, with which a demand is made where the epoch asks for that."""
+    names_shares: bool = False
+    """True if each share begins with its part's name, which members of releases before 0.5.0 cannot read."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -114,19 +116,21 @@ def seal_piece(
         object_id=of,
         epoch=keys.epoch,
         threshold=keys.threshold,
-        shares=_shares(key, keys),
+        shares=_shares(key, name_of(of, piece), keys),
         homes=homes,
     )
 
 
 def share_key(part: SealedPart, key: Secret, keys: EpochKeys) -> SealedPart:
     """Returns ``part`` for another epoch's committee: the same box, whose content ``key`` is shared to those members instead."""
-    return structs.replace(part, epoch=keys.epoch, threshold=keys.threshold, shares=tuple(_shares(key, keys)))
+    shares = _shares(key, name_of(part.object_id, part.piece), keys)
+    return structs.replace(part, epoch=keys.epoch, threshold=keys.threshold, shares=tuple(shares))
 
 
-def _shares(key: Secret, keys: EpochKeys) -> list[bytes]:
+def _shares(key: Secret, name: bytes, keys: EpochKeys) -> list[bytes]:
     shares = split_secret(key.reveal(), len(keys.committee), keys.threshold)
-    return [seal(member, share) for member, share in zip(keys.committee, shares, strict=True)]
+    before = name if keys.names_shares else b""
+    return [seal(member, before + share) for member, share in zip(keys.committee, shares, strict=True)]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

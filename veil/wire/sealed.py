@@ -2,6 +2,9 @@
 
 The plaintext is padded to a multiple of PAD_BYTES, so that the length of the box says nothing about figures of one size class.
 Shares of the key are made by the caller (Shamir) and come in already sealed to their committee members.
+
+Any member can fetch a part, copy what is sealed in it into an object of its own, and ask for that object's key. So the box and
+each share name the object and the piece that they were made for, where only who knows the key can change that.
 """
 
 from collections.abc import Sequence
@@ -14,12 +17,24 @@ from nacl.utils import random
 from veil.errors import Forbidden, Untrusted
 from veil.identity import Identity, seal
 from veil.types import ObjectId, PeerId, Secret
-from veil.wire.objects import SealedPart
+from veil.wire.codec import decode, sha256
+from veil.wire.objects import BODY_MAX_BYTES, SealedPart
+
+PART_MAX_BYTES = 2 * BODY_MAX_BYTES
 
 PAD_BYTES = 1024
 
-
 CLASS_BYTES = 4096
+
+NAMED = b"veil/1"
+"""Begins a part's name, and so its box's nonce. Releases before 0.5.0 open such a box too; their own nonces are all random."""
+
+NAME_BYTES = 18
+
+
+def name_of(object_id: bytes, piece: str) -> bytes:
+    """Returns the name of an object's piece."""
+    return (NAMED + sha256(NAMED + object_id + piece.encode()))[:NAME_BYTES]
 
 
 def pad(plaintext: bytes) -> bytes:
@@ -64,19 +79,22 @@ def make_part(
 
     ``shares`` are in committee order, each sealed to its member.
     """
+    nonce = name_of(object_id, piece) + random(SecretBox.NONCE_SIZE - NAME_BYTES)
     return SealedPart(
         piece=piece,
         object_id=object_id,
         epoch=epoch,
         threshold=threshold,
-        box=bytes(SecretBox(key.reveal()).encrypt(pad(plaintext))),
+        box=bytes(SecretBox(key.reveal()).encrypt(pad(plaintext), nonce)),
         shares=tuple(shares),
         homes=tuple((home, seal(home, key.reveal())) for home in homes),
     )
 
 
 def open_part(part: SealedPart, key: Secret) -> bytes:
-    """Returns the plaintext. Raises Untrusted when ``key`` is another one or the box was changed."""
+    """Returns the plaintext. Raises Untrusted when ``key`` is another one, or the box was changed or is another part's."""
+    if part.box.startswith(NAMED) and not part.box.startswith(name_of(part.object_id, part.piece)):
+        raise Untrusted(f"the sealed {part.piece} part was made for another object")
     try:
         return unpad(SecretBox(key.reveal()).decrypt(part.box))
     except (CryptoError, ValueError) as error:
@@ -84,8 +102,21 @@ def open_part(part: SealedPart, key: Secret) -> bytes:
 
 
 def home_key(part: SealedPart, identity: Identity) -> Secret:
-    """Returns the content key as a home node has it. Raises Forbidden when this node is no home of the part."""
+    """Returns the content key as a home node has it. Raises Forbidden when this node is no home of the part.
+
+    Raises Untrusted unless that key opens the part: a home node passes it on, and anything else sealed to it could stand there.
+    """
     for home, sealed in part.homes:
         if home == identity.peer_id:
-            return Secret(identity.open(sealed))
+            key = Secret(identity.open(sealed))
+            open_part(part, key)
+            return key
     raise Forbidden("this node is not a home node of the object", hint="ask a node of the owner's organisation")
+
+
+def part_of(content: bytes, of: bytes) -> SealedPart:
+    """Returns a sealed part of the object ``of``. Raises Untrusted for another object's, or for what is no part."""
+    part = decode(content, SealedPart, max_bytes=PART_MAX_BYTES)
+    if part.object_id != of:
+        raise Untrusted(f"the sealed {part.piece} part belongs to another object")
+    return part

@@ -22,7 +22,7 @@ from veil.store.journal import Binding
 from veil.types import Digest, Epoch, Generation, Secret
 from veil.wire.codec import decode, encode
 from veil.wire.objects import KINDS, Body, Demand, DemandEnvelope, Envelope, Resources, SealedPart, demand_id, object_id
-from veil.wire.sealed import home_key, open_part
+from veil.wire.sealed import home_key, name_of, open_part
 
 WORKLOAD = KINDS["Workload"]
 NEXT = Epoch(2)
@@ -285,3 +285,14 @@ async def test_an_epoch_s_demands_share_a_transaction(world: Any, following: Epo
     lost.set()
     assert await completing == demands.AT_ONCE + 4
     assert moments.counts == [demands.AT_ONCE + 3, 1]
+
+
+async def test_shares_for_an_epoch_that_wants_it_name_their_object_and_piece(
+    world: Any, committee: list[Identity], following: EpochKeys
+) -> None:
+    await world.first.writer.apply(valid(confidential()), None)
+    assert await completed(world, world.first, replace(following, names_shares=True)) == 1
+    there = anchored_in(world.first.projection, HELLO, NEXT).envelope
+    for piece, digest in (("resources", there.resources), ("template", there.template)):
+        shares = decode(blob(world, digest), SealedPart).shares
+        assert all(one.open(share).startswith(name_of(HELLO, piece)) for one, share in zip(committee, shares, strict=True))

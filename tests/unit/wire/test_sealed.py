@@ -4,6 +4,7 @@ import msgspec
 import pytest
 from hypothesis import given
 from hypothesis import strategies as st
+from nacl.secret import SecretBox
 
 from veil.errors import Forbidden, Untrusted
 from veil.identity import Identity
@@ -64,3 +65,9 @@ def test_size_and_content_say_nothing() -> None:
     key = new_content_key()
     assert part(b"same", key).box != part(b"same", key).box
     assert b"same" not in encode(part(b"same", key))
+
+
+def test_a_box_with_a_random_nonce_as_earlier_releases_made_it_still_opens() -> None:
+    key = new_content_key()
+    earlier = msgspec.structs.replace(part(b"", key), box=bytes(SecretBox(key.reveal()).encrypt(pad(b"figures"))))
+    assert open_part(earlier, home_key(earlier, ALICE)) == b"figures"

@@ -26,4 +26,5 @@ def sealing_keys(parts: EpochParts | None) -> EpochKeys | None:
         threshold=epoch.threshold,
         encryptor=parts.encryptor,
         pads=parts.pads,
+        names_shares=epoch.seals_marks,
     )

@@ -192,7 +192,7 @@ class Viewing:
         keys = []
         for digest in (Digest(part) for part in (envelope.resources, envelope.template) if part):
             try:
-                key = await self._contents.key(digest)
+                key = await self._contents.key(envelope, digest)
             except VeilError as error:
                 log.info("a sealed part of %s is not here: %s", envelope.name, error.message)
                 continue

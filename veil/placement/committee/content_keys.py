@@ -24,9 +24,11 @@ from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.codec import decode
+from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import SealedPart
 from veil.wire.placement.marks import MarkKeyRequest
 from veil.wire.placement.rounds import ContentKeyShare, KeyRequest, Open
+from veil.wire.sealed import name_of
 
 log = logging.getLogger(__name__)
 
@@ -107,9 +109,7 @@ class KeyKeeper:
             sound = (part.object_id, part.epoch, part.piece) == (granted.opened.object_id, granted.opened.epoch, granted.piece)
             if not sound:
                 raise Untrusted("the sealed part belongs to another object, epoch or piece")
-            share = self.local.identity.open(part.shares[index])
-            if len(share) != SHARE_BYTES:  # the owner chooses the box, and may have copied one that holds this node's mark
-                raise Untrusted("the box holds something other than a share of a content key")
+            share = _share_in(self.local.identity.open(part.shares[index]), part, parts.key_epoch)
         except (Untrusted, ValueError, IndexError) as error:
             log.warning("no key share of part %s: %s", wanted.hex()[:8], error)
             return []
@@ -167,3 +167,17 @@ class KeyKeeper:
         if not wanted:
             raise Untrusted("the workload has no such part")
         return wanted
+
+
+def _share_in(plaintext: bytes, part: SealedPart, epoch: KeyEpoch) -> bytes:
+    """Returns the share in a box of ``part``. Raises Untrusted for anything else.
+
+    The owner chooses the box. It may have copied another object's share, or this node's mark or share of the epoch's key.
+    """
+    name = name_of(part.object_id, part.piece)
+    if epoch.seals_marks and not plaintext.startswith(name):
+        raise Untrusted("the box was not made for this object and piece")
+    share = plaintext.removeprefix(name)
+    if len(share) != SHARE_BYTES:
+        raise Untrusted("the box holds something other than a share of this part's key")
+    return share

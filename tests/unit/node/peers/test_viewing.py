@@ -188,7 +188,7 @@ async def test_a_key_that_does_not_open_and_a_workload_of_another_namespace_are_
     row = scene.world.projection.object(KINDS["Workload"], HELLO)
     assert row is not None
     shown = await scene.home.look()
-    digest = next(iter(scene.home.contents._keys))
+    _, digest = next(iter(scene.home.contents._keys))
     elsewhere = object_id("other", "web")
 
     async def lie(_: PeerId, __: bytes) -> bytes:
@@ -224,4 +224,5 @@ async def test_who_is_no_home_node_has_nothing_to_give(scene: Scene) -> None:
     await scene.far.look()
     with pytest.raises(MeshUnavailable):
         await scene.home.mesh.request(scene.far.identity.peer_id, VIEW, encode(ViewQuestion(namespace=SPACE[:16])))
-    assert await scene.far.contents.key(next(iter(scene.far.contents._lent))) is None
+    (digest,) = scene.far.contents._lent
+    assert await scene.far.contents.key(await scene.world.workload(), digest) is None

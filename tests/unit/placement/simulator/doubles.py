@@ -29,7 +29,7 @@ from veil.wire.nodes import CircuitInfo, KeyEpoch, NodeInfo
 from veil.wire.objects import Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, encode_envelope, object_id
 from veil.wire.placement.rounds import DrawnOpen, round_name
 from veil.wire.policy import ClusterPolicy
-from veil.wire.sealed import make_part, new_content_key
+from veil.wire.sealed import make_part, name_of, new_content_key
 
 GIB = 1 << 30
 CLUSTER = hashlib.sha256(b"a test cluster").digest()
@@ -310,7 +310,7 @@ class Workload:
 
     def _seal(self, piece, plain, key):
         shares = split_secret(key.reveal(), len(self.committee), self.threshold)
-        sealed = [seal(peer, share) for peer, share in zip(self.committee, shares, strict=True)]
+        sealed = [seal(peer, name_of(self.id, piece) + share) for peer, share in zip(self.committee, shares, strict=True)]
         part = make_part(
             plain,
             key,
