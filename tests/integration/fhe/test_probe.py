@@ -16,6 +16,12 @@ pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 PLANS = ((4, 8), (0, 8), (1, 8))
 """Fourier algorithms, as numbers of the measurements that come out fast."""
 
+RELEASED_INPUTS = {
+    "plain": "caa7d8ad68d6fe638a6a788f02aecdd9c249d0f2b574dba265d5a57ea47b7329",
+    "flooded": "a8ef753dc70193ee96b758c0e7969ada4124cec4cb7dc06f377ceabe247bafcc",
+}
+"""The class reports of 0.4.0 name these inputs. They cover the keys of 128 bits, with every dimension and noise."""
+
 BOTH = """
 import hashlib, sys
 from veil.fhe import frames
@@ -38,6 +44,11 @@ async def test_one_machine_has_one_class() -> None:
     assert first == second
     assert first.pinned
     assert len(first.classes) == 1
+    assert first.inputs.hex() == RELEASED_INPUTS["plain"]
+
+
+async def test_a_report_for_flooded_compares_with_those_of_released_versions() -> None:
+    assert (await reachable_classes("flooded")).inputs.hex() == RELEASED_INPUTS["flooded"]
 
 
 @pytest.mark.turn("classes")
@@ -74,8 +85,9 @@ def test_the_probe_has_the_parameters_of_the_circuits(world) -> None:
 
     probed = parameters(compiled("plain").client.specs.serialize())
     assert probed == parameters(world.ceremony.material.circuits[0].client)
-    flooded = build(CircuitSpec("default", "choose", 4), "flooded")
-    assert parameters(compiled("flooded").client.specs.serialize()) == parameters(flooded.client.specs.serialize())
+    probed = parameters(compiled("flooded").client.specs.serialize())
+    for security in (128, 132):
+        assert probed == parameters(build(CircuitSpec("default", "choose", 4), "flooded", security).client.specs.serialize())
 
 
 @pytest.mark.parametrize("parameters", ["plain", "flooded"])

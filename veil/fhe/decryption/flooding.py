@@ -21,7 +21,10 @@ FISHER = 1.04
 """A sum of four uniform values has this Fisher information times its variance (a Gaussian's is 1); a test computes it."""
 
 OUTPUT_NOISE_LOG2: dict[Parameters, float] = {"plain": 49.0, "flooded": 36.0}
-"""An output's own noise (root mean square) has this base-2 logarithm, rounded up; a test measures it."""
+"""An output's own noise (root mean square) has this base-2 logarithm; ``python -m bench.parameters --measure`` measures it.
+
+That of ``flooded`` is rounded up, because the bound rests on it.
+"""
 
 OUTPUT_NOISE_MAX = 1 << 57
 """An output's own noise has this much room beside the floods: 2^8 deviations of the larger."""
@@ -84,8 +87,17 @@ def flooding_bits(parameters: Parameters, members: int, threshold: int) -> int:
 
 def advantage(parameters: Parameters, members: int, threshold: int, bits: int) -> float:
     """Bounds the advantage of telling the openings of ``bits`` output bits from simulated ones; above 1 it says nothing."""
-    carries = bits * openings(members, threshold) * CARRY_DISTANCE
-    return 0.5 * math.sqrt(FISHER * bits * _weight(parameters, members, threshold)) + carries
+    return _flood_norm(parameters, members, threshold, bits) + _carry_distance(members, threshold, bits)
+
+
+def key_found(parameters: Parameters, members: int, threshold: int, bits: int) -> float:
+    """Bounds the probability that the openings of ``bits`` output bits give an attacker the key, or anything else that it has no
+    chance to find from simulated ones.
+
+    The root of an event's probability moves by at most the norm, so floods count squared: below 2^-20 within ADVANTAGE_MAX.
+    Carries count in full, and are the larger part.
+    """
+    return _flood_norm(parameters, members, threshold, bits) ** 2 + _carry_distance(members, threshold, bits)
 
 
 def max_decryptions(parameters: Parameters, members: int, threshold: int, bits_per_result: int) -> int:
@@ -103,6 +115,15 @@ def max_decryptions(parameters: Parameters, members: int, threshold: int, bits_p
         sound = advantage(parameters, members, threshold, middle * bits_per_result) <= ADVANTAGE_MAX
         low, high = (middle, high) if sound else (low, middle - 1)
     return low
+
+
+def _flood_norm(parameters: Parameters, members: int, threshold: int, bits: int) -> float:
+    """Bounds how far the outputs' own noise moves the square roots of a view's probabilities, in the Euclidean norm."""
+    return 0.5 * math.sqrt(FISHER * bits * _weight(parameters, members, threshold))
+
+
+def _carry_distance(members: int, threshold: int, bits: int) -> float:
+    return bits * openings(members, threshold) * CARRY_DISTANCE
 
 
 def _weight(parameters: Parameters, members: int, threshold: int) -> float:

@@ -105,7 +105,7 @@ def _prove(material: EpochMaterial, shares: Sequence[Secret], result: bytes) -> 
     partials = {member: ThresholdDecryptor(shares[member - 1]).partial(result, members) for member in members}
     bits = ThresholdCombiner(material.public_key, material.threshold).open(result, members, partials).bits
     first = material.circuits[0]
-    spec = CircuitSpec(first.profile, first.shape, first.candidates)
+    spec = CircuitSpec(first.profile, first.shape, first.candidates, first.marks)
     slots, tables = known_question(encoding, spec.candidates)
     if bits != clear.reference(spec, tables, slots):
         raise FheUnavailable("the new epoch's keys decide wrongly", hint="run the fhe tests on this machine")

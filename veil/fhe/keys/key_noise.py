@@ -14,7 +14,7 @@ from veil.fhe.encryption import ring
 
 PART = 1 / 8
 """The added noise has this part of Concrete's standard deviation: 1.6 % more variance. Alone it makes an LWE instance of over 100
-bits, with Concrete's 128."""
+bits."""
 
 
 def with_noise(evaluation_keys: bytes, client: bytes) -> bytes:

@@ -7,6 +7,7 @@ from fractions import Fraction
 import numpy as np
 import pytest
 
+from veil.fhe.circuits.spec import epoch_circuits
 from veil.fhe.decryption import flooding
 from veil.fhe.decryption.flooding import ADVANTAGE_MAX, FISHER, UNIFORMS, averaging, flooding_bits, max_decryptions, uniform_bound
 from veil.fhe.decryption.threshold import HALF_WINDOW
@@ -114,3 +115,22 @@ def test_the_stated_figures() -> None:
     print(plain)
     assert plain[5, 3][0] > 8_000
     assert max_decryptions("flooded", 3, 2, 5) > max_decryptions("flooded", 5, 3, 5) > max_decryptions("flooded", 5, 3, 65)
+
+
+@pytest.mark.parametrize(
+    ("members", "threshold", "with_orders", "sealed"), [(3, 2, 362_912, 1_707_825), (5, 3, 63_981, 301_090), (20, 11, 413, 1946)]
+)
+def test_the_budget_follows_the_largest_result(members: int, threshold: int, with_orders: int, sealed: int) -> None:
+    """An order of 16 candidates has 80 bits, and their marks have 17."""
+    for seals, expected in ((False, with_orders), (True, sealed)):
+        bits = max(spec.result_bits for spec in epoch_circuits(["default", "precise"], [16], sealed=seals))
+        assert max_decryptions("flooded", members, threshold, bits) == expected
+
+
+@pytest.mark.parametrize(("members", "threshold"), [(3, 2), (5, 3), (7, 4), (20, 11)])
+def test_finding_the_key_is_far_less_likely_than_telling_views_apart(members: int, threshold: int) -> None:
+    bits = 17 * max_decryptions("flooded", members, threshold, 17)
+    carries = bits * flooding.openings(members, threshold) * flooding.CARRY_DISTANCE
+    found = flooding.key_found("flooded", members, threshold, bits)
+    assert 2.0**-21 < found - carries <= 2.0**-20
+    assert found < 2.0**-15
