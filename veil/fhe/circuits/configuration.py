@@ -1,10 +1,10 @@
 """Circuits are compiled under stated cryptographic parameters, so that all circuits of an epoch share one key set.
 
 Left alone, Concrete's optimiser chooses parameters for the noisiest sum of each circuit, and then circuits have different keys:
-their look-up dimensions differ by one or two. So the keys are stated here, as the smallest that keep P_ERROR for a sum of 15
-look-ups, the most that four bits hold; ``python -m bench.parameters --search`` finds them. The optimiser takes them where it can
-keep P_ERROR under them, and else others, without a word: hence :func:`has_stated_keys`. (Only the strategy ``multi`` takes
-stated keys. With one of them it makes the same circuit as ``mono``.)
+their look-up dimensions differ by one or two. So the keys are stated here, for the largest sum of look-ups in any circuit;
+``python -m bench.parameters --search`` finds the smallest that keep P_ERROR. The optimiser takes them where it can keep P_ERROR
+under them, and else others, without a word: hence :func:`has_stated_keys`. (Only the strategy ``multi`` takes stated keys. With
+one of them it makes the same circuit as ``mono``.)
 
 The security level sets the noise of every key, the public key's included, and with that the dimensions. Both levels bootstrap
 with the same polynomials and decompositions, so a machine's determinism class holds for both.
@@ -41,7 +41,10 @@ Keys = dict[str, list[dict[str, int]]]
 """Describes a key set in Concrete's own words."""
 
 DIMENSIONS: dict[SecurityBits, tuple[int, int]] = {128: (806, 634), 132: (835, 654)}
-"""Ordinary look-ups, and those that widen outputs, switch their input to keys of these dimensions."""
+"""Ordinary look-ups, and those that widen outputs, switch their input to keys of these dimensions.
+
+The optimiser accepts 834 as well, but it does not know of the noise that a ceremony adds (:mod:`veil.fhe.keys.key_noise`).
+"""
 
 
 def security_of(specs: Iterable[CircuitSpec]) -> SecurityBits:

@@ -1,0 +1,32 @@
+"""Prints the tables of docs/internals/fhe.md and pads.md: ``python -m bench.parameters [--search | --measure]``."""
+
+import argparse
+import sys
+
+from bench.parameters import keys, tables
+from veil.fhe.circuits.configuration import DIMENSIONS
+from veil.fhe.decryption.flooding import OUTPUT_NOISE_LOG2
+
+
+def main() -> int:
+    """Returns 1 if a search finds that a stated dimension is too small."""
+    parser = argparse.ArgumentParser(prog="python -m bench.parameters", description="Prints the tables of the FHE pages.")
+    instead = parser.add_mutually_exclusive_group()
+    instead.add_argument("--search", action="store_true", help="ask Concrete's optimiser for the smallest dimensions (15 s)")
+    instead.add_argument("--measure", action="store_true", help="measure the noise of outputs under real keys (a minute)")
+    asked = parser.parse_args()
+    if asked.search:
+        found = keys.smallest()
+        print(f"132 bits: the smallest dimensions are {found}, and {DIMENSIONS[132]} are stated")
+        return int(any(stated < least for stated, least in zip(DIMENSIONS[132], found, strict=True)))
+    if asked.measure:
+        for parameters, stated in OUTPUT_NOISE_LOG2.items():
+            print(f"{parameters}: outputs have a noise of 2^{keys.output_noise_log2(parameters):.2f}, and 2^{stated} is stated")
+        return 0
+    for page, shown in tables.pages().items():
+        print(f"# {page}", *shown, sep="\n\n", end="\n\n")
+    return 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,51 @@
+"""The stated keys and the pages agree with what `python -m bench.parameters` derives."""
+
+from pathlib import Path
+
+import pytest
+
+from veil.fhe.circuits.spec import epoch_circuits
+from veil.fhe.encryption import product, vectors
+from veil.fhe.pads import parameters
+
+pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
+
+PAGES = Path(__file__).parents[3] / "docs" / "internals"
+
+
+def test_the_pages_show_the_derived_tables() -> None:
+    from bench.parameters import tables
+
+    for page, shown in tables.pages().items():
+        text = (PAGES / page).read_text()
+        assert [table for table in shown if table not in text] == [], f"copy them into {page} from `python -m bench.parameters`"
+
+
+def test_only_epochs_that_seal_their_marks_leave_the_keys_of_released_versions() -> None:
+    from veil.fhe.circuits.configuration import security_of
+
+    assert [security_of(epoch_circuits(["default"], [2], sealed=sealed)) for sealed in (False, True)] == [128, 132]
+
+
+@pytest.mark.parametrize(("security", "version"), [(128, 2), (132, 3)])
+def test_every_key_has_the_noise_of_its_level(security, version: int) -> None:
+    from bench.parameters import keys, noise
+
+    stated = keys.stated(security)
+    evaluation = [key for look_up in (stated.ordinary, stated.wide) for key in (look_up.switch, look_up.bootstrap)]
+    for dimension, deviation in [(vectors.DIMENSION, stated.fresh), *((key.dimension, key.deviation) for key in evaluation)]:
+        assert 1 - 1e-9 < deviation / keys.least_deviation(security, dimension) < 1.001
+    assert parameters.narrow_bounds(noise.public_key(stated)).version == version
+
+
+def test_look_ups_keep_their_error_probability_with_the_noise_that_the_optimiser_does_not_know() -> None:
+    """That is the noise of a product of tables, and what a ceremony adds to evaluation keys."""
+    from bench.parameters import keys, noise
+    from veil.fhe.circuits.configuration import P_ERROR
+
+    stated = keys.stated(132)
+    selected, output = product.noise_deviation(noise.public_key(stated)), 2.0**49.1
+    assert selected < 2.0**product.NOISE_LOG2
+    assert noise.wrong(stated.ordinary, noise.LEVEL_ROOM, selected) < P_ERROR
+    assert noise.wrong(stated.ordinary, noise.LEVEL_ROOM, output * keys.SUMMED[132] ** 0.5) < P_ERROR
+    assert noise.wrong(stated.wide, noise.BIT_ROOM, output * 8) < P_ERROR, "a `top` multiplies its bits by 8"
