@@ -137,7 +137,7 @@ def pairs_of_liars(world, rng: random.Random, good: bytes) -> list[Sequence[byte
     return pairs
 
 
-@pytest.mark.turn("malformed")
+@pytest.mark.turn("malformed", "malformed top")
 async def test_liars_give_others_the_marks_that_honest_tables_would(sealed_world, sealed_evaluator: ChildEvaluator) -> None:
     """They are as many as the marks, so they decide both counts alone. "None fits" is never said beside a candidate that fits."""
     world, rng = sealed_world, random.Random(SEED)
@@ -154,7 +154,7 @@ async def test_liars_give_others_the_marks_that_honest_tables_would(sealed_world
     assert len(seen) > 3
 
 
-@pytest.mark.turn("malformed")
+@pytest.mark.turn("malformed", "malformed top")
 async def test_a_demander_gets_the_marks_of_some_honest_tables(sealed_world, sealed_evaluator: ChildEvaluator) -> None:
     """Or no mark although one is said to fit, as when a marked candidate keeps silent. An empty place is never marked."""
     world, rng = sealed_world, random.Random(SEED)

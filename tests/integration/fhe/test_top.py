@@ -15,7 +15,12 @@ from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption import flooding
 from veil.fhe.encoding import INFEASIBLE_LEVEL, VALUES
 
-pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="session"), pytest.mark.timeout(600), pytest.mark.turn("malformed")]
+pytestmark = [
+    pytest.mark.fhe,
+    pytest.mark.asyncio(loop_scope="session"),
+    pytest.mark.timeout(600),
+    pytest.mark.turn("malformed", "top"),
+]
 
 TOPS = [spec for spec in SEALED if spec.shape == "top"]
 SEED = 34

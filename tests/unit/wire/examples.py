@@ -53,7 +53,8 @@ def example(kind: inspect.Type, numbers: Any) -> Any:
         case inspect.StrType():
             return f"text-{number}"
         case inspect.LiteralType(values=values):
-            return values[number % len(values)]
+            free = [value for value in values if value != "top"]  # a circuit of that shape needs a name that says its marks
+            return free[number % len(free)]
         case inspect.BoolType():
             return True
         case inspect.IntType(ge=least, le=most, lt=under):

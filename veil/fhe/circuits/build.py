@@ -22,7 +22,7 @@ from veil.fhe.circuits.precise import choose_one
 from veil.fhe.circuits.rank import rank
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.circuits.top import all_that_fit, top
-from veil.fhe.circuits.torus import Program
+from veil.fhe.circuits.torus import CircuitText
 from veil.fhe.concrete_import import fhe
 from veil.fhe.encoding import VALUES
 from veil.fhe.levels import FINER_LEVELS
@@ -63,7 +63,7 @@ def build(spec: CircuitSpec, parameters: Parameters = "plain", security: Securit
 
 
 def _written(spec: CircuitSpec, parameters: Parameters, settings: Any) -> WrittenCircuit:
-    program = Program()
+    program = CircuitText()
     level = program.input(spec.candidates)
     outputs = all_that_fit(level) if spec.marks == spec.candidates else top(level, program.input(1))
     server = fhe.Server.create(program.text(outputs, width=OUTPUT_WIDTHS[parameters]), settings)

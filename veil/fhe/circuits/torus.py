@@ -32,7 +32,7 @@ def _encrypted(bits: int) -> str:
     return f"!FHE.eint<{bits}>"
 
 
-class Program:
+class CircuitText:
     """Collects the inputs and operations of one circuit."""
 
     def __init__(self) -> None:
@@ -92,7 +92,7 @@ class Program:
 class Numbers:
     """Holds a vector of encrypted numbers modulo 32. In a sum or a difference, a vector of one goes with every place."""
 
-    program: Program
+    program: CircuitText
     tensor: _Tensor
 
     def __len__(self) -> int:
