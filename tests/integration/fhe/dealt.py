@@ -2,7 +2,10 @@
 
 from dataclasses import dataclass
 
+from msgspec import structs
+
 from veil.fhe.circuits.spec import CircuitSpec
+from veil.fhe.encoding import default_encoding
 from veil.fhe.keys.ceremony import hold_ceremony
 from veil.fhe.material import EpochMaterial
 from veil.identity import Identity
@@ -20,9 +23,11 @@ class Dealt:
 async def deal(
     epoch: Epoch, *, circuits: tuple[CircuitSpec, ...], members: int = 3, threshold: int = 2, parameters: str = "plain"
 ) -> Dealt:
-    """An epoch that ``threshold`` of ``members`` decrypt."""
+    """An epoch that ``threshold`` of ``members`` decrypt. With a ``top`` it re-randomises inputs, as real ones do."""
+    seals_marks = any(spec.shape == "top" for spec in circuits)
+    encoding = structs.replace(default_encoding(), inputs="rerandomised") if seals_marks else None
     identities = [Identity.generate() for _ in range(members)]
     peers = [identity.peer_id for identity in identities]
-    result = await hold_ceremony(epoch, peers, threshold=threshold, circuits=circuits, parameters=parameters)
+    result = await hold_ceremony(epoch, peers, threshold=threshold, circuits=circuits, parameters=parameters, encoding=encoding)
     shares = tuple(Secret(identity.open(box)) for identity, box in zip(identities, result.sealed, strict=True))
     return Dealt(result.material, shares)
