@@ -32,8 +32,8 @@ EVALUATIONS_WAITING_MAX = 64
 START_DEADLINE_S = 60.0
 EVALUATE_DEADLINE_S = 30.0
 
-MEMORY_LIMIT_BYTES = 900 << 20
-"""The child may use this much memory; it needs about half of it."""
+MEMORY_LIMIT_BYTES = 1400 << 20
+"""The child may use this much memory. With ``flooded`` it needs up to 930 MiB."""
 
 
 ReadAgain = Callable[[], Awaitable[EpochMaterial]]
