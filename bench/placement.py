@@ -25,7 +25,7 @@ import msgspec
 
 from bench.packing.__main__ import PROFILES, loss_of
 from bench.rounds import measure as measure_rounds
-from veil.errors import ConfigInvalid
+from veil.errors import ConfigInvalid, FheUnavailable
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import EXACT_MAX, CircuitSpec, circuits_of, lookups
 from veil.fhe.decryption.combiner import ThresholdCombiner
@@ -52,6 +52,8 @@ SEVERAL_NODES = (8, 16)
 """Decisions for several replicas are measured among so many nodes, unless ``--nodes`` says otherwise."""
 SEVERAL_DEADLINE_S = 180.0
 """An order of 64 takes half a minute of one thread on an idle machine."""
+SEVERAL_MEMORY_BYTES = 2 << 30
+"""No evaluator reaches this limit, at which it would restart in the middle of a measurement."""
 
 
 class Comparison(msgspec.Struct, frozen=True, kw_only=True):
@@ -140,9 +142,12 @@ class Bench:
             encrypted_s = time.perf_counter()
             pad, table = self._encryptor.remake_pad(os.urandom(32))
             asked = self._encryptor.add(pad, self._encryptor.ask(table, demand))
-            used_s = _processor_s(evaluator)
+            child = evaluator.child_pid
+            used_s = _processor_s(child)
             done = await evaluator.evaluate(spec.name, asked, telemetry)
-            used_s = _processor_s(evaluator) - used_s
+            if evaluator.child_pid != child:
+                raise FheUnavailable("the evaluator restarted during a measurement", hint="its reason is logged above")
+            used_s = _processor_s(child) - used_s
             bits, opened_ms = self._open(done.result, self.material.threshold)
             again, checking_ms = self._open(done.result, self.material.threshold + 1)
             if count:
@@ -171,9 +176,9 @@ class Bench:
         return Figures(**drawn)
 
 
-def _processor_s(evaluator: ChildEvaluator) -> float:
-    """Returns the processor time that all threads of the evaluator's child have used (utime and stime of proc(5))."""
-    fields = Path(f"/proc/{evaluator.child_pid}/stat").read_text().rpartition(")")[2].split()
+def _processor_s(pid: int | None) -> float:
+    """Returns the processor time that all threads of a process have used (utime and stime of proc(5))."""
+    fields = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()
     return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
 
 
@@ -219,7 +224,10 @@ async def compare(nodes: int, replicas: int, resources: int, profile: Profile, p
         order: await _bench((first, order), parameters, encoding),
     }
     evaluators = {
-        spec: ChildEvaluator(bench.material, threads=1, evaluate_deadline_s=SEVERAL_DEADLINE_S) for spec, bench in benches.items()
+        spec: ChildEvaluator(
+            bench.material, threads=1, evaluate_deadline_s=SEVERAL_DEADLINE_S, memory_limit_bytes=SEVERAL_MEMORY_BYTES
+        )
+        for spec, bench in benches.items()
     }
     taken: dict[CircuitSpec, list[Decisions]] = {top: [], order: []}
     async with AsyncExitStack() as stack:
