@@ -1,0 +1,31 @@
+"""A key holder gives out a share only for the object and the piece that it was made for."""
+
+import pytest
+from msgspec.structs import replace
+
+from tests.unit.placement.committee.key_requests import key_share
+from tests.unit.placement.marks.marked_round import MarkedRound
+from veil.fhe.sharing import SHARE_BYTES
+from veil.identity import seal
+from veil.wire.codec import decode, encode
+from veil.wire.objects import SealedPart, object_id
+from veil.wire.placement.marks import MarkKeyRequest
+from veil.wire.sealed import name_of
+
+NAMES = {
+    "its own": lambda of: name_of(of, "resources"),
+    "another object's": lambda of: name_of(object_id("other", "web"), "resources"),
+    "its template's": lambda of: name_of(of, "template"),
+    "none, as in an older epoch": lambda of: b"",
+}
+
+
+@pytest.mark.parametrize("name", NAMES)
+def test_only_a_share_with_the_part_s_own_name_is_given(name):
+    run = MarkedRound(fitting=(3,)).run()
+    workload = run.table.workload
+    part = decode(workload.blobs[workload.resources], SealedPart)
+    box = seal(run.table.peers[2], NAMES[name](workload.id) + bytes(SHARE_BYTES))
+    workload.blobs[workload.resources] = encode(replace(part, shares=(*part.shares[:2], box)))
+    given = key_share(run.table, run.sent_to(MarkKeyRequest)[2], number=2)
+    assert [share.share for _, share in given] == ([bytes(SHARE_BYTES)] if name == "its own" else [])
