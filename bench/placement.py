@@ -43,7 +43,7 @@ SEED = 2026
 GIB = 1 << 30
 NODE = Figures(cpu_milli=16_000, memory_bytes=64 * GIB, disk_bytes=1024 * GIB, gpu_count=4)
 NODES_MIN, NODES_MAX = 2, 64
-SIZES = (*range(2, EXACT_MAX + 1), 16, 32, 64)
+SIZES: tuple[int, ...] = (*range(2, EXACT_MAX + 1), 16, 32, 64)
 """Of circuits, as epochs have them: a round takes the smallest with a place for every node, and pads."""
 RESOURCES = (2, 3, 4)
 ROUNDS = 5
