@@ -19,7 +19,6 @@ from veil.placement.coordinator.readings import Answers, RoundQuestion, partials
 from veil.placement.effects import Effects, Send
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
-from veil.placement.rules.eligibility import circuit_of
 from veil.placement.rules.marks import check_mark
 from veil.types import Digest, PeerId
 from veil.wire.codec import sha256
@@ -58,9 +57,10 @@ class MarkReading:
 
     @property
     def disputed(self) -> bool:
-        circuit = circuit_of(self._parts.key_epoch, self._question.open.circuit)
-        needed = min(circuit.marks if circuit else 1, len(self._question.open.replicas))
-        return bool(self._disputing) and len(self._shown) < needed
+        """True after any dispute, even with marks enough: else a member that spoils all boxes but one would pick that node if it
+        is marked, and see from the larger quorum that it is not.
+        """
+        return bool(self._disputing)
 
     def takes(self, answer: MemberAnswer) -> bool:
         return len(answer.boxes) == len(self._question.committed)

@@ -57,7 +57,7 @@ class Reading(Protocol):
 
     @property
     def disputed(self) -> bool:
-        """True if a larger quorum may find nodes that the round lacks."""
+        """True if a larger quorum may find further nodes."""
         ...
 
     def takes(self, answer: MemberAnswer) -> bool:

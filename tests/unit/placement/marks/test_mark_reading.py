@@ -138,10 +138,19 @@ def test_a_spoilt_mark_fails_the_round_when_there_is_no_member_to_add():
     assert (run.round.failed.reason, run.offered) == (reasons.DECRYPTION_DISPUTED, [])
 
 
-def test_a_dispute_costs_nothing_while_there_are_marks_enough():
+@pytest.mark.parametrize("way", SPOILERS)
+def test_a_member_that_spoils_all_boxes_but_one_neither_picks_the_winner_nor_learns_that_mark(way):
+    for fitting in ((1, 3), (2, 3)):
+        run = MarkedRound(marks_table(4), fitting=fitting)
+        run.run(run.spoiling(0, (0, 2, 3), SPOILERS[way](run)))
+        assert quorums(run) == [3, 4]
+        assert run.round._read.chosen().keys() == {run.table.peers[number] for number in fitting}
+
+
+def test_a_false_dispute_costs_one_larger_quorum():
     run = MarkedRound(marks_table(4), fitting=(3,))
     run.run(lambda sender, _, said: replace(said, disputed=True) if sender == 2 and isinstance(said, MarkAnswer) else said)
-    assert (winners(run), quorums(run)) == ([3], [3])
+    assert (winners(run), quorums(run)) == ([3], [3, 4])
 
 
 def test_the_first_quorum_s_marks_get_offers_when_the_enlarged_one_is_silent():
