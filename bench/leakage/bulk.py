@@ -58,7 +58,8 @@ class Replicas:
                 likely[:, _TURNS + left - 1] * (np.clip(mine, 1, 1 if self.apart else left) == took)
                 for took in range(1, left + 1)
             ]
-        return np.concatenate(outcomes).reshape(-1, cluster.steps, cluster.steps)
+        found: Floats = np.concatenate(outcomes).reshape(-1, cluster.steps, cluster.steps)
+        return found
 
     def turns(self, scores: Ints, fitting: Ints, lots: Floats) -> tuple[Ints, Ints, Ints]:
         """Places the workload on each row of nodes [D, N], up to the turn of the target, which has the first column.

@@ -5,7 +5,7 @@ favours whoever asks. The others are drawn anew for each decision, which favours
 size of the encoding. What nodes answer is what the encoding has them answer: their tables, and the slots that a demand selects.
 """
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
 from dataclasses import dataclass
 from functools import cached_property, lru_cache
 from math import comb
@@ -144,7 +144,7 @@ def entropy(probabilities: Floats, axis: int = -1) -> Floats:
     return found
 
 
-class Watcher(Protocol):
+class Watcher(Hashable, Protocol):
     """Says what one party sees of one workload's placement."""
 
     @property
