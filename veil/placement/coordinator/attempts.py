@@ -85,7 +85,7 @@ def _follow_up(
     exhausted = marks == candidates and not answers.taken and not answers.refused
     if exhausted and opened.optimistic:
         return False
-    if answers.refused and failed.reason in TOLD_REFUSALS:
+    if failed.reason == reasons.DECRYPTION_DISPUTED or (answers.refused and failed.reason in TOLD_REFUSALS):
         for entry in group:
             entry.refusal = failed
     backlog.follow_up(group, group[0].progress.after(answers, marks), optimistic=opened.optimistic or exhausted)

@@ -10,6 +10,7 @@ from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import SETTINGS
 from veil.errors import StorageUnavailable
 from veil.placement import reasons
+from veil.placement.committee import releases
 from veil.placement.coordinator.offers import Handout
 from veil.placement.rules.mark_counts import PlacementProgress
 from veil.placement.rules.policies import POLICIES, SPREAD, Traits
@@ -191,6 +192,12 @@ def test_a_workload_waits_for_the_same_reason_as_with_an_order(world_of, rooms, 
 def test_a_full_disk_is_not_reported_as_a_lack_of_room(world_of):
     world = world_of([0, 0, 0, 8], 1, alter={3: has_a_full_disk})
     assert (sum(world.placed()), world.marks, world.waiting) == (0, [1, 1, 1], {reasons.STORAGE_UNAVAILABLE})
+
+
+def test_spoilt_boxes_are_not_reported_as_a_lack_of_room(world_of, monkeypatch):
+    monkeypatch.setattr(releases, "_box", lambda local, partial, candidate: b"spoilt")
+    world = world_of([8] * 3, 1)
+    assert (sum(world.placed()), world.waiting) == (0, {reasons.DECRYPTION_DISPUTED})
 
 
 def test_a_node_that_got_no_keys_goes_on_saying_that_it_has_room(world_of):
