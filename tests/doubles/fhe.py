@@ -7,6 +7,7 @@ one does.
 
 import hashlib
 import os
+import re
 import struct
 from collections.abc import Callable, Collection, Mapping, Sequence
 
@@ -32,6 +33,10 @@ _SLOTS = struct.Struct(f">{SELECTED_MAX}H")
 _MAGIC = b"FAKE"
 _ORIGIN_BYTES = 16
 """A partial of some rows begins with a digest of its result and its rows."""
+_AFTER_KIND_BYTES = _HEADER.size - len(_MAGIC) - 1
+_PARTIAL_NAME = re.compile(
+    b"%b(?:%c.{%d}|%c.{%d})" % (_MAGIC, PARTIAL, _AFTER_KIND_BYTES, ROWS, _AFTER_KIND_BYTES + _ORIGIN_BYTES), re.DOTALL
+)
 
 
 class FakeEncryptor:
@@ -259,6 +264,11 @@ class FakeCombiner:
 def bits_of(result: bytes) -> list[int]:
     """Returns what a fake result says."""
     return list(result[_HEADER.size :])
+
+
+def partials_in(data: bytes) -> list[bytes]:
+    """Returns a name for each fake partial that stands in ``data``. It differs by member, quorum, result and rows."""
+    return _PARTIAL_NAME.findall(data)
 
 
 def _origin(result: bytes, rows: Sequence[int]) -> bytes:

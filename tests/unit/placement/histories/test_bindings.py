@@ -16,13 +16,14 @@ from tests.unit.placement.histories.accidents import (
     the_chain_is_away,
     the_committee_is_away,
 )
-from tests.unit.placement.histories.twins import QUICK, TWIN_HISTORIES, all_ranks_act, asks_for, caught
+from tests.unit.placement.histories.twins import QUICK, SEALED_STEPS, TWIN_HISTORIES, all_ranks_act, asks_for, caught
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement.log import bindings
 from veil.placement.settings import LAN
 from veil.placement.winner.renewals import bound_of
+from veil.wire.placement.marks import MarkCountersign
 from veil.wire.placement.rounds import Accept, Bound, Countersign, Countersignature, Countersigned
 
 pytestmark = pytest.mark.turn("histories: bindings", of=3)
@@ -107,10 +108,13 @@ def test_signatures_and_appends_for_one_replica_are_held_apart():
         World(seed, customise=some_sign, evaluation_s=QUICK).run(until_s=200)
 
 
-@pytest.mark.parametrize("step", [Accept, Countersign, Countersignature, Countersigned], ids=lambda step: step.__name__)
+@pytest.mark.parametrize(
+    "step", [Accept, Countersign, MarkCountersign, Countersignature, Countersigned], ids=lambda step: step.__name__
+)
 def test_a_stand_in_goes_on_wherever_somebody_died_for_good(step):
     for seed in seeds(max(2, HISTORIES // 20)):
-        world = World(seed, customise=with_channel, falls=asks_for(step), faults=NoFaults(lag_s=1.0), nodes=5, committee=4)
+        how = {"falls": asks_for(step), "sealed": SEALED_STEPS.get(step), "faults": NoFaults(lag_s=1.0)}
+        world = World(seed, customise=with_channel, nodes=5, committee=4, **how)
         world.run(until_s=200)
         assert world.falls is None, seed
 
@@ -124,7 +128,7 @@ def test_what_was_signed_is_appended_together_when_half_of_its_time_is_over(monk
         world = World(seed, customise=with_channel, faults=NoFaults(), quiet_at=0, replicas=(3, 2, 2, 1), block_s=0.1)
         pass_s(world, 32)
         appended = world.chain.rows(10**9)
-        assert len(appended) <= len({row.shard for row in appended}), "one append for a shard"
+        assert len(appended) <= len({(row.shard, row.term) for row in appended}), "one append for a shard in a term"
         assert sum(row.count for row in appended) == len(world.keys)
         assert set(how_bound(world)) == {Bound}
 
@@ -246,7 +250,7 @@ def test_what_liars_have_signed_twice_ends_at_the_next_renewal():
     ("broken", "whole", "first", "more"),
     [
         (signs_anything, None, 3, {"calm": True, "evaluation_s": QUICK}),
-        (takes_silence_of_the_log, with_channel, 195, {}),
+        (takes_silence_of_the_log, with_channel, 195, {"sealed": False}),
         (does_not_ask_again, some_sign, 48, {"evaluation_s": QUICK}),
     ],
 )

@@ -4,9 +4,13 @@ The world knows every true decision, because fake results are in clear, and look
 its seed.
 """
 
+from dataclasses import replace
+from functools import partial
+
 import msgspec
 import pytest
 
+from tests.doubles.fhe import bits_of
 from tests.unit.placement.histories.twins import caught
 from tests.unit.placement.simulator.doubles import GIB, identity_of, renamed, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES as ALL
@@ -14,18 +18,17 @@ from tests.unit.placement.simulator.nodes import Faults, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
 from veil.fhe.decryption.quorum import subsets
 from veil.placement import reasons
-from veil.placement.committee.checks import MEMBER_CHECKS, exclusions_are_founded, silence_is_heard
+from veil.placement.committee.checks import MEMBER_CHECKS, exclusions_are_founded, refusals_are_private, silence_is_heard
 from veil.placement.coordinator import coordinator
 from veil.placement.coordinator.outcome import RoundFailure
 from veil.placement.coordinator.round import Phase, Round
+from veil.placement.rules.marks import NONE_FITS_ROW
 from veil.types import Figures
 from veil.wire.placement.rounds import Exclusion, Withheld
 
 pytestmark = pytest.mark.turn("histories: liars", of=3)
 
 HISTORIES = max(10, ALL // 3)
-HEADER_BYTES = 29
-"""Of a fake result; a byte for each bit follows."""
 HALF = Figures(cpu_milli=1000, memory_bytes=8 * GIB, disk_bytes=64 * GIB, gpu_count=0)
 """Room for two replicas a node."""
 LIAR = 1
@@ -38,33 +41,34 @@ def _cheap(monkeypatch):
 
 
 def lies(node):
-    """Flips one bit, another one each time, in all subsets or in some."""
+    """Flips one bit, another one each time, in all subsets or in some. Of sealed marks, often the one that all open."""
     if node.number != LIAR:
         return
     decryptor, dice = node.core.local.epoch.decryptor, node.world.dice
-    honest = decryptor.partial
 
-    def partial(result, quorum):
+    def lying(honest, result, quorum, *groups):
         mine = subsets(tuple(quorum), decryptor.threshold, decryptor.member)
-        decryptor.lie_at = dice.randrange(len(result) - HEADER_BYTES)
+        decryptor.lie_at = dice.randrange(len(bits_of(result)))
+        if groups and dice.random() < 0.5:
+            decryptor.lie_at = NONE_FITS_ROW
         decryptor.lie_in = dice.choice([None, mine[:1], mine])
-        return honest(result, quorum)
+        return honest(result, quorum, *groups)
 
-    decryptor.partial = partial
+    decryptor.partial, decryptor.partials = partial(lying, decryptor.partial), partial(lying, decryptor.partials)
 
 
 def believes_the_first(node):
-    """The broken twin: opens with the first threshold members and calls it checked."""
+    """The broken twin: opens with the first threshold members and calls it checked. Half of the nodes are full."""
     lies(node)
+    node.capacity.full = node.number > LIAR + 1
     combiner = node.core.local.epoch.combiner
-    honest = combiner.open
+    whole, rows = combiner.open, combiner.open_rows
 
-    def open_with_the_first(result, quorum, partials):
-        first = dict(sorted(partials.items())[: combiner.threshold])
-        opened = honest(result, quorum, first)
-        return type(opened)(bits=opened.bits, checked=True, liars=())
+    def first(partials):
+        return dict(sorted(partials.items())[: combiner.threshold])
 
-    combiner.open = open_with_the_first
+    combiner.open = lambda result, quorum, partials: replace(whole(result, quorum, first(partials)), checked=True)
+    combiner.open_rows = lambda quorum, partials, count: replace(rows(quorum, first(partials), count), checked=True)
 
 
 def wide(seed, customise, **more):
@@ -133,11 +137,12 @@ def test_without_the_liar_the_other_two_go_on_unchecked():
     assert world.watch.offers[False] > 0
 
 
-def test_a_combiner_that_believes_anybody_is_found_out():
+@pytest.mark.parametrize(("sealed", "match"), [(False, "does not name"), (True, "gives its parts away")])
+def test_a_combiner_that_believes_anybody_is_found_out(sealed, match):
     def world(seed):
-        return wide(seed, believes_the_first, faults=NoFaults(), quiet_at=0)
+        return wide(seed, believes_the_first, faults=NoFaults(), quiet_at=0, sealed=sealed)
 
-    assert caught(world, "does not name", until_s=25, must_settle=False) is not None
+    assert caught(world, match, until_s=25, must_settle=False) is not None
 
 
 # coordinators that leave a node out on a pretext
@@ -171,26 +176,27 @@ def excludes(monkeypatch, reason):
 
 
 def takes_every_reason(node):
-    node.core.member._checks = [check for check in MEMBER_CHECKS if check is not exclusions_are_founded]
+    node.core.member._checks = [check for check in MEMBER_CHECKS if check not in (exclusions_are_founded, refusals_are_private)]
 
 
 @pytest.mark.parametrize(
-    ("reason", "match"),
+    ("reason", "sealed", "match"),
     [
-        (reasons.GONE, "as gone that the member sees alive"),
-        (reasons.REFUSED, "refused no offer"),
-        (reasons.TELEMETRY_MISSING, "as silent whose telemetry the member has"),
+        (reasons.GONE, None, "as gone that the member sees alive"),
+        (reasons.REFUSED, False, "refused no offer"),
+        (reasons.REFUSED, True, "names a refusal"),
+        (reasons.TELEMETRY_MISSING, None, "as silent whose telemetry the member has"),
     ],
 )
-def test_nobody_is_left_out_of_a_round_on_a_pretext(monkeypatch, reason, match):
+def test_nobody_is_left_out_of_a_round_on_a_pretext(monkeypatch, reason, sealed, match):
     excludes(monkeypatch, reason)
 
     def world(customise, **more):
-        return lambda seed: World(seed, customise=customise, evil=EVIL, replicas=(2, 1) * 3, **more)
+        return lambda seed: World(seed, customise=customise, evil=EVIL, replicas=(2, 1) * 3, sealed=sealed, **more)
 
     calm = {"faults": NoFaults(), "quiet_at": 0}
     assert caught(world(takes_every_reason, **calm), match, until_s=40, must_settle=False) is not None
-    for seed in seeds(HISTORIES // 3):
+    for seed in seeds(HISTORIES // (3 if sealed is None else 5)):
         world(None)(seed).run(until_s=25, must_settle=False)
 
 

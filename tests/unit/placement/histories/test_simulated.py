@@ -9,8 +9,8 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from tests.unit.placement.histories.twins import QUICK, all_ranks_act, asks_for, caught
-from tests.unit.placement.simulator.doubles import CIRCUITS, renamed, use_cheap_signatures
+from tests.unit.placement.histories.twins import QUICK, SEALED_STEPS, all_ranks_act, asks_for, caught, cheat
+from tests.unit.placement.simulator.doubles import CIRCUITS, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
 from veil.placement import reasons
@@ -21,10 +21,9 @@ from veil.placement.committee.checks import (
     telemetry_is_fresh,
     telemetry_is_here,
 )
-from veil.placement.coordinator import coordinator
 from veil.placement.coordinator.appends import ShardAppends
-from veil.placement.coordinator.round import Round
 from veil.placement.effects import Append, AskRenewal
+from veil.wire.placement.marks import MarkBoxes, MarkKeyRequest
 from veil.wire.placement.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest
 
 pytestmark = pytest.mark.turn("histories: simulated", of=3)
@@ -223,8 +222,10 @@ RENEWED_AND_AWAY = {"falls": lambda node, effect: isinstance(effect, AskRenewal)
     ],
 )
 def test_a_broken_twin_is_found_out(broken, first, faults, more):
+    """A twin that only a rare history finds out keeps the kind of epoch in which that history was found."""
+
     def world(customise):
-        return lambda seed: World(seed, customise=customise, faults=NoFaults(**faults), **more)
+        return lambda seed: World(seed, customise=customise, faults=NoFaults(**faults), sealed=False if first else None, **more)
 
     seed = caught(world(broken), "", first, until_s=45)
     assert seed is not None
@@ -239,26 +240,20 @@ def test_three_coordinators_at_once_are_held_apart_by_the_log():
 # a coordinator that dies at any step
 
 
-@pytest.mark.parametrize("step", [Open, Inputs, ReleaseRequest, Offer, KeyRequest, Append, Bound], ids=lambda step: step.__name__)
+@pytest.mark.parametrize(
+    "step",
+    [Open, Inputs, ReleaseRequest, MarkBoxes, Offer, KeyRequest, MarkKeyRequest, Append, Bound],
+    ids=lambda step: step.__name__,
+)
 def test_a_stand_in_goes_on_wherever_the_coordinator_died_for_good(step):
     """The first node to ask for ``step`` dies before it is begun: what it had asked for before goes on."""
     for seed in seeds(max(3, HISTORIES // 20)):
-        world = World(seed, falls=asks_for(step), faults=NoFaults(lag_s=1.0), nodes=5, committee=4)
+        world = World(seed, falls=asks_for(step), sealed=SEALED_STEPS.get(step), faults=NoFaults(lag_s=1.0), nodes=5, committee=4)
         world.run(until_s=200)
         assert world.falls is None, seed
 
 
 # a coordinator that cheats: what honest members never release, and broken ones do
-
-
-def cheat(monkeypatch, change):
-    """Node EVIL's openings are changed before it signs them."""
-
-    def make(local, parts, opened, **rest):
-        evil = local.peer == World.evil_peer
-        return Round(local, parts, renamed(change(local, opened), local.peer) if evil else opened, **rest)
-
-    monkeypatch.setattr(coordinator, "Round", make)
 
 
 def another_circuit(local, opened):

@@ -30,9 +30,9 @@ def most_s(block_s):
     return SETTINGS.lease_s + ROUNDS_S + 2 * block_s
 
 
-def replaced_after_s(seed, block_s, spoil=lambda node: None, *, kind=World, hourly=False):
+def replaced_after_s(seed, block_s, spoil=lambda node: None, *, kind=World, hourly=False, sealed=None):
     """How long the replicas of a node that dies are without another one. It dies at any moment of a term, after ``spoil``."""
-    some = {"faults": NoFaults(), "quiet_at": 0, "settings": SETTINGS, "hourly": hourly}
+    some = {"faults": NoFaults(), "quiet_at": 0, "settings": SETTINGS, "hourly": hourly, "sealed": sealed}
     world = kind(seed, nodes=6, replicas=(3, 3), block_s=block_s, **some)
     world.run(until_s=300, settled_s=1)
 
@@ -61,7 +61,7 @@ def only_listens(node):
 
 
 def test_on_a_fast_chain_a_coordinator_that_only_listens_is_found_out():
-    assert replaced_after_s(0, 0.1, only_listens) > most_s(0.1)
+    assert replaced_after_s(0, 0.1, only_listens, sealed=False) > most_s(0.1)
 
 
 class Still(World):

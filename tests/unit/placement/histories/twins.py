@@ -1,10 +1,15 @@
 """Runs histories until a node that was broken on purpose is found out, and alters nodes for them."""
 
-from tests.unit.placement.simulator.doubles import CLUSTER
+from tests.unit.placement.simulator.doubles import CLUSTER, renamed
 from tests.unit.placement.simulator.nodes import Broken
+from tests.unit.placement.simulator.world import World
+from veil.placement.coordinator import coordinator
+from veil.placement.coordinator.round import Round
 from veil.placement.effects import ROUND, Send
 from veil.placement.messages import open_any
 from veil.wire.codec import Message, encode
+from veil.wire.placement.marks import MarkBoxes, MarkCountersign, MarkKeyRequest
+from veil.wire.placement.rounds import Countersign, KeyRequest
 
 TWIN_HISTORIES = 40
 """Within how many histories a broken twin must be found out."""
@@ -24,6 +29,16 @@ def caught(make_world, match, first=0, **run):
     return None
 
 
+def cheat(monkeypatch, change):
+    """The openings of the world's evil node are changed before it signs them."""
+
+    def make(local, parts, opened, **rest):
+        evil = local.peer == World.evil_peer
+        return Round(local, parts, renamed(change(local, opened), local.peer) if evil else opened, **rest)
+
+    monkeypatch.setattr(coordinator, "Round", make)
+
+
 def all_ranks_act(node):
     """Three coordinators at once, each sure that it is the only one: not broken, only the worst case."""
     node.core.coordinator.shards._should_act = lambda above, now: True
@@ -31,6 +46,10 @@ def all_ranks_act(node):
 
 QUICK = (0.01, 0.05)
 """Evaluations: so that rounds of several coordinators for one replica end at the same moment."""
+
+
+SEALED_STEPS = {KeyRequest: False, Countersign: False, MarkBoxes: True, MarkKeyRequest: True, MarkCountersign: True}
+"""For the messages that only one kind of epoch has, whether that kind seals its marks."""
 
 
 def asks_for(step):

@@ -3,7 +3,7 @@
 import hashlib
 import os
 from collections import Counter
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 
 import msgspec
 
@@ -15,7 +15,7 @@ from veil.fhe.encoding import default_encoding
 from veil.fhe.sharing import split_secret
 from veil.identity import Identity, seal
 from veil.manifest.machine_needs import needs_of
-from veil.objects.sealing import demand_of
+from veil.objects.sealing import EpochKeys, demand_of, share_key
 from veil.placement import messages
 from veil.placement.coordinator import openings
 from veil.placement.ports import Asker, EpochParts
@@ -26,7 +26,7 @@ from veil.types import Figures, Secret
 from veil.wire.codec import decode, digest, encode, sha256
 from veil.wire.needs import ContainerResources
 from veil.wire.nodes import CircuitInfo, KeyEpoch, NodeInfo
-from veil.wire.objects import Body, Demand, DemandEnvelope, Envelope, Resources, demand_id, encode_envelope, object_id
+from veil.wire.objects import Body, Demand, DemandEnvelope, Envelope, Resources, SealedPart, demand_id, encode_envelope, object_id
 from veil.wire.placement.rounds import DrawnOpen, round_name
 from veil.wire.policy import ClusterPolicy
 from veil.wire.sealed import make_part, name_of, new_content_key
@@ -296,13 +296,38 @@ class Workload:
         self.asked, self.key = resources, key
         self.resources = self._seal("resources", encode(resources), key)
         body = Body(spec={"template": {"containers": [{"name": "main", "image": "busybox"}]}})
-        self.template = self._seal("template", encode(body), new_content_key()) if self.confidential else b""
+        self.template_key = new_content_key()
+        self.template = self._seal("template", encode(body), self.template_key) if self.confidential else b""
         self.body = b"" if self.confidential else self._keep(body)
         self.ask(demand_of(resources, self.id, FakeEncryptor(self.epoch), self.resources, key))
 
     def ask(self, content):
         """Its demand, encoded: as an epoch's encoding has it."""
         self.demand = self._keep(decode(content, Demand))
+
+    def demand_in(self, key_epoch):
+        """The row that its home node writes for a later epoch: a new demand, and its keys shared to that committee."""
+        epoch, encryptor = key_epoch.epoch, FakeEncryptor(key_epoch.epoch)
+        keys = EpochKeys(
+            epoch=epoch,
+            committee=key_epoch.committee,
+            threshold=key_epoch.threshold,
+            encryptor=encryptor,
+            names_shares=key_epoch.seals_marks,
+        )
+
+        def shared(part, key):
+            return part and self._keep(share_key(decode(self.blobs[part], SealedPart), key, keys))
+
+        demand = DemandEnvelope(
+            object_id=self.id,
+            epoch=epoch,
+            resources=self.resources,
+            demand=self._keep(decode(demand_of(self.asked, self.id, encryptor, self.resources, self.key), Demand)),
+            shared_resources=shared(self.resources, self.key),
+            shared_template=shared(self.template, self.template_key),
+        )
+        return replace(self.rows()[1], object_id=demand_id(self.id, epoch), envelope=encode_envelope(demand))
 
     def _keep(self, message):
         self.blobs[digest(message)] = encode(message)

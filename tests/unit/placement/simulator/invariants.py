@@ -8,6 +8,7 @@ from itertools import pairwise
 
 from tests.unit.placement.simulator.doubles import CIRCUITS, CLUSTER
 from tests.unit.placement.simulator.nodes import TALLY, Broken
+from tests.unit.placement.simulator.secrecy import Secrecy
 from veil.errors import Untrusted
 from veil.fhe.decryption.decision import order_of
 from veil.placement import reasons
@@ -27,6 +28,7 @@ class Watch:
 
     def __init__(self, world):
         self.world = world
+        self.secrecy = Secrecy(world)
         self.released = {}
         """By member and round, what it released a partial of and for which quorums."""
         self.decided_in = {}
@@ -52,7 +54,7 @@ class Watch:
     def partial(self, node, result, members):
         """Called before every partial decryption: what is decrypted, and may it be?"""
         TALLY["partials"] += 1
-        entry = next((e for e in node.core.member._requests.values() if e.result and e.result.endswith(result)), None)
+        entry = request_of(node, result)
         if entry is None:
             raise Broken("a release of something that was not evaluated here")
         opened = entry.open
@@ -71,6 +73,7 @@ class Watch:
         able = eligible(node.view, anchored(node.view, opened.object_id).envelope)
         if able - set(opened.candidates) - set(opened.excluded):
             raise Broken(f"seed {self.world.seed}: a release with an omitted candidate")
+        self.secrecy.asked(node, opened)
         self.exclusions(node, entry)
         self.silence(node, entry)
         space = self.decided_in.setdefault((node.number, opened.object_id[:16]), set())
@@ -91,12 +94,18 @@ class Watch:
             if pad is not None and seen.setdefault(pad, (peer, opened.round)) != (peer, opened.round):
                 raise Broken(f"seed {self.world.seed}: a release on a pad that another round used")
 
+    def made(self, node, result, groups, partials, *, lied):
+        """Called after every partial decryption, with the rows of each partial."""
+        self.secrecy.released(request_of(node, result), groups, partials, lied=lied)
+
     def exclusions(self, node, entry):
         """A release over a round that leaves somebody out: no member takes for a reason what it has seen to be none."""
         for why in entry.exclusions:
             TALLY[f"left out as {why.reason}"] += 1
             if why.reason == reasons.GONE and not node.core.local.liveness.gone(why.peer):
                 raise Broken(f"seed {self.world.seed}: a candidate is excluded as gone that the member sees alive")
+            if why.reason == reasons.REFUSED and self.secrecy.is_sealed(entry.open.epoch):
+                raise Broken(f"seed {self.world.seed}: a release that names a refusal, although marks are sealed")
             if why.reason == reasons.REFUSED and (why.round, why.peer) not in self.offered:
                 raise Broken(f"seed {self.world.seed}: a candidate is excluded that refused no offer")
             of = (node.number, node.life, why.peer, why.round)
@@ -124,15 +133,21 @@ class Watch:
         message, _ = (
             open_any(effect.message.signer, encode(effect.message), CLUSTER) if effect.protocol == ROUND else (None, None)
         )
+        self.secrecy.sent(node, effect, message)
         if isinstance(message, Withheld) and message.reason in reasons.SPOILT:
             for peer in message.peers:
                 self.named.setdefault((node.number, node.life, peer, message.round), self.world.now)
         if not isinstance(message, Offer):
             return
-        self.offered.add((opened_of(message.open).round, effect.peer))
+        opened = opened_of(message.open)
+        self.offered.add((opened.round, effect.peer))
         true = self.true_orders.get(message.transcript, [])
         self.offers[message.checked] = self.offers.get(message.checked, 0) + 1
-        if message.checked and true[message.place : message.place + 1] != [effect.peer]:
+        if (
+            message.checked
+            and not self.secrecy.is_sealed(opened.epoch)
+            and true[message.place : message.place + 1] != [effect.peer]
+        ):
             raise Broken(f"seed {self.world.seed}: a checked offer to a node that the decision does not name there")
 
     def truth(self, node, effect):
@@ -142,7 +157,7 @@ class Watch:
             return
         transcript = transcript_root(entry.request.open, entry.request.inputs, sha256(entry.result))
         spec = CIRCUITS.get(entry.open.circuit)
-        if spec is not None:
+        if spec is not None and not self.secrecy.is_sealed(entry.open.epoch):
             bits = entry.result[-spec.result_bits :]
             places = order_of(spec.shape, list(bits), len(entry.open.candidates))
             order = read_result(entry.open, entry.result)[0].order
@@ -166,6 +181,11 @@ class Watch:
                 self.searched.setdefault(
                     (receiver.number, receiver.life, opened_of(message.open).round), (self.world.now, searched)
                 )
+
+
+def request_of(node, result):
+    """The request for which a member has evaluated ``result``, if it has."""
+    return next((one for one in node.core.member._requests.values() if one.result and one.result.endswith(result)), None)
 
 
 def opened_of(signed):

@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 from tests.unit.placement.simulator.doubles import GIB, Workload, identity_of
+from tests.unit.placement.simulator.invariants import request_of
 from tests.unit.placement.simulator.world import World
 from veil.placement.coordinator import coordinator
 from veil.placement.coordinator.round import Phase, Round
@@ -62,8 +63,7 @@ class LoadWorld(World):
         return self.now - self.given_up_s.get(round, self.now) <= IN_FLIGHT_S
 
     def partial(self, node, result, members):
-        entry = next(entry for entry in node.core.member._requests.values() if entry.result.endswith(result))
-        self.wasted += not self.is_awaited(entry.open.round)
+        self.wasted += not self.is_awaited(request_of(node, result).open.round)
 
     def perform(self, node, effects):
         asked = [effect for effect in effects if isinstance(effect, Evaluate)]

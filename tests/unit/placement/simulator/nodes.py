@@ -5,6 +5,7 @@ from collections import Counter
 from dataclasses import replace
 from random import Random as Dice
 
+from tests.doubles.fhe import bits_of
 from tests.unit.placement.simulator.doubles import (
     CLUSTER,
     FIRST_BLOCK,
@@ -231,17 +232,33 @@ class Node:
         self.watch_decryptor(local)
         self.after_start = self.core.look_again(view_changed=True)
 
+    def adopt(self, key_epoch):
+        """New rounds are of that epoch; those that were begun end in the last one."""
+        local = self.core.local
+        dice = Dice(f"{self.world.seed} {self.number} {self.life} {key_epoch.epoch}")
+        local.last_epoch, local.epoch = local.epoch, parts_of(key_epoch, self.peer, self.world.encoding, random=dice.randbytes)
+        self.view.epoch = key_epoch
+        self.watch_decryptor(local)
+
     def watch_decryptor(self, local):
         decryptor = local.epoch.decryptor
         if decryptor is None:
             return
-        partial = decryptor.partial
+        partial, partials, watch = decryptor.partial, decryptor.partials, self.world.watch
 
-        def watched(result, members):
-            self.world.watch.partial(self, result, members)
-            return partial(result, members)
+        def watched_whole(result, members):
+            watch.partial(self, result, members)
+            made = partial(result, members)
+            watch.made(self, result, [range(len(bits_of(result)))], [made], lied=decryptor.lie_at is not None)
+            return made
 
-        decryptor.partial = watched
+        def watched_rows(result, members, groups):
+            watch.partial(self, result, members)
+            made = partials(result, members, groups)
+            watch.made(self, result, groups, made, lied=decryptor.lie_at is not None)
+            return made
+
+        decryptor.partial, decryptor.partials = watched_whole, watched_rows
 
     def crash(self):
         self.core = None

@@ -22,6 +22,7 @@ from veil.placement.effects import (
     CheckPads,
     Evaluate,
     FetchContent,
+    Keep,
     MakePads,
     Send,
     TakeTurn,
@@ -71,11 +72,13 @@ class World:
         hourly=False,
         encoding=None,
         least=None,
-        sealed=False,
+        sealed=None,
     ):
         self.encoding = encoding
         self.least = least if least is not None else (STRICT_SINCE if seed % 2 else (0, 0, 0))
         """What the cluster's policy names: in every other history coordinators choose nothing."""
+        self.sealed = sealed if sealed is not None else seed % 3 != 2
+        """Whether the key epoch seals its marks: it does in two histories of three."""
         self.seed = seed
         self.dice = Dice(seed)
         self.clock = HandClock(1_000_000.0)
@@ -110,7 +113,8 @@ class World:
         self.nodes = []
         self.peers = [identity_of(number).peer_id for number in range(nodes)]
         World.evil_peer = self.peers[evil] if evil is not None else None
-        self.key_epoch = key_epoch_of(self.peers[:committee], threshold, sealed=sealed)
+        self.key_epoch = key_epoch_of(self.peers[:committee], threshold, sealed=self.sealed)
+        self.epochs = {self.key_epoch.epoch: self.key_epoch}
         self.workloads = workloads or [
             Workload(
                 f"w{index}",
@@ -322,6 +326,9 @@ class World:
                     self.append(node, effect)
                 case TakeTurn():
                     self.after(self.travel_s(), self.take_turn, node, node.life, effect.shard)
+        for effect in effects:
+            if isinstance(effect, Keep):
+                self.watch.secrecy.kept(node, effect)
 
     def travel_s(self):
         return self.dice.uniform(0.3, 4.0) if self.chance(self.faults.late) else self.dice.uniform(0.001, 0.03)
