@@ -13,6 +13,7 @@ from veil.wire.codec import decode, encode, sha256
 from veil.wire.merkle import leaf_hash
 from veil.wire.objects import SealedPart
 from veil.wire.placement.rounds import ContentKeyShare, Leaf, LeafBatch, Offer, RenewReply
+from veil.wire.sealed import name_of
 
 KEEP = RenewReply(keep=True, informed=True)
 
@@ -50,7 +51,7 @@ class Winner:
     def share(self, member, opened):
         digest = self.table.workload.resources
         part = decode(self.table.workload.blobs[digest], SealedPart)
-        share = self.table.identities[member - 1].open(part.shares[member - 1])
+        share = self.table.identities[member - 1].open(part.shares[member - 1]).removeprefix(name_of(part.object_id, part.piece))
         return ContentKeyShare(round=opened.round, piece="resources", part=digest, member=member, share=share)
 
     def answers(self, effects):
