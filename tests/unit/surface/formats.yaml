@@ -20,7 +20,7 @@
 # In a node's directory, unless said otherwise.
 files:
   # SQLite: key shares, spent rounds, bindings, restarts; migrated step by step
-  - { name: journal.db, version: 8, since: "19558f8" }
+  - { name: journal.db, version: 9, since: "0.5.0" }
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
   - { name: channel-….db, version: 1, since: "e95d518" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
