@@ -11,6 +11,7 @@ from veil.errors import Untrusted
 from veil.placement.effects import ROUND, Send
 from veil.placement.messages import open_any
 from veil.placement.rules.draws import read_result
+from veil.placement.rules.policies import NEVER
 from veil.wire.codec import decode, encode
 from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkKeyRequest, SealedRelease
 from veil.wire.placement.rounds import Offer, Partial
@@ -77,6 +78,13 @@ def claims_the_best(node):
     encryptor = node.core.local.epoch.encryptor
     make = encryptor.telemetry
     encryptor.telemetry = lambda free, score, **how: make(NODE, 0.0, **how)
+
+
+def claims_the_worst(node):
+    """Says in every round that nothing fits, and would still show a mark."""
+    encryptor = node.core.local.epoch.encryptor
+    make = encryptor.telemetry
+    encryptor.telemetry = lambda free, score, **how: make(free, NEVER, **how)
 
 
 def hides_its_mark(node):

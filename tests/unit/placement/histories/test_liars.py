@@ -11,6 +11,7 @@ import msgspec
 import pytest
 
 from tests.doubles.fhe import bits_of
+from tests.unit.placement.histories.mark_liars import at, claims_the_worst, lies_to_one
 from tests.unit.placement.histories.twins import caught
 from tests.unit.placement.simulator.doubles import GIB, identity_of, renamed, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES as ALL
@@ -58,9 +59,10 @@ def lies(node):
 
 
 def believes_the_first(node):
-    """The broken twin: opens with the first threshold members and calls it checked. Half of the nodes are full."""
-    lies(node)
-    node.capacity.full = node.number > LIAR + 1
+    """The broken twin: opens with the first threshold members and calls it checked. One node is never marked."""
+    lie = at([LIAR], lies_to_one) if node.world.sealed else lies
+    lie(node)
+    at([VICTIM], claims_the_worst)(node)
     combiner = node.core.local.epoch.combiner
     whole, rows = combiner.open, combiner.open_rows
 

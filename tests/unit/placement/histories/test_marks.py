@@ -224,8 +224,8 @@ def test_with_three_members_a_spoilt_box_costs_its_candidate_the_place_and_no_wo
     assert world.watch.offers.keys() == {True}
 
 
-def test_a_flipped_mark_makes_no_winner_of_a_node_without_room():
-    world = calm(0, together(at([EVIL], liars.lies_to_one), at([VICTIM], liars.has_no_room)), **WIDE)
+def test_a_flipped_mark_makes_no_winner_of_an_unmarked_node():
+    world = calm(0, together(at([EVIL], liars.lies_to_one), at([VICTIM], liars.claims_the_worst)), **WIDE)
     assert placed(world)[VICTIM] == 0
     assert any(one.lied for one in decisions(world))
 
