@@ -14,7 +14,6 @@ from collections.abc import AsyncIterator, Callable, Iterator, Sequence
 from pathlib import Path
 from typing import cast
 
-import dns.asyncquery
 import dns.exception
 import dns.message
 import dns.rcode
@@ -22,6 +21,7 @@ from dns.message import Message
 
 from veil.services.carrier.names import Names, failed
 from veil.services.carrier.takeover import take_over
+from veil.services.carrier.upstream import ask_resolver
 
 log = logging.getLogger(__name__)
 
@@ -179,7 +179,7 @@ class NameResolver:
             asked = dns.message.from_wire(question.to_wire())
             asked.id = dns.message.Message().id
             with contextlib.suppress(OSError, dns.exception.DNSException, ValueError):
-                answer, _ = await dns.asyncquery.udp_with_fallback(asked, server, timeout=UPSTREAM_S)
+                answer = await ask_resolver(asked, server, timeout_s=UPSTREAM_S)
                 answer.id = question.id
                 if answer.rcode() not in _ASK_THE_NEXT:
                     return answer

@@ -19,8 +19,8 @@ from pathlib import Path
 
 from veil.child import environment
 from veil.errors import ContainerFailed
-from veil.runtime.daemon import search_path
 from veil.runtime.machine.detached import ProcessId, spawn
+from veil.runtime.machine.programs import search_path
 from veil.services import proxy
 from veil.services.carrier.haproxy import CONFIGURATION, SOCKETS, WebPorts, files, socket_of
 from veil.services.carrier.lookups import HostPort, Lookups

@@ -2,7 +2,6 @@
 
 from collections.abc import Mapping
 
-import dns.asyncquery
 import dns.message
 import dns.rcode
 import dns.rrset
@@ -19,14 +18,14 @@ ADDRESS = "203.0.113.5"
 async def asked(monkeypatch: pytest.MonkeyPatch, says: Mapping[str, dns.rcode.Rcode]) -> Message:
     """The answer to a container where each server says this."""
 
-    async def ask(question: Message, server: str, timeout: float) -> tuple[Message, bool]:
+    async def ask(question: Message, server: str, timeout_s: float) -> Message:
         reply = dns.message.make_response(question)
         reply.set_rcode(says[server])
         if says[server] is dns.rcode.NOERROR:
             reply.answer.append(dns.rrset.from_text(question.question[0].name, 60, "IN", "A", ADDRESS))
-        return reply, False
+        return reply
 
-    monkeypatch.setattr(dns.asyncquery, "udp_with_fallback", ask)
+    monkeypatch.setattr("veil.services.carrier.resolver.ask_resolver", ask)
     return await NameResolver(lambda: Names([]), lambda: [FIRST, SECOND])._elsewhere(
         dns.message.make_query("db.corp.example.", "A")
     )
