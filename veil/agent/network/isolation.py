@@ -107,9 +107,9 @@ class Isolation:
 
     @contextlib.contextmanager
     def watched(self) -> Iterator[Callable[[], Awaitable[bool]]]:
-        """Yields a function that returns True as soon as a program has removed rules, and False after LOOK_S without that."""
+        """Yields a function that returns True as soon as a program has removed the rules, and False after LOOK_S without that."""
         try:
-            removals = Removals()
+            removals = Removals(self._table.is_needed)
         except OSError:
             removals = None
 

@@ -33,6 +33,7 @@ from veil.agent.volumes.host_lines import LOOPBACK_HOSTS, host_line
 from veil.errors import Conflict, ContainerFailed, VeilError
 from veil.runtime.locks import Locks
 from veil.runtime.machine import cni
+from veil.runtime.machine.links import Links
 from veil.runtime.machine.mounts import unmount_below
 from veil.runtime.machine.netns import make_namespace
 from veil.runtime.ports import PortMapping
@@ -44,7 +45,7 @@ log = logging.getLogger(__name__)
 
 RECORD = "network.json"
 LINKED = "linked"
-"""This file is there from before a link is made; plugins take nothing back that others attached."""
+"""This file is there from before a link is made: links and the bridge's plugins each take back only their own."""
 
 
 REFUSED_NAMED = 3
@@ -74,7 +75,7 @@ class _Record(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 class Ways:
     """How Instances are attached: each by a link of its own, or all to one bridge."""
 
-    links: cni.Plugins
+    links: Links
     bridge: cni.Plugins
     isolation: Isolation
     name: str
@@ -98,7 +99,7 @@ def networks_in(
     """
     name = bridge_name(root)
     ways = Ways(
-        links=cni.links(root, name=name, subnet=subnet, plugins=plugins),
+        links=Links(cni.leases_in(root, name=name, subnet=subnet), subnet=subnet, gateway=gateway_of(subnet)),
         bridge=cni.bridge(root, name=name, subnet=subnet, plugins=plugins),
         isolation=Isolation(name=name, subnet=subnet, allowed=allowed),
         name=name,
@@ -197,10 +198,14 @@ class Networks:
         self._is_made = is_made
         self._unmake_below = unmake_below
         self._locks = Locks()
-        """Each Instance has a lock. Different ones do not wait for each other: what several start takes is mostly waiting for
-        plugins."""
+        """Each Instance has a lock. Different ones do not wait for each other, and those that come together share
+        one update of the rules and of the hosts files."""
         self._records: dict[str, _Record] = {}
         """What is attached, by Instance."""
+        self._unmade: set[str] = set()
+        """Those of them that lost their namespace when the machine was restarted."""
+        self._unnamed: set[str] = set()
+        """The namespaces whose hosts files lack a change."""
         self._taking: dict[str, tuple[PortMapping, ...]] = {}
         """The ports of those that are being attached."""
         self._is_read = False
@@ -253,6 +258,8 @@ class Networks:
             if record is not None and self._is_made(network.home / NAMESPACE):
                 if record.own != network.own:  # its namespace has another owner now
                     await self._remember(network.home, msgspec.structs.replace(record, own=network.own))
+                elif not self._ruled and not self._is_on_bridge(record):  # the last agent may have ended before it loaded them
+                    await self._isolate()
                 return
             self._check(network)
             self._taking[network.home.name] = network.ports
@@ -338,7 +345,7 @@ class Networks:
                     hint="use another hostPort, or antiAffinity, so that replicas go to different nodes",
                 )
 
-    async def _way(self, network: Network) -> cni.Plugins:
+    async def _way(self, network: Network) -> Links | cni.Plugins:
         """Raises ContainerFailed, NotFound for an Instance that could not be kept apart."""
         try:
             if not self._ways.isolation.works:
@@ -359,7 +366,7 @@ class Networks:
         async with self._ruling:
             if self._ruled >= wanted and self._ways.isolation.works and not anyway:
                 return False
-            changes, attached = self._changes, await asyncio.to_thread(self._attached, dict(self._records))
+            changes, attached = self._changes, self._attached()
             if attached != self._reported:
                 await asyncio.to_thread(self._tell, attached)
                 self._reported = attached
@@ -368,7 +375,7 @@ class Networks:
             self._ruled = changes
             return is_new
 
-    def _attached(self, records: Mapping[str, _Record]) -> list[Attached]:
+    def _attached(self) -> list[Attached]:
         """Returns the attached Instances, without those of before the machine's last start."""
         return [
             Attached(
@@ -382,12 +389,12 @@ class Networks:
                 datagrams=record.datagrams if isinstance(record.datagrams, tuple) else (),
                 ports=record.ports,
             )
-            for instance, record in records.items()
-            if self._is_made(self.home(instance) / NAMESPACE)
+            for instance, record in self._records.items()
+            if instance not in self._unmade
         ]
 
-    async def _attach(self, network: Network, way: cni.Plugins) -> None:
-        """What an attempt that was killed left is taken away first: plugins do not attach twice."""
+    async def _attach(self, network: Network, way: Links | cni.Plugins) -> None:
+        """What an attempt that was killed left is taken away first: nothing is attached twice."""
         home = network.home
         if home.exists():
             await self._detach(home, self._forget(home.name))
@@ -415,15 +422,19 @@ class Networks:
         """Nothing of it starts before the rules know it. Raises ContainerFailed, NotFound."""
         await asyncio.to_thread(_write, home / RECORD, msgspec.json.encode(record))
         self._records[home.name] = record
+        self._unnamed.add(record.namespace)
         self._changes += 1
         if not self.is_shared(home.name):
             await self._isolate()
 
     def _forget(self, instance: str) -> _Record | None:
         self._changes += 1
-        return self._records.pop(instance, None)
+        self._unmade.discard(instance)
+        if (record := self._records.pop(instance, None)) is not None:
+            self._unnamed.add(record.namespace)
+        return record
 
-    async def _give_up(self, home: Path, ports: tuple[PortMapping, ...], way: cni.Plugins) -> None:
+    async def _give_up(self, home: Path, ports: tuple[PortMapping, ...], way: Links | cni.Plugins) -> None:
         """Removes what a failed attempt left, so that the next one does not begin on it."""
         try:
             await way.detach(home.name, home / NAMESPACE, ports, None)
@@ -441,10 +452,11 @@ class Networks:
         """What an agent before this one attached: once, before anything is attached here."""
         async with self._reading:
             if not self._is_read:
-                self._records = await asyncio.to_thread(self._load)
+                self._records, self._unmade = await asyncio.to_thread(self._load)
                 self._is_read, self._changes = True, self._changes + 1
 
-    def _load(self) -> dict[str, _Record]:
+    def _load(self) -> tuple[dict[str, _Record], set[str]]:
+        """Returns the records, and which of them have no namespace."""
         found = {}
         for instance in self.instances():
             path = self.home(instance) / RECORD
@@ -452,9 +464,9 @@ class Networks:
                 found[instance] = msgspec.json.decode(path.read_bytes(), type=_Record)
             except (OSError, msgspec.DecodeError):
                 continue  # killed before it was written: attached anew, or detached without it
-        return found
+        return found, {instance for instance in found if not self._is_made(self.home(instance) / NAMESPACE)}
 
-    def _make(self, network: Network, way: cni.Plugins) -> None:
+    def _make(self, network: Network, way: Links | cni.Plugins) -> None:
         home, by_link = network.home, way is self._ways.links
         home.mkdir(parents=True, mode=0o755)
         if by_link:
@@ -470,28 +482,49 @@ class Networks:
         shutil.rmtree(home, ignore_errors=True)
 
     async def _name(self, namespace: str) -> None:
-        """Have those of a namespace find each other."""
+        """Has those of a namespace find each other. Callers that come meanwhile share the next update."""
         async with self._naming:
+            if namespace not in self._unnamed:
+                return
+            self._unnamed.remove(namespace)
             neighbours = {instance: record for instance, record in self._records.items() if record.namespace == namespace}
-            await asyncio.to_thread(self._write_hosts, neighbours)
+            try:
+                await asyncio.to_thread(self._write_hosts, neighbours)
+            except BaseException:
+                self._unnamed.add(namespace)
+                raise
 
     def _write_hosts(self, neighbours: Mapping[str, _Record]) -> None:
-        """Writes the hosts files.
-
-        An Instance with a link asks its node for workloads' names, which lead to every node. One of an earlier version that lists
-        ports for UDP is known here, too: nobody remembers which.
-        """
+        """Writes the hosts files. The lines of the others are the same for all readers on links, and for all on the bridge."""
+        seen = {
+            on_bridge: {
+                instance: [host_line(one.address, name) for name in _called(one, on_bridge=on_bridge)]
+                for instance, one in neighbours.items()
+            }
+            for on_bridge in set(map(self._is_on_bridge, neighbours.values()))
+        }
         for instance, reader in neighbours.items():
-            lines = []
-            for one in neighbours.values():
-                asked = () if one.datagrams is True or self._is_on_bridge(reader) else one.names[1:2]
-                called = [name for name in one.names if name not in asked and is_host_name(name)]
-                lines += [host_line(one.address, *(_in_full(one, name) if one is reader else (name,))) for name in called]
-            aliases = self.home(instance) / ALIASES  # not there of earlier versions
-            lines = [LOOPBACK_HOSTS, *sorted(lines), aliases.read_text() if aliases.exists() else ""]
-            with contextlib.suppress(FileNotFoundError), (self.home(instance) / HOSTS).open("r+") as file:  # gone meanwhile
-                file.write("".join(lines))
-                file.truncate()
+            on_bridge = self._is_on_bridge(reader)
+            lines = [line for other, theirs in seen[on_bridge].items() if other != instance for line in theirs]
+            lines += [host_line(reader.address, *_in_full(reader, name)) for name in _called(reader, on_bridge=on_bridge)]
+            _rewrite_hosts(self.home(instance), "".join([LOOPBACK_HOSTS, *sorted(lines)]).encode())
+
+
+def _called(record: _Record, *, on_bridge: bool) -> list[str]:
+    """Returns the names of an Instance in the hosts file of a reader that is ``on_bridge`` or has a link.
+
+    A reader with a link asks its node for workloads' names, which lead to every node. An Instance of an earlier version that
+    lists ports for UDP is known here, too: nobody remembers which.
+    """
+    asked = () if record.datagrams is True or on_bridge else record.names[1:2]
+    return [name for name in record.names if name not in asked and is_host_name(name)]
+
+
+def _rewrite_hosts(home: Path, lines: bytes) -> None:
+    with contextlib.suppress(FileNotFoundError):  # earlier versions have none
+        lines += (home / ALIASES).read_bytes()
+    with contextlib.suppress(FileNotFoundError), (home / HOSTS).open("r+b") as file:  # gone meanwhile
+        file.truncate(file.write(lines))
 
 
 def _in_full(record: _Record, name: str) -> tuple[str, ...]:

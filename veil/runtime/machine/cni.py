@@ -1,12 +1,11 @@
-"""Attaches containers to this machine's network, by the plugins of the Container Network Interface.
+"""Attaches containers to a bridge of this machine, by the plugins of the Container Network Interface.
 
 Each plugin is a program that reads its configuration from stdin and answers on stdout; one after the other they attach a
-network namespace, and backwards, with what they answered, they detach it. There are two chains, which share the addresses:
+network namespace, and backwards, with what they answered, they detach it. They are ``bridge`` (an address on the bridge, and the
+way out through this machine), ``portmap`` (published ports) and ``firewall`` (lets the traffic pass).
 
-- ``ptp`` gives it a link of its own to this machine. Ports, and the way out, are the firewall's
-  (:mod:`veil.agent.network.firewall`).
-- ``bridge`` (an address on the bridge, and the way out through this machine), ``portmap`` (published ports) and ``firewall``
-  (lets the traffic pass) are for machines without nftables. What is on a bridge reaches all that is there.
+What is on a bridge reaches all that is there, so this is for machines without nftables. On others each namespace has a link of
+its own (:mod:`veil.runtime.machine.links`), with an address of the same subnet.
 
 Source: Container Network Interface specification 0.4.0.
 """
@@ -23,7 +22,7 @@ from typing import Any
 
 from veil.child import environment
 from veil.errors import ContainerFailed, NotFound
-from veil.runtime.machine.forwarding import lead_localhost
+from veil.runtime.machine.leases import INTERFACE, Leases
 from veil.runtime.ports import PortMapping
 
 VERSION = "0.4.0"
@@ -31,7 +30,6 @@ IPAM_PLUGIN = "host-local"
 ADDRESSES = "addresses"
 """The IPAM plugin keeps the addresses in this directory."""
 
-INTERFACE = "eth0"
 PLUGIN_TIMEOUT_S = 30.0
 ANY_PORT = (PortMapping(host_port=1, container_port=1, protocol="tcp"),)
 """``portmap`` takes back all that a container published, whichever ports it is told, and nothing when it is told none."""
@@ -51,11 +49,11 @@ class Attachment:
 
 
 class Plugins:
-    """A chain of plugins, by their configurations. ``name`` is the network's: those of one name share its ``addresses``."""
+    """A chain of plugins, by their configurations. ``name`` is the network's: ``leases`` are the addresses that it gave."""
 
-    def __init__(self, configurations: Mapping[str, Mapping[str, Any]], *, name: str, directory: Path, addresses: Path) -> None:
+    def __init__(self, configurations: Mapping[str, Mapping[str, Any]], *, name: str, directory: Path, leases: Leases) -> None:
         self._configurations = configurations
-        self._addresses = addresses / name
+        self._leases = leases
         self._name = name
         self._directory = directory
         self._turns = asyncio.Semaphore(AT_ONCE)
@@ -104,11 +102,8 @@ class Plugins:
 
     def _begun(self, id: str) -> dict[str, Any] | None:
         """What ``firewall`` needs to know the rules of an address that ``host-local`` gave."""
-        for path in self._addresses.glob("*.*.*.*"):
-            with contextlib.suppress(OSError):
-                if path.read_text().split()[:1] == [id]:
-                    return {"cniVersion": VERSION, "ips": [{"version": "4", "address": f"{path.name}/32"}]}
-        return None
+        ips = [{"version": "4", "address": f"{address}/32"} for address in self._leases.held_by(id)]
+        return {"cniVersion": VERSION, "ips": ips} if ips else None
 
     async def _run(
         self,
@@ -165,19 +160,9 @@ class Plugins:
         return output
 
 
-class LinkPlugins(Plugins):
-    """A chain of plugins that gives each namespace a link of its own."""
-
-    async def attach(self, id: str, namespace: Path, ports: Sequence[PortMapping]) -> Attachment:
-        attached = await super().attach(id, namespace, ports)
-        if ports:
-            lead_localhost(attached.interface)  # ``portmap`` does the same for a bridge
-        return attached
-
-
-def links(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plugins:
-    """Returns the plugins that give each namespace a link, with addresses of ``subnet``; ``home`` keeps which are taken."""
-    return LinkPlugins({"ptp": {"ipam": _addresses(home, subnet)}}, name=name, directory=plugins, addresses=home / ADDRESSES)
+def leases_in(home: Path, *, name: str, subnet: IPv4Network) -> Leases:
+    """Returns the addresses of the network ``name``, where the plugins keep them."""
+    return Leases(home / ADDRESSES / name, subnet)
 
 
 def bridge(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plugins:
@@ -188,7 +173,7 @@ def bridge(home: Path, *, name: str, subnet: IPv4Network, plugins: Path) -> Plug
         "portmap": {"snat": True},
         "firewall": {"backend": "iptables"},
     }
-    return Plugins(configurations, name=name, directory=plugins, addresses=home / ADDRESSES)
+    return Plugins(configurations, name=name, directory=plugins, leases=leases_in(home, name=name, subnet=subnet))
 
 
 def _addresses(home: Path, subnet: IPv4Network) -> dict[str, Any]:

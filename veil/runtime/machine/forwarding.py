@@ -18,7 +18,7 @@ _TRUSTED = "--zone=trusted"
 LOCK_S = 5
 """How long iptables waits for others that change rules."""
 
-SETTINGS = Path("/proc/sys/net/ipv4/conf")
+SETTINGS = Path("/proc/sys/net")
 
 
 async def let_pass(subnet: IPv4Network, ports: Collection[int]) -> None:
@@ -42,20 +42,32 @@ async def let_pass_no_more(subnet: IPv4Network, ports: Collection[int]) -> None:
         await _ask("firewall-cmd", _TRUSTED, f"--remove-source={subnet}")
 
 
+def forward_packets() -> None:
+    """Makes this machine pass on IPv4 packets that are for others. Raises OSError."""
+    setting = SETTINGS / "ipv4" / "ip_forward"
+    if setting.read_bytes().strip() != b"1":
+        setting.write_bytes(b"1")
+
+
 def lead_localhost(interface: str) -> None:
     """Lets this machine's 127.0.0.1 lead to ``interface``, where a rule says so. Gone = done."""
-    _set(interface, "route_localnet")
+    _set(f"ipv4/conf/{interface}/route_localnet", b"1")
 
 
 def answer_for_others(interface: str) -> None:
     """Answers ARP on ``interface`` for addresses behind other interfaces, so that their packets come here. Gone = done."""
-    _set(interface, "proxy_arp")
+    _set(f"ipv4/conf/{interface}/proxy_arp", b"1")
 
 
-def _set(interface: str, name: str) -> None:
-    setting = SETTINGS / interface / name
+def ignore_routers(interface: str) -> None:
+    """Keeps what is behind ``interface`` from giving this machine IPv6 routes. Gone, or without IPv6 = done."""
+    _set(f"ipv6/conf/{interface}/accept_ra", b"0")
+
+
+def _set(name: str, value: bytes) -> None:
+    setting = SETTINGS / name
     if setting.exists():
-        setting.write_text("1")
+        setting.write_bytes(value)
 
 
 def _rules(subnet: IPv4Network, ports: Collection[int]) -> list[list[str]]:

@@ -5,6 +5,7 @@ and ends: no thread that anything else runs in ever changes its network. A names
 mounted from it. Source: setns(2), unshare(2), network_namespaces(7), netdevice(7).
 """
 
+import asyncio
 import ctypes
 import fcntl
 import logging
@@ -53,14 +54,20 @@ def set_up_network_of(pid: int) -> None:
     _in_network_of(pid, _set_up_own)
 
 
-def _in_network_of(pid: int, make: Callable[[], T]) -> T:
+def in_namespace(path: Path, make: Callable[[], T]) -> T:
+    """Returns what ``make`` gives in the network namespace at ``path``. Blocks for a moment. Raises OSError."""
+
     def run() -> T:
-        with Path(f"/proc/{pid}/ns/net").open("rb") as namespace:
+        with path.open("rb", buffering=0) as namespace:
             _libc("setns", namespace.fileno(), _CLONE_NEWNET)
         return make()
 
+    return in_new_thread(run, f"network {path}").result()
+
+
+def _in_network_of(pid: int, make: Callable[[], T]) -> T:
     try:
-        return _in_thread(run, f"network of {pid}")
+        return in_namespace(Path(f"/proc/{pid}/ns/net"), make)
     except OSError as error:
         raise ContainerFailed(
             f"the network of process {pid} cannot be entered: {error}", hint="the process has probably ended"
@@ -89,7 +96,7 @@ def _set_up(path: Path, enter: Callable[[], None]) -> None:
         _set_up_own()
         bind(Path(f"/proc/self/task/{threading.get_native_id()}/ns/net"), path)
 
-    _in_thread(make, f"namespace {path}")
+    in_new_thread(make, f"namespace {path}").result()
 
 
 def _set_up_own() -> None:
@@ -105,8 +112,18 @@ def _libc(function: str, *arguments: int) -> None:
         raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
-def _in_thread(make: Callable[[], T], name: str) -> T:
-    """What ``make`` gives or raises, in a thread that nothing else runs in."""
+async def to_the_end(work: Callable[[], T], name: str) -> T:
+    """Runs ``work`` by :func:`in_new_thread`. A caller that is cancelled waits for it, so that it can clean up after it."""
+    running = asyncio.wrap_future(in_new_thread(work, name))
+    try:
+        return await asyncio.shield(running)
+    except asyncio.CancelledError:
+        await asyncio.wait([running])
+        raise
+
+
+def in_new_thread(make: Callable[[], T], name: str) -> Future[T]:
+    """Starts ``make`` in a thread that nothing else runs in, and that begins in the network of its caller."""
     made: Future[T] = Future()
 
     def run() -> None:
@@ -116,4 +133,4 @@ def _in_thread(make: Callable[[], T], name: str) -> T:
             made.set_exception(error)
 
     Thread(target=run, name=name, daemon=True).start()
-    return made.result()
+    return made

@@ -5,6 +5,8 @@ rules are a new table, which is whole before the old one goes: where one transac
 meet old rules with sets that are empty already, and get through.
 
 Others remove tables as well: ``nft flush ruleset`` is the first line of Debian's /etc/nftables.conf. The kernel tells of it.
+
+The program ``nft`` translates the rules. Tables are listed and deleted by netlink, so new rules cost one process.
 Source: nft(8), linux/netfilter/nfnetlink.h, linux/netfilter/nf_tables.h.
 """
 
@@ -12,24 +14,35 @@ import asyncio
 import contextlib
 import hashlib
 import json
+import shutil
 import socket
 import struct
-from collections.abc import Iterator
+from collections.abc import Callable, Iterable, Iterator
 from typing import Any
 
 from veil.child import environment
 from veil.errors import ContainerFailed, NotFound
+from veil.runtime.machine import netlink
+from veil.runtime.machine.netlink import NetlinkMessage
+from veil.runtime.machine.netns import in_new_thread, to_the_end
 
 PROGRAM = "nft"
 DEADLINE_S = 30.0
 
+LISTINGS_MAX = 10
+"""How often the tables are listed when other programs change rules in just those microseconds."""
+
+_NEEDS = "the kernel needs nf_tables with fib, nat and reject: modprobe nft_fib_inet"
+
 _NETLINK_NETFILTER = 12
 _GROUP_NFTABLES = 7
-_TABLE_REMOVED = 10 << 8 | 2
-"""The subsystem of nftables, and its message NFT_MSG_DELTABLE."""
-
-_HEADER = struct.Struct("=IHHII")
-_BUFFER_BYTES = 1 << 16
+_SUBSYSTEM = 10
+_NEW_TABLE, _GET_TABLE, _DELETE_TABLE = (_SUBSYSTEM << 8 | kind for kind in range(3))
+_BATCH_BEGIN, _BATCH_END = 16, 17
+_TABLE_NAME = 1
+_INET = struct.pack("!B3x", 1)
+"""``struct nfgenmsg``, with which each message begins, for the family ``inet``."""
+_BATCH = struct.pack("!2xH", _SUBSYSTEM)
 
 
 class FirewallTable:
@@ -37,19 +50,24 @@ class FirewallTable:
 
     def __init__(self, prefix: str) -> None:
         self._prefix = f"{prefix}_"
-        self._name = ""
+        self._name = self._wanted = ""
+
+    def is_needed(self, name: str) -> bool:
+        """True for the table that is in force, and for the one that is to replace it."""
+        return name in (self._name, self._wanted)
 
     async def put(self, rules: str) -> bool:
         """Makes the table say ``rules``, and nothing else. True if it did not do so before.
 
         Raises NotFound without nft, ContainerFailed with what it complains of.
         """
-        name = self._prefix + hashlib.sha256(rules.encode()).hexdigest()[:16]
-        there = await self._there()
-        if name not in there:
-            await _nft("-f", "-", given=f"table inet {name} {{\n{rules}}}\n")
-        await self._delete(there - {name})
-        self._name = name
+        name = self._wanted = self._prefix + hashlib.sha256(rules.encode()).hexdigest()[:16]
+        with _netfilter() as kernel:
+            there = self._there(kernel)
+            if name not in there:
+                await _nft("-f", "-", given=f"table inet {name} {{\n{rules}}}\n")
+            self._name = name
+            await _delete(kernel, there - {name})
         return name not in there
 
     async def elements(self, set: str) -> list[list[Any]]:
@@ -60,19 +78,53 @@ class FirewallTable:
 
     async def remove(self) -> None:
         """Removes the table. Not there = done. Raises NotFound, ContainerFailed."""
-        await self._delete(await self._there())
+        with _netfilter() as kernel:
+            await _delete(kernel, self._there(kernel))
 
-    async def _there(self) -> set[str]:
-        listed = [line.split()[-1] for line in (await _nft("list", "tables", "inet")).splitlines()]
-        return {name for name in listed if name.startswith(self._prefix)}
+    def _there(self, kernel: socket.socket) -> set[str]:
+        """The kernel takes no lock for a list, so this does not wait. Raises OSError."""
+        for _ in range(LISTINGS_MAX):
+            with contextlib.suppress(InterruptedError):
+                listed = netlink.ask(kernel, NetlinkMessage(_GET_TABLE, _INET, netlink.DUMP))
+                return {name for name in map(_table_of, listed) if name.startswith(self._prefix)}
+        raise InterruptedError("other programs change the tables without a pause")
 
-    async def _delete(self, names: set[str]) -> None:
-        """Deletes tables, also those that another program removes meanwhile: a missing one is made first, in the same
-        transaction.
-        """
-        if names:
-            lines = [f"add table inet {name}\ndelete table inet {name}\n" for name in sorted(names)]
-            await _nft("-f", "-", given="".join(lines))
+
+@contextlib.contextmanager
+def _netfilter() -> Iterator[socket.socket]:
+    """Yields a socket, and turns its OSError into NotFound or ContainerFailed.
+
+    A thread closes it that nobody waits for: that returns only when the kernel has freed deleted tables, after some 20 ms.
+    """
+    try:
+        kernel = netlink.open_socket(_NETLINK_NETFILTER)
+        try:
+            yield kernel
+        finally:
+            in_new_thread(kernel.close, "nftables")
+    except OSError as error:
+        if shutil.which(PROGRAM) is None:
+            raise _missing() from error
+        raise ContainerFailed(f"nftables: {error}", hint=_NEEDS) from error
+
+
+async def _delete(kernel: socket.socket, names: Iterable[str]) -> None:
+    """Deletes tables, also those that another program removes meanwhile: a missing one is made first, in the same transaction."""
+    tables = [_INET + netlink.attribute(_TABLE_NAME, name) for name in sorted(names)]
+    if tables:
+        changes = [NetlinkMessage(kind, table) for table in tables for kind in (_NEW_TABLE, _DELETE_TABLE)]
+        batch = NetlinkMessage(_BATCH_BEGIN, _BATCH, 0), *changes, NetlinkMessage(_BATCH_END, _BATCH, 0)
+        await to_the_end(lambda: netlink.ask(kernel, *batch), "nftables")
+
+
+def _table_of(message: NetlinkMessage) -> str:
+    return netlink.attributes(message.body[len(_INET) :]).get(_TABLE_NAME, b"").rstrip(b"\0").decode(errors="replace")
+
+
+def _missing() -> NotFound:
+    return NotFound(
+        "nft is not installed on this machine, and the node needs it to keep instances apart", hint="install nftables"
+    )
 
 
 async def _nft(*arguments: str, given: str = "") -> str:
@@ -82,9 +134,7 @@ async def _nft(*arguments: str, given: str = "") -> str:
             PROGRAM, *arguments, env=environment(), stdin=pipe, stdout=pipe, stderr=pipe
         )
     except FileNotFoundError as error:
-        raise NotFound(
-            "nft is not installed on this machine, and the node needs it to keep instances apart", hint="install nftables"
-        ) from error
+        raise _missing() from error
     try:
         async with asyncio.timeout(DEADLINE_S):
             output, complaint = await process.communicate(given.encode())
@@ -97,18 +147,18 @@ async def _nft(*arguments: str, given: str = "") -> str:
         raise
     if process.returncode:
         said = (complaint.decode(errors="replace").strip() or "no output").splitlines()[0]
-        raise ContainerFailed(f"nft: {said}", hint="the kernel needs nf_tables with fib, nat and reject: modprobe nft_fib_inet")
+        raise ContainerFailed(f"nft: {said}", hint=_NEEDS)
     return output.decode()
 
 
 class Removals:
-    """Reports that a table was removed, whichever program it belonged to."""
+    """Reports that a table was removed whose name ``matters``, whichever program did it."""
 
-    def __init__(self) -> None:
+    def __init__(self, matters: Callable[[str], bool]) -> None:
         """Raises OSError where the kernel has no nftables, or this process no right to listen."""
-        self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
+        self._matters = matters
+        self._socket = netlink.open_socket(_NETLINK_NETFILTER)
         try:
-            self._socket.setblocking(False)
             self._socket.bind((0, 1 << (_GROUP_NFTABLES - 1)))
         except OSError:
             self._socket.close()
@@ -119,20 +169,11 @@ class Removals:
         loop = asyncio.get_running_loop()
         while True:
             try:
-                messages = await loop.sock_recv(self._socket, _BUFFER_BYTES)
+                received = await loop.sock_recv(self._socket, netlink.BUFFER_BYTES)
             except OSError:
                 return  # ENOBUFS: more than the buffer holds
-            if _TABLE_REMOVED in _kinds(messages):
+            if any(one.kind == _DELETE_TABLE and self._matters(_table_of(one)) for one in netlink.messages(received)):
                 return
 
     def close(self) -> None:
         self._socket.close()
-
-
-def _kinds(messages: bytes) -> Iterator[int]:
-    """Yields the kind of each message of netlink (netlink(7))."""
-    at = 0
-    while at + _HEADER.size <= len(messages):
-        length, kind, *_ = _HEADER.unpack_from(messages, at)
-        yield kind
-        at += max(_HEADER.size, length + 3 & ~3)

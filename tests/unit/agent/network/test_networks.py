@@ -8,6 +8,7 @@ from typing import Any
 import pytest
 
 from veil.agent.network.isolation import RefusedConnection
+from veil.agent.network.networks import Networks
 from veil.agent.status import PORT_TAKEN
 from veil.errors import ContainerFailed, NotFound, VeilError
 from veil.runtime.ports import Mount, PortMapping
@@ -243,3 +244,28 @@ async def test_a_replica_that_is_known_by_its_number_finds_its_full_name(host: A
     assert f"\t{full} w1-0\n" in (home(host) / "hosts").read_text()
     assert "w1-0" in hosts(host, 2)
     assert full not in hosts(host, 2)
+
+
+async def test_those_that_begin_together_share_an_update_of_the_hosts_files(host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The rules are held back until all ten are attached."""
+    put, write, written = host.isolation.put, Networks._write_hosts, []
+
+    async def load(attached: Any, policies: Any) -> bool:
+        if attached:
+            await all_attached.wait()
+        return bool(await put(attached, policies))
+
+    def counted(networks: Networks, neighbours: Any) -> None:
+        written.append(len(neighbours))
+        write(networks, neighbours)
+
+    all_attached = asyncio.Event()
+    networks = host.agent._networks
+    monkeypatch.setattr(host.isolation, "put", load)
+    monkeypatch.setattr(Networks, "_write_hosts", counted)
+    host.want(*(listening(host, number) for number in range(1, 11)))
+    await host.until(lambda: len(networks._records) == 10, 30)
+    all_attached.set()
+    await host.until(lambda: len(host.running()) == 10, 30)
+    assert written == [10]
+    assert "w10-1-0" in hosts(host, 1)

@@ -1,0 +1,90 @@
+"""Gives out the addresses of a subnet, and remembers in files who has which.
+
+The files are those of the CNI plugin ``host-local``, which gives addresses of the same subnet to what is on a bridge: one for
+each address that is taken, one with the address that was given last, and a lock. Source: host-local's ``backend/disk``.
+"""
+
+import contextlib
+import fcntl
+import itertools
+import os
+from collections.abc import Iterator
+from ipaddress import IPv4Address, IPv4Network
+from pathlib import Path
+
+from veil.errors import ContainerFailed
+
+INTERFACE = "eth0"
+"""A container's end of its link has this name."""
+
+_LAST = "last_reserved_ip.0"
+_LOCK = "lock"
+
+
+class Leases:
+    """Keeps the addresses that are taken in ``directory``. The subnet's first address is the gateway's. All methods block."""
+
+    def __init__(self, directory: Path, subnet: IPv4Network) -> None:
+        self._directory = directory
+        self._subnet = subnet
+
+    def take(self, id: str) -> IPv4Address:
+        """Returns the next free address after the one that was given last, so that none is used again soon.
+
+        Raises ContainerFailed when all are taken, OSError.
+        """
+        self._directory.mkdir(parents=True, exist_ok=True)
+        with self._locked(), open(os.open(self._directory / _LAST, os.O_RDWR | os.O_CREAT, 0o644), "r+b", buffering=0) as last:
+            for address in self._after(last.read()):
+                if self._reserve(address, id):
+                    # In place: ext4 sends a file that was emptied or replaced to the disk at once, and the next writer waits.
+                    last.truncate(os.pwrite(last.fileno(), str(address).encode(), 0))
+                    return address
+        raise ContainerFailed(
+            f"all addresses of {self._subnet} are taken", hint="the node's operator can set a larger VEIL_NETWORK_SUBNET"
+        )
+
+    def give_back(self, id: str) -> None:
+        """Frees the addresses of ``id``. None there = done. Raises OSError."""
+        for address in self.held_by(id):
+            (self._directory / address).unlink(missing_ok=True)
+
+    def held_by(self, id: str) -> list[str]:
+        """Returns the addresses that ``id`` has."""
+        found = []
+        for path in self._directory.glob("*.*.*.*"):
+            with contextlib.suppress(FileNotFoundError):  # another's, which was given back meanwhile
+                if path.read_bytes().split()[:1] == [id.encode()]:
+                    found.append(path.name)
+        return found
+
+    def _after(self, last: bytes) -> Iterator[IPv4Address]:
+        first, end = int(self._subnet.network_address) + 2, int(self._subnet.broadcast_address)
+        try:
+            begin = min(max(int(IPv4Address(last.decode().strip())) + 1, first), end)
+        except ValueError:
+            begin = first
+        return map(IPv4Address, itertools.chain(range(begin, end), range(first, begin)))
+
+    def _reserve(self, address: IPv4Address, id: str) -> bool:
+        """True if the address was free."""
+        path = self._directory / str(address)
+        try:
+            with path.open("xb") as file:
+                file.write(f"{id}\r\n{INTERFACE}".encode())
+        except FileExistsError:
+            return False
+        except OSError:
+            path.unlink(missing_ok=True)  # on a full disk: a file without an id would never be given back
+            raise
+        return True
+
+    @contextlib.contextmanager
+    def _locked(self) -> Iterator[None]:
+        lock = os.open(self._directory / _LOCK, os.O_RDONLY | os.O_CREAT, 0o750)
+        try:
+            fcntl.flock(lock, fcntl.LOCK_EX)
+            yield
+        finally:
+            fcntl.flock(lock, fcntl.LOCK_UN)  # a child that is being started has the descriptor too
+            os.close(lock)
