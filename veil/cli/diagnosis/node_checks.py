@@ -9,7 +9,7 @@ from enum import StrEnum
 from typing import NamedTuple
 
 from veil.chain.endpoints import finality
-from veil.cli.registry.sealed_marks import ROTATE, SHOWS_ORDER
+from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
 from veil.errors import ConfigInvalid, Untrusted
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.types import Obj

@@ -11,6 +11,7 @@ import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.groups import CommandGroup
+from veil.cli.older_epochs import ROTATE, SHOWS_ORDER
 from veil.cli.output import columns
 from veil.cli.registry.administration import (
     PATH,
@@ -23,7 +24,7 @@ from veil.cli.registry.administration import (
     registry_read,
 )
 from veil.cli.registry.registration import fetched_epoch
-from veil.cli.registry.sealed_marks import OR_FORCE, OR_OPEN_MARKS, ROTATE, SHOWS_ORDER, check_all_open_marks
+from veil.cli.registry.sealed_marks import OR_FORCE, OR_OPEN_MARKS, check_all_open_marks
 
 if TYPE_CHECKING:
     from veil.ceremony.dealing import Dealt

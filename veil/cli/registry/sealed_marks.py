@@ -20,10 +20,6 @@ SEALED_SINCE = (0, 5, 0)
 OR_OPEN_MARKS = "or hold a ceremony with --open-marks, for an epoch that older nodes can use"
 OR_FORCE = "or give --force: older nodes then take no part in placement"
 
-SHOWS_ORDER = "a decision for several replicas shows the committee the order of all nodes with room"
-ROTATE = "when all nodes run 0.5.0 or later, rotate the keys to end that (docs/how-to/hold-a-ceremony.md)"
-"""What commands say about an epoch that does not seal its marks, and what to do about it."""
-
 
 def too_old(members: Mapping[PeerId, "NodeRow"], nodes: Iterable[Obj]) -> list[str]:
     """Names the registry's ``members`` that cannot open a mark, or may not.
