@@ -221,8 +221,14 @@ bench-isolation: setup ## whether connections slip through while the firewall's 
 	@$(BIN)/python -m bench.isolation
 
 .PHONY: bench-apply
-bench-apply: setup .setup/dockerd ## from `veil apply` to running, beside a Docker Swarm of its own, and what idle nodes cost (five minutes; root)
-	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(BIN)/python -m bench.apply --beside swarm
+bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (25 minutes; root)
+	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
+
+.setup/kubernetes: | .setup
+	@echo "==> Kubernetes, etcd and CoreDNS in $@"
+	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches Kubernetes from conda-forge" >&2; exit 1; }
+	@micromamba create --quiet --yes --prefix $@ --channel conda-forge kubernetes-server=1.34.3 kubernetes-node=1.34.3 \
+		kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4 || { rm -rf $@; exit 1; }
 
 .PHONY: soak-runtime
 soak-runtime: setup ## 500 instances wanted at random for 5 minutes while everything under them is killed; all orders of kills

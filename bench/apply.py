@@ -1,205 +1,197 @@
-"""From a user's command to running containers: ``python -m bench.apply [--beside swarm] [--runs 5] [--json]``.
+"""From a user's command to running containers: ``python -m bench.apply [--beside kubernetes swarm] [--rows three] [--json]``.
 
-Three nodes of ``veil dev up`` get workloads by ``veil apply``; what runs is read from the kernel. ``--beside swarm`` has a Docker
-Swarm on the same machine run as many replicas of the same program by ``docker service create``, in turn with Veil, so that both
-meet the same noise and have the same limits; a ratio is that of the medians. Networks are the default ones: a Swarm's containers
-have one each on Docker's bridge, Veil's have the node's. The burst is twenty workloads in one file. Before all that the nodes are
-left alone for a while and looked at.
+Three nodes of ``veil dev up`` get Deployments by ``veil apply``; what runs is read from the kernel. A Kubernetes with two nodes
+gets the same file by ``kubectl apply``, and a Docker Swarm runs as many replicas by ``docker service create``. Every replica has
+a network of its own. All are up on this machine together and take turns, so that they meet the same noise; each has cleaned up
+before the next begins. Times are medians, and a ratio is that of the medians.
+
+:mod:`bench.busy` says what a busy machine is, and :mod:`bench.at_rest` how memory is counted.
 """
 
 import argparse
 import json
 import os
+import signal
 import statistics
-import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Callable
-from contextlib import nullcontext
+from collections.abc import Callable, Mapping, Sequence
+from contextlib import ExitStack
+from dataclasses import dataclass, replace
 from functools import partial
-from itertools import count
-from pathlib import Path
+from typing import Any
 
-import msgspec
-
-from bench.footprint import Footprint, footprints, processes_of
+from bench import at_rest, swarm
+from bench.busy import scheduled_by
+from bench.kubernetes import cluster as kubernetes
+from bench.mesh.wires import wires
+from bench.orchestrators import Demand, KubernetesOrchestrator, Orchestrator, SwarmOrchestrator, VeilOrchestrator
 from bench.rounds import Cluster
-from bench.running import Programs
-from bench.swarm import Swarm, swarm, unavailable
-from veil.client.kinds import Obj
 from veil.dev.layout import Layout
-from veil.dev.status import status_of
-from veil.errors import NodeUnavailable
-from veil.runtime.daemon import PrivateContainerd
-from veil.runtime.images.busybox import BUSYBOX_IMAGE
 
-FEW, MANY = 3, 30
-BURST = 20
-"""Workloads of FEW replicas each."""
+PEERS = {"kubernetes": kubernetes.unavailable, "swarm": swarm.unavailable}
 
-CPU_MILLI = {FEW: 100, MANY: 50}
-"""What a replica asks for, and may use. Each node of three offers a third of the machine."""
-
-BURST_CPU_MILLI = 20
-
-RUNNING_DEADLINE_S = 180.0
-SETTLE_S = 15.0
-IDLE_S = 20.0
+# Each node of three offers a third of the machine, and all replicas must fit.
+THREE = Demand(replicas=3, cpu_milli=100)
+THIRTY = Demand(replicas=30, cpu_milli=50)
+BURST = Demand(workloads=20, replicas=3, cpu_milli=20)
 
 
-class Figure(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True):
-    """Medians. Of nodes that idle: the mean of all, in percent of a core and in MB resident."""
+@dataclass(frozen=True, slots=True)
+class Row:
+    """One thing that is timed."""
 
-    three_s: float
-    thirty_s: float
-    burst_20x3_s: float
-    idle_cpu: float
-    idle_rss_mb: float
-    three_vs_swarm: float | None = None
-    thirty_vs_swarm: float | None = None
-    three_swarm_s: float | None = None
-    thirty_swarm_s: float | None = None
-    runs: int
-    cores: int
-    load_average: float
+    title: str
+    demand: Demand
+    busy: bool = False
+    kills: bool = False
+
+    @property
+    def is_long(self) -> bool:
+        """A long row has half as many runs, and Swarm takes no part in it."""
+        return self.busy or self.demand.workloads > 1
 
 
-class Bench:
-    """A cluster that is up, and maybe a Swarm. Each program sleeps for another number of seconds, which tells it apart."""
+ROWS = {
+    "three": Row("3 replicas", THREE),
+    "thirty": Row("30 replicas", THIRTY),
+    "burst_20x3": Row("20 workloads of 3", BURST),
+    "busy_three": Row("3 replicas, busy machine", THREE, busy=True),
+    "busy_thirty": Row("30 replicas, busy machine", THIRTY, busy=True),
+    "killed": Row("a killed container", THREE, kills=True),
+}
+"""A row NAME gives the fields NAME_s, and for each peer NAME_PEER_s and NAME_vs_PEER."""
 
-    def __init__(self, cluster: Cluster, beside: Swarm | None) -> None:
-        self.beside = beside
-        self._layout = Layout(cluster.directory)
-        daemons = [PrivateContainerd(self._layout.containerd(node["name"]), Path()) for node in self.nodes()]
-        self._ours = Programs([daemon.cgroup_parent for daemon in daemons])
-        self._theirs = Programs([beside.cgroup_parent] if beside else [])
-        self._numbers = count(100_001)
-
-    def nodes(self) -> list[Obj]:
-        found: list[Obj] = status_of(self._layout)["nodes"]
-        return found
-
-    def veil(self, workloads: int, replicas: int, cpu_milli: int) -> float:
-        """Seconds from ``veil apply`` of one file to all programs running; they are gone when this returns."""
-        word = str(next(self._numbers))
-        with tempfile.NamedTemporaryFile("w", suffix=".yaml") as file:
-            file.write(
-                "\n---\n".join(json.dumps(manifest(f"w{word}-{one}", replicas, cpu_milli, word)) for one in range(workloads))
-            )
-            file.flush()
-            began_s = time.time()
-            self._command("apply", "-f", file.name)
-            took_s = self._ours.wait(word, workloads * replicas, RUNNING_DEADLINE_S) - began_s
-            self._command("delete", "-f", file.name)
-        self._ours.wait(word, 0, RUNNING_DEADLINE_S)
-        return took_s
-
-    def swarm(self, replicas: int) -> float:
-        """The same of one service."""
-        assert self.beside is not None
-        word = str(next(self._numbers))
-        began_s = time.time()
-        self.beside.create(f"s{word}", replicas, CPU_MILLI[replicas], ("sleep", word))
-        took_s = self._theirs.wait(word, replicas, RUNNING_DEADLINE_S) - began_s
-        self.beside.remove(f"s{word}")
-        self._theirs.wait(word, 0, RUNNING_DEADLINE_S)
-        return took_s
-
-    def idle(self) -> list[Footprint]:
-        """Of each node, after it was left alone for SETTLE_S."""
-        time.sleep(SETTLE_S)
-        return footprints([list(processes_of(node).values()) for node in self.nodes()], IDLE_S)
-
-    def _command(self, *arguments: str) -> None:
-        environment = os.environ | {"VEIL_KUBECONFIG": str(self._layout.kubeconfig)}
-        done = subprocess.run([sys.executable, "-m", "veil", *arguments], capture_output=True, text=True, env=environment)
-        if done.returncode:
-            raise NodeUnavailable(f"veil {arguments[0]} ended with {done.returncode}: {done.stderr.strip()[-500:]}")
+IDLE = "idle"
 
 
-def manifest(name: str, replicas: int, cpu_milli: int, seconds: str) -> Obj:
-    """A workload whose program ends when it is told to, at once."""
-    container = {
-        "name": "main",
-        "image": BUSYBOX_IMAGE,
-        "command": ["sleep", seconds],
-        "resources": {"requests": {"cpu": f"{cpu_milli}m", "memory": "16Mi"}},
-    }
-    return {
-        "apiVersion": "veil.dev/v1alpha1",
-        "kind": "Workload",
-        "metadata": {"name": name, "namespace": "default"},
-        "spec": {"replicas": replicas, "template": {"terminationGracePeriodSeconds": 0, "containers": [container]}},
-    }
+def in_turn(runs: int, *works: Callable[[], float]) -> list[list[float]]:
+    """Returns the times of each, taken in the order A B A B …"""
+    taken = [[round(work(), 3) for work in works] for _ in range(runs)]
+    return [list(column) for column in zip(*taken, strict=True)]
 
 
-def in_turn(runs: int, *works: Callable[[], float]) -> list[float]:
-    """The median of each, A B A B …, after one of each that is not counted."""
-    taken = [[work() for work in works] for _ in range(runs + 1)][1:]
-    return [round(statistics.median(column), 3) for column in zip(*taken, strict=True)]
+def fields_of(row: str, times: Mapping[str, Sequence[float]]) -> dict[str, float]:
+    """Returns a row's fields, given its times by orchestrator."""
+    peers = {name: round(statistics.median(taken), 3) for name, taken in times.items()}
+    ours_s = peers.pop("veil")
+    fields = {f"{row}_s": ours_s}
+    for name, theirs_s in peers.items():
+        fields |= {f"{row}_{name}_s": theirs_s, f"{row}_vs_{name}": round(ours_s / theirs_s, 2)}
+    return fields
 
 
-def measure(runs: int, *, beside_swarm: bool) -> Figure:
-    """Takes about a minute and twenty seconds a run."""
-    load_average = os.getloadavg()[0]
-    with swarm() if beside_swarm else nullcontext() as beside, Cluster("containerd") as cluster:
-        bench = Bench(cluster, beside)
-        idle = bench.idle()
-        times = {}
-        for replicas in (FEW, MANY):
-            works = [partial(bench.veil, 1, replicas, CPU_MILLI[replicas])] + ([partial(bench.swarm, replicas)] if beside else [])
-            times[replicas] = in_turn(runs, *works)
-        (burst_s,) = in_turn(max(1, runs // 2), partial(bench.veil, BURST, FEW, BURST_CPU_MILLI))
-    (three_s, *three_swarm), (thirty_s, *thirty_swarm) = times[FEW], times[MANY]
-    return Figure(
-        three_s=three_s,
-        thirty_s=thirty_s,
-        burst_20x3_s=burst_s,
-        idle_cpu=round(statistics.mean(one.cpu_percent for one in idle), 2),
-        idle_rss_mb=round(statistics.mean(one.rss_mb for one in idle)),
-        three_vs_swarm=round(three_s / three_swarm[0], 2) if three_swarm else None,
-        thirty_vs_swarm=round(thirty_s / thirty_swarm[0], 2) if thirty_swarm else None,
-        three_swarm_s=three_swarm[0] if three_swarm else None,
-        thirty_swarm_s=thirty_swarm[0] if thirty_swarm else None,
-        runs=runs,
-        cores=len(os.sched_getaffinity(0)),
-        load_average=round(load_average, 2),
-    )
+def time_row(row: Row, everyone: Sequence[Orchestrator], options: argparse.Namespace) -> dict[str, list[float]]:
+    """Returns the times by orchestrator."""
+
+    def once(one: Orchestrator) -> float:
+        demand = replace(row.demand, kind=options.kind)
+        return one.time_restart(demand) if row.kills else one.time_start(demand, options.load if row.busy else 0)
+
+    taking = [one for one in everyone if not (row.is_long and one.name == "swarm")]
+    runs = (options.runs + 1) // 2 if row.is_long else options.runs
+    return dict(zip((one.name for one in taking), in_turn(runs, *(partial(once, one) for one in taking)), strict=True))
 
 
-def show(figure: Figure) -> None:
+def measure(options: argparse.Namespace) -> dict[str, Any]:
+    """Returns all fields. Each row's times go to stderr as soon as they are known."""
+    fields: dict[str, Any] = {"runs": options.runs, "cores": len(os.sched_getaffinity(0))}
+    fields |= {"load_average": round(os.getloadavg()[0], 2), "kind": options.kind}
+    rows = {name: row for name, row in ROWS.items() if name in options.rows}
+    if any(row.busy for row in rows.values()):
+        fields |= {"busy_processes": options.load, "busy_scheduled_by": scheduled_by()}
+    with ExitStack() as stack:
+        peers = _start_peers(stack, options.beside)
+        if IDLE in options.rows:
+            fields |= at_rest.measure(options.rest, next((one for one in peers if isinstance(one, KubernetesOrchestrator)), None))
+        if rows:
+            everyone = [VeilOrchestrator(Layout(stack.enter_context(Cluster("containerd")).directory)), *peers]
+            first = {one.name: round(one.time_start(replace(THREE, kind=options.kind)), 3) for one in everyone}
+            fields |= {"first_s": first, "times_s": {}}
+        for name, row in rows.items():
+            times = fields["times_s"][name] = time_row(row, everyone, options)
+            print(f"{name}: {json.dumps(times)}", file=sys.stderr)
+            fields |= fields_of(name, times)
+    return fields
+
+
+def _start_peers(stack: ExitStack, names: Sequence[str]) -> list[Orchestrator]:
+    if not names:
+        return []
+    network = stack.enter_context(wires())
+    peers: list[Orchestrator] = []
+    if "kubernetes" in names:
+        peers.append(KubernetesOrchestrator(stack.enter_context(kubernetes.kubernetes(network))))
+    if "swarm" in names:
+        peers.append(SwarmOrchestrator(stack.enter_context(swarm.swarm(network))))
+    return peers
+
+
+def show(fields: Mapping[str, Any]) -> None:
     """The table."""
     print(
-        f"medians of {figure.runs} on {figure.cores} cores, load {figure.load_average} before; seconds from command to running\n"
+        f"medians of {fields['runs']} on {fields['cores']} cores, load {fields['load_average']} before; seconds until running\n"
     )
-    print(f"{'':24}{'Veil':>8}{'Swarm':>8}{'ratio':>8}")
-    for what, ours, theirs, ratio in (
-        (f"{FEW} replicas", figure.three_s, figure.three_swarm_s, figure.three_vs_swarm),
-        (f"{MANY} replicas", figure.thirty_s, figure.thirty_swarm_s, figure.thirty_vs_swarm),
-        (f"{BURST} workloads of {FEW}", figure.burst_20x3_s, None, None),
-    ):
+    print(f"{'':28}{'Veil':>11}" + "".join(f"{peer.title():>11}{'ratio':>11}" for peer in PEERS))
+    for name, row in ROWS.items():
+        keys = [f"{name}_s", *(key for peer in PEERS for key in (f"{name}_{peer}_s", f"{name}_vs_{peer}"))]
+        if keys[0] in fields:
+            print(f"{row.title:28}" + "".join(f"{fields[key]:11.2f}" if key in fields else f"{'-':>11}" for key in keys))
+    if "busy_processes" in fields:
         print(
-            f"{what:24}{ours:8.2f}" + "".join(f"{other:8.2f}" if other is not None else f"{'-':>8}" for other in (theirs, ratio))
+            f"\nbusy: {fields['busy_processes']} processes compute, and the processor is shared by {fields['busy_scheduled_by']}"
         )
-    print(f"\na node that idles: {figure.idle_cpu} % of a core, {figure.idle_rss_mb:.0f} MB resident")
+    if "idle_cpu" in fields:
+        print(f"\nat rest for {fields['idle_after_s']:.0f} s, with one workload placed:")
+        print("in a committee: {idle_pss_mib} MiB PSS, {idle_rss_mb} MB RSS, {idle_cpu} % of a core".format_map(fields))
+        print("outside of one: {idle_outside_pss_mib} MiB PSS, {idle_outside_rss_mb} MB RSS".format_map(fields))
+        for name, parts in fields["idle_pss_mib_by_process"].items():
+            print(f"  {name:20}{sum(parts.values()):5} MiB: " + ", ".join(f"{part} {mib}" for part, mib in parts.items()))
+
+
+def parse(arguments: Sequence[str]) -> argparse.Namespace:
+    """Exits with 2 where the options are wrong, or a peer cannot run here."""
+    parser = argparse.ArgumentParser(prog="python -m bench.apply", description="From a user's command to running containers.")
+    parser.add_argument("--beside", choices=PEERS, nargs="+", action="extend", default=[], help="peers that take turns with Veil")
+    parser.add_argument("--rows", choices=[*ROWS, IDLE], nargs="+", default=[*ROWS, IDLE], help="what is measured (default: all)")
+    parser.add_argument("--runs", type=int, default=5, help="of each row; half as many of the burst and on the busy machine")
+    parser.add_argument("--load", type=int, default=20, help="processes that keep the busy machine busy")
+    parser.add_argument("--rest", type=float, default=60.0, metavar="SECONDS", help="how long nodes are left alone for `idle`")
+    kinds = ("Deployment", "Workload")
+    parser.add_argument("--kind", choices=kinds, default=kinds[0], help="a Workload's replicas use the node's network")
+    parser.add_argument("--json", action="store_true", help="one line of JSON")
+    options = parser.parse_args(arguments)
+    if options.runs < 1 or options.load < 1 or options.rest < 0:
+        parser.error("--runs and --load: at least 1; --rest: at least 0")
+    if options.kind == "Workload" and "kubernetes" in options.beside:
+        parser.error("Kubernetes has no kind Workload: leave out --kind")
+    for peer in options.beside:
+        if reason := PEERS[peer]():
+            parser.error(f"--beside {peer}: {reason}")
+    return options
+
+
+def interrupt_once() -> None:
+    """Makes the first of these signals end the bench, and ignores later ones, which would interrupt the cleaning up."""
+    numbers = (signal.SIGINT, signal.SIGTERM, signal.SIGHUP)
+
+    def end(received: int, _frame: object) -> None:
+        for number in numbers:
+            signal.signal(number, signal.SIG_IGN)
+        print("interrupted: removing the clusters", file=sys.stderr)
+        raise SystemExit(128 + received)
+
+    for number in numbers:
+        signal.signal(number, end)
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m bench.apply", description="From a user's command to running containers.")
-    parser.add_argument("--beside", choices=("swarm",), help="a Docker Swarm on the same machine, in turn with Veil")
-    parser.add_argument("--runs", type=int, default=5, help="of each that are measured; times are medians")
-    parser.add_argument("--json", action="store_true", help="one line of JSON")
-    arguments = parser.parse_args()
-    if arguments.runs < 1:
-        parser.error("--runs: at least 1")
-    if arguments.beside and (reason := unavailable()):
-        parser.error(f"--beside swarm: {reason}")
-    figure = measure(arguments.runs, beside_swarm=bool(arguments.beside))
-    if arguments.json:
-        print(json.dumps(msgspec.to_builtins(figure)))
+    options = parse(sys.argv[1:])
+    interrupt_once()
+    fields = measure(options)
+    if options.json:
+        print(json.dumps(fields))
     else:
-        show(figure)
+        show(fields)
 
 
 if __name__ == "__main__":

@@ -1,6 +1,6 @@
 """What nodes cost while they do nothing: ``python -m bench.footprint [--dir DIRECTORY] [--seconds 20] [--json]``.
 
-Looks at the nodes of a cluster that ``veil dev up`` has started, without touching them. A node is its own four processes, without
+Looks at the nodes of a cluster that ``veil dev up`` has started, without touching them. A node is its own processes, without
 containerd and the containers. RSS is what ``ps`` and ``top`` show; it counts a page once for each process that has it. PSS shares
 it out.
 """
@@ -11,6 +11,7 @@ import os
 import statistics
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -40,6 +41,18 @@ def processes_of(node: Mapping[str, Any]) -> dict[str, int]:
     return {name: node["pids"][name] for name in PROCESSES if name in node["pids"]}
 
 
+def all_processes_of(node: Mapping[str, Any]) -> dict[str, int]:
+    """The same, and what else the node has started and still runs: a Python module by its package, a program by its name."""
+    found = processes_of(node)
+    for child in psutil.Process(found["node"]).children(recursive=True) if "node" in found else ():
+        with suppress(psutil.NoSuchProcess):
+            if child.pid not in found.values():
+                module = next((word for word in child.cmdline() if word.startswith("veil.")), None)
+                name = module.split(".")[1] if module else child.name()
+                found[f"{name}-{child.pid}" if name in found else name] = child.pid
+    return found
+
+
 def footprints(nodes: Sequence[Sequence[int]], period_s: float) -> list[Footprint]:
     """Of each node, given its pids, all during the same ``period_s``. Raises psutil.NoSuchProcess when one of them ends."""
     processes = [[psutil.Process(pid) for pid in node] for node in nodes]
@@ -56,6 +69,12 @@ def footprints(nodes: Sequence[Sequence[int]], period_s: float) -> list[Footprin
     ]
 
 
+def footprints_by_name(nodes: Mapping[str, Mapping[str, int]], period_s: float) -> dict[str, dict[str, Footprint]]:
+    """The same of each process, given the pids by node and name."""
+    each = iter(footprints([[pid] for parts in nodes.values() for pid in parts.values()], period_s))
+    return {name: {part: next(each) for part in parts} for name, parts in nodes.items()}
+
+
 def _cpu_s(processes: Sequence[psutil.Process]) -> float:
     times = [process.cpu_times() for process in processes]
     return sum(one.user + one.system for one in times)
@@ -70,7 +89,7 @@ def _pss_mb(processes: Sequence[psutil.Process]) -> float | None:
 
 def measure(layout: Layout, period_s: float) -> dict[str, dict[str, Footprint]]:
     """Each process of each node by name, and ``all`` of a node's together. Raises NotFound without a cluster."""
-    nodes = {node["name"]: processes_of(node) for node in status_of(layout)["nodes"]}
+    nodes = {node["name"]: all_processes_of(node) for node in status_of(layout)["nodes"]}
     wanted = [(name, part, [pid]) for name, parts in nodes.items() for part, pid in parts.items()]
     wanted += [(name, "all", list(parts.values())) for name, parts in nodes.items()]
     found: dict[str, dict[str, Footprint]] = {name: {} for name in nodes}

@@ -1,5 +1,6 @@
 """Counts what runs, by the kernel's word: neither Veil's answer nor its peer's is believed when their times are compared."""
 
+import os
 import time
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,39 +17,67 @@ class Programs:
 
     def __init__(self, cgroup_parents: Sequence[str]) -> None:
         self._parents = [parent.lstrip("/") for parent in cgroup_parents]
-        self._arguments: dict[str, list[str]] = {}
-        """By pid. They are read once: a program keeps them."""
+        self._roots = cgroup_roots()
+        self._found: dict[tuple[str, str], list[int]] = {}
+        """By argument and cgroup. A cgroup is not read again while these programs live."""
+
+    def pids(self, argument: str) -> list[int]:
+        """Returns the programs that run and were given ``argument``."""
+        found: dict[tuple[str, str], list[int]] = {}
+        cgroups = self._tops()
+        while cgroups:
+            cgroup = cgroups.pop()
+            known = self._found.get((argument, cgroup))
+            if not known or not all(os.access(f"/proc/{pid}", os.F_OK) for pid in known):
+                known = [int(pid) for pid in _read(f"{cgroup}/cgroup.procs").split() if _was_given(pid, argument)]
+                cgroups += _below(cgroup)
+            found[argument, cgroup] = known
+        self._found = found
+        return [pid for pids in found.values() for pid in pids]
 
     def count(self, argument: str) -> int:
         """How many programs run that were given ``argument``."""
-        pids = {pid for cgroup in self._cgroups() for pid in _read(cgroup / "cgroup.procs").split()}
-        self._arguments = {pid: known for pid, known in self._arguments.items() if pid in pids}
-        for pid in pids - set(self._arguments):
-            arguments = _read(Path("/proc", pid, "cmdline")).split("\0")
-            if arguments[0] and not arguments[0].startswith("runc"):  # which prepares the container, then becomes the program
-                self._arguments[pid] = arguments
-        return sum(argument in arguments for arguments in self._arguments.values())
+        return len(self.pids(argument))
 
-    def wait(self, argument: str, wanted: int, deadline_s: float) -> float:
-        """Unix seconds when exactly ``wanted`` run. Raises TimeoutError."""
-        end_s = time.time() + deadline_s
+    def wait(self, argument: str, wanted: int, deadline_s: float, *, but: int | None = None) -> float:
+        """Unix seconds when exactly ``wanted`` run, not counting the pid ``but``. Raises TimeoutError.
+
+        The time is halfway between the last two looks, because looks are further apart where there are more cgroups.
+        """
+        before_s = time.time()
+        end_s = before_s + deadline_s
         while True:
-            began_s = time.time()
-            if (running := self.count(argument)) == wanted:
-                return began_s
+            began_s, cpu_s = time.time(), time.thread_time()
+            if (running := len(set(self.pids(argument)) - {but})) == wanted:
+                return (before_s + time.time()) / 2
             if began_s > end_s:
                 raise TimeoutError(f"{running} programs run after {deadline_s:.0f} s, not {wanted}")
-            time.sleep(max(LOOK_S, (time.time() - began_s) / LOOKING_SHARE))
+            before_s = began_s
+            time.sleep(max(LOOK_S, (time.thread_time() - cpu_s) / LOOKING_SHARE))
 
-    def _cgroups(self) -> list[Path]:
-        """One directory a container, in the first hierarchy that has its parent."""
-        tops = [next((top for root in cgroup_roots() if (top := root / parent).is_dir()), None) for parent in self._parents]
-        return [path for top in tops if top is not None for path in top.iterdir() if path.is_dir()]
+    def _tops(self) -> list[str]:
+        """Each parent, in the first hierarchy that has it."""
+        tops = [next((top for root in self._roots if (top := root / parent).is_dir()), None) for parent in self._parents]
+        return [str(top) for top in tops if top is not None]
 
 
-def _read(path: Path) -> str:
+def _was_given(pid: str, argument: str) -> bool:
+    """False for runc, which prepares the container and then becomes the program."""
+    arguments = _read(f"/proc/{pid}/cmdline").split("\0")
+    return argument in arguments and not arguments[0].startswith("runc")
+
+
+def _below(cgroup: str) -> list[str]:
     """Empty when it is gone."""
     try:
-        return path.read_text(errors="replace")
+        return [entry.path for entry in os.scandir(cgroup) if entry.is_dir()]
+    except OSError:
+        return []
+
+
+def _read(path: str) -> str:
+    """Empty when it is gone."""
+    try:
+        return Path(path).read_text(errors="replace")
     except OSError:
         return ""

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
-from bench.mesh.wires import wires
+from bench.mesh.wires import Wires
 from tests.integration.runtime import private_dockerd
 from veil.errors import NodeUnavailable
 from veil.runtime import daemon
@@ -28,9 +28,10 @@ def unavailable() -> str | None:
 
 
 class Swarm:
-    """What a user of its command can do. Containers are below ``cgroup_parent``."""
+    """What a user of its command can do. Containers are below ``cgroup_parent``; ``pids`` are its daemons."""
 
-    def __init__(self, socket: Path, cgroup_parent: str) -> None:
+    def __init__(self, socket: Path, cgroup_parent: str, pids: list[int]) -> None:
+        self.pids = pids
         self.cgroup_parent = cgroup_parent
         self._socket = socket
 
@@ -53,12 +54,12 @@ class Swarm:
 
 
 @contextmanager
-def swarm() -> Iterator[Swarm]:
+def swarm(network: Wires) -> Iterator[Swarm]:
     """One that is ready, with the image of development clusters. See :func:`unavailable` first."""
-    with tempfile.TemporaryDirectory(prefix="veil-swarm-", ignore_cleanup_errors=True) as name, wires() as network:
+    with tempfile.TemporaryDirectory(prefix="veil-swarm-", ignore_cleanup_errors=True) as name:
         directory, wire = Path(name), network.add()
         below = PrivateContainerd(directory / "c", directory / "containerd.log")
-        asyncio.run(below.start())
+        below_pid = asyncio.run(below.start())
         try:
             _make_bridge(wire.namespace)
             docker = private_dockerd.PrivateDockerd(directory, below, bridge=BRIDGE)
@@ -66,7 +67,7 @@ def swarm() -> Iterator[Swarm]:
                 docker.start()
             try:
                 asyncio.run(_import_image(docker.socket, directory))
-                made = Swarm(docker.socket, below.cgroup_parent)
+                made = Swarm(docker.socket, below.cgroup_parent, [below_pid, int((directory / "pid").read_text())])
                 made.run("swarm", "init", "--advertise-addr", wire.address)
                 yield made
                 made.run("swarm", "leave", "--force")

@@ -1,0 +1,75 @@
+"""What a node holds at rest with one workload placed, in a committee and outside of one, and what Kubernetes' machines hold.
+
+A fourth node joins a development cluster after its ceremony. One Deployment puts a replica on every node, then all are left
+alone. RSS is of Veil's own processes and counts a shared page for each of them. PSS shares such pages out and includes
+containerd, for Veil and for Kubernetes. Containers and their shims count for neither.
+"""
+
+import asyncio
+import statistics
+import time
+from collections.abc import Mapping, Sequence
+from typing import Any
+
+from bench.footprint import Footprint, all_processes_of, footprints_by_name
+from bench.joiner import add_node
+from bench.orchestrators import Demand, KubernetesOrchestrator, VeilOrchestrator
+from bench.rounds import Cluster
+from veil.dev.layout import Layout
+from veil.dev.status import status_of
+
+COUNTED_S = 20.0
+"""For how long processor time is counted after the rest. Memory is read at the end."""
+
+MIB_PER_MB = 1e6 / 2**20
+
+Machine = Mapping[str, Footprint]
+"""By process."""
+
+
+def measure(rest_s: float, peer: KubernetesOrchestrator | None) -> dict[str, Any]:
+    """Returns the fields that begin with ``idle_``."""
+    with Cluster("containerd") as cluster:
+        layout = Layout(cluster.directory)
+        outsider = asyncio.run(add_node(layout))
+        VeilOrchestrator(layout).start(Demand(replicas=len(layout.existing().nodes), cpu_milli=100, apart=True))
+        theirs = Demand(replicas=len(peer.cluster.nodes) if peer else 0, cpu_milli=100, apart=True)
+        if peer:
+            peer.start(theirs)
+        time.sleep(rest_s)
+        nodes = {node["name"]: node for node in status_of(layout)["nodes"]}
+        pids = {name: all_processes_of(node) | {"containerd": node["pids"]["containerd"]} for name, node in nodes.items()}
+        machines = [peer.cluster.control, *peer.cluster.nodes] if peer else []
+        found = footprints_by_name(pids | {f"kubernetes/{one.name}": one.pids() for one in machines}, COUNTED_S)
+    fields = of_veil([found[name] for name in nodes if name != outsider], found[outsider])
+    if peer:
+        peer.remove(theirs)
+        control, *others = (found[f"kubernetes/{one.name}"] for one in machines)
+        fields |= {"idle_kubernetes_node_pss_mib": _pss_mib(others), "idle_kubernetes_control_pss_mib": _pss_mib([control])}
+    by_process = {name: {part: _pss_mib([{part: one}]) for part, one in parts.items()} for name, parts in found.items()}
+    return fields | {"idle_pss_mib_by_process": by_process, "idle_after_s": rest_s + COUNTED_S}
+
+
+def of_veil(members: Sequence[Machine], outsider: Machine) -> dict[str, Any]:
+    """Returns the means of the committee's ``members``, and the figures of the node outside of it."""
+    return {
+        "idle_cpu": round(statistics.mean(sum(one.cpu_percent for one in _own(node)) for node in members), 2),
+        "idle_rss_mb": _rss_mb(members),
+        "idle_pss_mib": _pss_mib(members),
+        "idle_outside_rss_mb": _rss_mb([outsider]),
+        "idle_outside_pss_mib": _pss_mib([outsider]),
+    }
+
+
+def _own(node: Machine) -> list[Footprint]:
+    return [one for name, one in node.items() if name != "containerd"]
+
+
+def _rss_mb(nodes: Sequence[Machine]) -> int:
+    return round(statistics.mean(sum(one.rss_mb for one in _own(node)) for node in nodes))
+
+
+def _pss_mib(machines: Sequence[Machine]) -> int:
+    """RSS stands in where PSS is hidden, so that the figure is never too small."""
+    sums_mb = [sum(one.rss_mb if one.pss_mb is None else one.pss_mb for one in machine.values()) for machine in machines]
+    return round(statistics.mean(sums_mb) * MIB_PER_MB)

@@ -1,0 +1,55 @@
+"""Adds a node to a development cluster after its ceremony, so that it is in no committee. ``veil dev down`` removes it too."""
+
+from veil.chain.client import RegistryChain
+from veil.chain.devchain import DevChain
+from veil.chain.transactions.signer import LocalSigner
+from veil.config import ENV_FILE, read_env_file, write_settings
+from veil.dev.layout import ClusterRecord, Layout, NodeRecord
+from veil.dev.nodes import start_containerd, start_node, wait_ready
+from veil.identity import Identity, peer_id_text
+from veil.types import Address
+from veil.wire.nodes import prove_possession
+
+
+async def add_node(layout: Layout) -> str:
+    """Returns its name once it is ready. It has the first node's settings, and a containerd of its own."""
+    record = layout.existing()
+    name = f"node-{len(record.nodes) + 1}"
+    directory = layout.node(name)
+    directory.mkdir(mode=0o700)
+    identity, operator = Identity.generate(), LocalSigner.generate()
+    identity.save(directory / "peer.key")
+    operator.save(directory / "operator.key")
+    node = NodeRecord(name=name, peer_id=peer_id_text(identity.peer_id), operator=operator.address, directory=str(directory))
+    record.nodes.append(node)
+    layout.save(record)
+    await _register(layout, record, identity, operator)
+    daemon = await start_containerd(layout, record, name)
+    own = {
+        "VEIL_NODE_NAME": name,
+        "VEIL_NODE_PEERID": node.peer_id,
+        "VEIL_CONTAINERD_SOCKET": str(daemon.socket),
+        "VEIL_RUNC_ROOT": str(daemon.runc_root),
+        "VEIL_CGROUP_PARENT": daemon.cgroup_parent,
+        "VEIL_NETWORK_SUBNET": f"10.128.{identity.peer_id[-1]}.0/24",  # beyond those of `veil dev up`
+        "VEIL_SITE_PORTS": "8090,8450",
+    }
+    write_settings(directory, read_env_file(layout.node(record.nodes[0].name) / ENV_FILE) | own)
+    start_node(layout, record, name)
+    await wait_ready(record, node)
+    return name
+
+
+async def _register(layout: Layout, record: ClusterRecord, identity: Identity, operator: LocalSigner) -> None:
+    await DevChain(layout.chain).fund(operator.address)
+    own = RegistryChain(record.rpc_url, Address(record.contract), operator)
+    admin = RegistryChain(record.rpc_url, Address(record.contract), LocalSigner.load(layout.root / "admin.key"))
+    try:
+        await own.start()
+        await admin.start()
+        proof = prove_possession(identity, own.cluster, operator.address)
+        await own.register_node_with_proof(identity.peer_id, operator.address, proof)
+        await admin.approve_node(identity.peer_id)
+    finally:
+        await own.close()
+        await admin.close()
