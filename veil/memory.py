@@ -17,8 +17,7 @@ with each such piece that is freed, up to 32 MB, and the next one is part of a h
 COLLECT_AFTER = (20_000, 20, 20)
 """gc's thresholds; Python's own are 700, 10 and 10."""
 
-_M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_MMAP_MAX, _M_ARENA_MAX = -1, -3, -4, -8
-_NEVER_BYTES = 2**31 - 1
+_M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 _MADV_DONTNEED = 4
 
 _MAPPING = re.compile(r"([0-9a-f]+)-([0-9a-f]+) (\S{4}) \S+ \S+ \d+ *(.*)")
@@ -30,17 +29,6 @@ def keep_little() -> None:
     libc = ctypes.CDLL(None)
     if hasattr(libc, "mallopt"):
         for setting, value in ((_M_ARENA_MAX, 1), (_M_TRIM_THRESHOLD, LARGE_BYTES), (_M_MMAP_THRESHOLD, LARGE_BYTES)):
-            libc.mallopt(setting, value)
-
-
-def keep_for_next() -> None:
-    """From now on, what is freed stays this process's until :func:`give_back`. For work that needs as much each time.
-
-    Memory that comes from the system anew is cleared first: a third of a short evaluation's time on a virtual machine.
-    """
-    libc = ctypes.CDLL(None)
-    if hasattr(libc, "mallopt"):
-        for setting, value in ((_M_MMAP_MAX, 0), (_M_TRIM_THRESHOLD, _NEVER_BYTES)):
             libc.mallopt(setting, value)
 
 

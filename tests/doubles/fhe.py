@@ -135,6 +135,7 @@ class FakeEvaluator:
         self.faults: list[VeilError] = []
         self.started = False
         self.evaluations = 0
+        self.wakes = 0
 
     async def start(self) -> None:
         self._fail()
@@ -142,6 +143,9 @@ class FakeEvaluator:
 
     async def close(self) -> None:
         self.started = False
+
+    def wake(self) -> None:
+        self.wakes += 1
 
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
         self._fail()

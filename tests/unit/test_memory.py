@@ -66,7 +66,7 @@ def test_less_is_resident_afterwards(tmp_path: Path) -> None:
     assert resident_bytes() < before + (4 << 20)
 
 
-def test_what_is_freed_is_kept_for_the_next_piece_of_work() -> None:
+def test_a_large_piece_that_is_freed_is_the_systems_at_once() -> None:
     """In a process of its own, as it is for good."""
     code = """
 from veil import memory
@@ -78,11 +78,6 @@ def left():
     return resident_bytes() - before
 memory.keep_little()
 assert left() < LARGE / 8
-memory.keep_for_next()
-assert left() > LARGE * 7 / 8
-before = resident_bytes()
-memory.give_back()
-assert resident_bytes() < before - LARGE * 7 / 8
 """
     subprocess.run([sys.executable, "-c", code], check=True, cwd=Path(__file__).parents[2], env={})
 

@@ -185,7 +185,7 @@ def _start_node(layout: Layout, record: ClusterRecord, plan: DevPlan, member: _M
         "VEIL_CONTRACT_BLOCK": str(record.contract_block),
         "VEIL_RUNTIME": plan.runtime,
         "VEIL_CAPACITY_SHARE": f"{1 / plan.nodes:.4f}",
-        "VEIL_EVALUATOR_THREADS": str(max(1, (os.cpu_count() or 1) // plan.nodes)),
+        "VEIL_EVALUATOR_THREADS": str(max(1, len(os.sched_getaffinity(0)) // plan.nodes)),
         "VEIL_PRESET": "dev",
         "VEIL_FINALITY": "latest",
         "VEIL_GIT_PATHS": "/",

@@ -103,6 +103,10 @@ class Evaluator(Protocol):
 
     async def close(self) -> None: ...
 
+    def wake(self) -> None:
+        """Says that an evaluation is likely soon, and returns at once. An evaluation without it may only take longer."""
+        ...
+
     async def evaluate(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> Evaluation:
         """Evaluates a circuit on ``telemetry`` in the order of the candidates; None and missing ones are padded as infeasible."""
         ...

@@ -7,6 +7,7 @@ circuit's own client specification, because Concrete compares it exactly. Used b
 
 import json
 from collections.abc import Callable
+from dataclasses import dataclass
 from functools import lru_cache
 from pathlib import Path
 from typing import Any
@@ -123,6 +124,23 @@ def _keyswitch_words(params: dict[str, int]) -> int:
 
 def payloads(evaluation_keys: bytes) -> list[bytes]:
     """Returns what the keys consist of, in order."""
+    return [key.payload for kind in seeded_keys(evaluation_keys) for key in kind]
+
+
+@dataclass(frozen=True, slots=True)
+class SeededKey:
+    """Holds one evaluation key as it travels."""
+
+    params: dict[str, int]
+    """Sizes and decomposition, by Concrete's names."""
+    payload: bytes
+    """The seed, then the bodies."""
+
+
+def seeded_keys(evaluation_keys: bytes) -> list[list[SeededKey]]:
+    """Returns the keys of each of KEY_KINDS, in order."""
     with _schema().EvaluationKeyset.from_bytes(evaluation_keys, traversal_limit_in_words=_TRAVERSAL_WORDS) as message:
-        keys = [*message.lweBootstrapKeys, *message.lweKeyswitchKeys]
-        return [bytes(part) for key in keys for part in key.payload.data]
+        return [
+            [SeededKey(key.info.params.to_dict(), b"".join(key.payload.data)) for key in getattr(message, kind)]
+            for kind in KEY_KINDS
+        ]

@@ -13,6 +13,7 @@ from veil.errors import CiphertextInvalid, ClassUnreachable, DeadlineExceeded, F
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.encoding import Table, default_encoding
+from veil.fhe.evaluation import evaluator as evaluator_module
 from veil.fhe.evaluation.evaluator import ChildEvaluator
 from veil.fhe.ports import Evaluator
 from veil.types import Figures
@@ -147,6 +148,42 @@ async def test_an_evaluator_sleeps_once_it_has_answered(world, evaluator: ChildE
     assert after.user + after.system - before.user - before.system < 0.05
 
 
+async def settled(evaluator: ChildEvaluator) -> int:
+    """Returns the child's resident bytes once the timers that are due have run, and the child has answered."""
+    due = asyncio.Event()
+    asyncio.get_running_loop().call_later(0, due.set)
+    await due.wait()
+    await asyncio.gather(*evaluator._waiting)
+    return psutil.Process(evaluator.child_pid).memory_info().rss
+
+
+async def test_an_evaluator_that_is_not_needed_rests_and_wakes_the_same(
+    world, evaluator: ChildEvaluator, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    asked, pid = (CIRCUIT, world.encryptor.demand(SMALL), [told(world, NODE)]), evaluator.child_pid
+    monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 0.0)
+    before = await evaluator.evaluate(*asked)
+    resting = await settled(evaluator)
+    assert resting < 110 * MIB
+    assert (await evaluator.evaluate(*asked)).result == before.result, "without being woken"
+    assert await settled(evaluator) < 110 * MIB
+
+    monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 3600.0)
+    evaluator.wake()
+    evaluator.wake()
+    assert len(evaluator._waiting) == 1
+    assert await settled(evaluator) > resting + 100 * MIB
+    assert (await evaluator.evaluate(*asked)).result == before.result
+    assert evaluator.child_pid == pid
+
+
+async def test_waking_starts_no_child(world) -> None:
+    never_started = ChildEvaluator(world.ceremony.material)
+    never_started.wake()
+    assert not never_started._waiting
+    await never_started.close()
+
+
 @pytest.mark.turn("evaluator")
 async def test_memory_time_and_class_are_bounded(world) -> None:
     material = world.ceremony.material
@@ -175,5 +212,5 @@ async def test_a_huge_demand_fits_nowhere(world, evaluator: ChildEvaluator) -> N
     telemetry = [told(world, NODE) for _ in range(3)]
     done = await evaluator.evaluate(CIRCUIT, world.encryptor.demand(HUGE), telemetry)
     assert world.open(done.result)[-1] == 1
-    assert evaluator.child_rss_bytes < 600 << 20
+    assert evaluator.child_rss_bytes < 260 << 20
     assert 0 < done.wall_s < 30

@@ -1,5 +1,6 @@
 """Concrete's runtime alone gives what ``concrete.fhe`` gives, bit for bit, and brings less along."""
 
+import dataclasses
 import os
 import subprocess
 import sys
@@ -7,10 +8,16 @@ from pathlib import Path
 
 import pytest
 
+from veil.errors import CiphertextInvalid
+from veil.fhe import values
+from veil.fhe.encryption import vectors
+from veil.fhe.evaluation import expansion
+from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, KeyContext
+
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
 BOTH_WAYS = """
-import sys, tempfile
+import os, sys, tempfile
 from veil.fhe import frames, values
 from veil.fhe.evaluation import fourier_plan
 from veil.fhe.evaluation.epoch_circuits import EpochCircuits, LoadedCircuit
@@ -23,8 +30,10 @@ with fourier_plan.pinned():
     for one in material.circuits:
         circuit = LoadedCircuit(one)
         given.append(evaluations._inputs(demand, telemetry, circuit))
-        lean.append(circuit.run(evaluations._keys, given[-1]))
-print("brought along:", *sorted({"concrete.fhe", "scipy", "networkx", "z3"} & set(sys.modules)))
+        evaluations.keys.shrink()
+        lean.append(circuit.run(evaluations.keys, given[-1]))
+assert len(os.listdir("/proc/self/task")) == 1 or os.uname().machine != "x86_64", "a runtime for tasks was started"
+print("brought along:", *sorted({"concrete.fhe", "mlir", "scipy", "networkx", "z3"} & set(sys.modules)))
 
 from veil.fhe.concrete_import import fhe
 keys = fhe.EvaluationKeys.deserialize(material.evaluation_keys)
@@ -71,3 +80,14 @@ def test_a_loaded_circuit_leaves_no_file(world, tmp_path: Path) -> None:
         check=True,
     )
     assert list(tmp_path.iterdir()) == []
+
+
+def test_keys_and_rows_of_the_wrong_size_do_not_reach_native_code(world) -> None:
+    material = world.ceremony.material
+    (bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
+    for expand, key in ((expansion.fourier_key, bootstrap), (expansion.keyswitch_key, keyswitch)):
+        with pytest.raises(CiphertextInvalid, match="not as large"):
+            expand(dataclasses.replace(key, payload=key.payload[:-8]))
+    no_keys = KeyContext(keyswitch=(), bootstrap=(), transforms=())
+    with pytest.raises(CiphertextInvalid, match="shapes"):
+        CompiledCircuit(material.circuits[0].server).run([vectors.trivial([0])], no_keys)

@@ -2,7 +2,6 @@
 
 import time
 from collections.abc import Sequence
-from typing import Any
 
 from veil.errors import CiphertextInvalid
 from veil.fhe import values
@@ -10,26 +9,25 @@ from veil.fhe.circuits import layout
 from veil.fhe.encoding import parse_encoding
 from veil.fhe.encryption import vectors
 from veil.fhe.encryption.publickey import PublicKey
-from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, load_keys
+from veil.fhe.evaluation.concrete_runtime import CompiledCircuit
+from veil.fhe.evaluation.expansion import EvaluationKeys
 from veil.fhe.evaluation.inputs import CircuitInputs
 from veil.fhe.material import CircuitMaterial, EpochMaterial
 
 
 class LoadedCircuit:
-    """Holds a server archive and the types of its inputs."""
+    """Holds a server archive and its public inputs."""
 
     def __init__(self, material: CircuitMaterial, compiled: CompiledCircuit | None = None) -> None:
         """``compiled`` is the material's server archive, where it is loaded already."""
         self._circuit = compiled or CompiledCircuit(material.server)
         self._public = [vectors.trivial(numbers) for numbers in layout.public_inputs(material)]
-        self.inputs, self.outputs = values.gates(material.client)
         self.candidates = material.candidates
         self.profile = material.profile
 
-    def run(self, keys: Any, rows: Sequence[values.Rows]) -> list[values.Rows]:
+    def run(self, keys: EvaluationKeys, rows: Sequence[values.Rows]) -> list[values.Rows]:
         """Returns the rows of each output."""
-        arguments = [values.craft(gate, part) for gate, part in zip(self.inputs, [*rows, *self._public], strict=True)]
-        return [values.rows_of(output) for output in self._circuit.run(arguments, keys)]
+        return self._circuit.run([*rows, *self._public], keys.expanded())
 
 
 class EpochCircuits:
@@ -42,7 +40,7 @@ class EpochCircuits:
         archives = dict.fromkeys(circuit.server for circuit in material.circuits)  # the tops of one size share one
         compiled = {archive: CompiledCircuit(archive) for archive in archives}
         self._circuits = {circuit.name: LoadedCircuit(circuit, compiled[circuit.server]) for circuit in material.circuits}
-        self._keys: Any = load_keys(material.evaluation_keys)
+        self.keys = EvaluationKeys(material.evaluation_keys)
 
     def evaluate(self, name: str, demand: bytes, telemetry: Sequence[bytes | None]) -> tuple[bytes, float]:
         """Returns the result and the seconds it took. Raises CiphertextInvalid for unknown circuits and malformed vectors."""
@@ -51,7 +49,7 @@ class EpochCircuits:
         if circuit is None:
             raise CiphertextInvalid(f"no circuit {name!r} in epoch {self._key.epoch}", hint="use one of the key epoch's circuits")
         vectors.check_candidates(telemetry, circuit.candidates)
-        rows = circuit.run(self._keys, self._inputs(demand, telemetry, circuit))
+        rows = circuit.run(self.keys, self._inputs(demand, telemetry, circuit))
         return vectors.pack_result(self._key, layout.result(rows)), time.monotonic() - begin_s
 
     def _inputs(self, demand: bytes, telemetry: Sequence[bytes | None], circuit: LoadedCircuit) -> list[values.Rows]:

@@ -7,6 +7,7 @@ import logging
 import sys
 from collections import deque
 from collections.abc import Sequence
+from typing import Literal
 
 import msgspec
 
@@ -21,21 +22,15 @@ from veil.types import Digest
 log = logging.getLogger(__name__)
 
 QUIET_TASKS = {"HPX_MAX_IDLE_BACKOFF_TIME": "3600000", "HPX_MAX_IDLE_LOOP_COUNT": "100"}
-"""Concrete starts a runtime for tasks (HPX) that Veil's circuits do not use. Its threads look for work 200,000 times before each
-pause of at most a second: 2 % of a core in an idle evaluator, and a tenth of an evaluation's CPU. With these they look 100 times,
-and pause for up to an hour (milliseconds)."""
+"""Concrete starts a runtime for tasks (HPX) that Veil's circuits do not use: in a probe, and in evaluators on other processors
+than x86_64. Its threads look for work 200,000 times before each pause of at most a second: 2 % of a core in an idle evaluator,
+and a tenth of an evaluation's CPU. With these they look 100 times, and pause for up to an hour (milliseconds)."""
 
 SLEEPING_THREADS = {"KMP_BLOCKTIME": "0"}
 """A thread of OpenMP looks for work for this many milliseconds before it sleeps.
 
 Unless told, it is 200: each core but one is busy for that long after every evaluation, and while one thread works alone.
 A look-up takes 17 ms, beside which waking a thread is nothing.
-"""
-
-LARGE_PAGES = {"GLIBC_TUNABLES": "glibc.malloc.hugetlb=1"}
-"""glibc asks for pages of 2 MB where the system gives them to those who ask (``madvise``).
-
-An evaluation fills 52 MB, which are 13,000 small pages: 4 to 10 % of a small circuit's CPU, for 2 MB.
 """
 
 WRITE_BYTES = 1 << 20
@@ -105,6 +100,15 @@ class EvalChild:
         (result,) = blobs
         return Evaluation(result=result, digest=Digest(hashlib.sha256(result).digest()), wall_s=head.wall_s)
 
+    async def change_keys(self, change: Literal["expand", "shrink"], deadline_s: float) -> None:
+        """Has the child make its expanded keys, or free them. After FheUnavailable or DeadlineExceeded it is dead."""
+        try:
+            head, _ = await self._ask([msgspec.json.encode(EvaldRequest(keys=change))], deadline_s)
+        except BaseException:
+            await self.kill()
+            raise
+        log.debug("evald %d: %s took %.2f s, %d MiB now", self.pid, change, head.wall_s, head.rss_bytes >> 20)
+
     async def kill(self) -> None:
         """Ends the child now and collects it."""
         if self._process.returncode is None:
@@ -160,5 +164,5 @@ class EvalChild:
 
 def child_environment(threads: int | None = None) -> dict[str, str]:
     """Returns the environment of a child that evaluates. With ``threads`` None it has one thread for each core."""
-    given = environment("HOME", "TMPDIR") | {"PYTHONWARNINGS": "ignore"} | QUIET_TASKS | SLEEPING_THREADS | LARGE_PAGES
+    given = environment("HOME", "TMPDIR") | {"PYTHONWARNINGS": "ignore"} | QUIET_TASKS | SLEEPING_THREADS
     return given if threads is None else given | {"OMP_NUM_THREADS": str(threads)}

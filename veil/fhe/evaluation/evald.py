@@ -6,6 +6,8 @@ Frames on standard input, frames on standard output, one answer for each questio
   processes whose results agree bit for bit know each other (:mod:`veil.fhe.evaluation.fourier_plan` says why they may not).
 * then ``[{"circuit": name, "present": [bool, …]}, demand, vector, …]`` →
   ``[{"wall_s": s, "rss_bytes": n}, result]``, or ``[{"error": message, "hint": hint}]`` for inputs that are not well-formed.
+* or ``[{"keys": "shrink"}]`` or ``[{"keys": "expand"}]`` → ``[{"wall_s": s, "rss_bytes": n}]``: frees the expanded keys, or makes
+  them again (:mod:`veil.fhe.evaluation.expansion`). An evaluation expands them by itself.
 
 Ends when its input ends, when its parent ends, or past its memory limit.
 """
@@ -13,7 +15,8 @@ Ends when its input ends, when its parent ends, or past its memory limit.
 import hashlib
 import os
 import sys
-from typing import BinaryIO
+import time
+from typing import TYPE_CHECKING, BinaryIO, Literal
 
 import msgspec
 
@@ -23,6 +26,9 @@ from veil.fhe import frames
 from veil.fhe.evaluation import fourier_plan
 from veil.fhe.material import EpochMaterial
 
+if TYPE_CHECKING:
+    from veil.fhe.evaluation.epoch_circuits import EpochCircuits
+
 MEMORY_LIMIT_VARIABLE = "VEIL_EVALD_MEMORY_BYTES"
 """The parent sets this variable, in the child's environment only."""
 
@@ -30,8 +36,10 @@ MEMORY_LIMIT_VARIABLE = "VEIL_EVALD_MEMORY_BYTES"
 class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
     """This is the head of a request."""
 
-    circuit: str
-    present: list[bool]
+    circuit: str = ""
+    present: list[bool] = []
+    keys: Literal["expand", "shrink"] | None = None
+    """If this is set, nothing is evaluated."""
 
 
 class EvaldAnswer(msgspec.Struct, omit_defaults=True):
@@ -51,11 +59,12 @@ def main() -> int:
     requests, responses = child.take_pipes()
     memory.keep_little()
     child.harden()
-    child.watch_memory(int(os.environ[MEMORY_LIMIT_VARIABLE]))
+    limit_bytes = int(os.environ[MEMORY_LIMIT_VARIABLE])
+    child.watch_memory(limit_bytes)
     setup = frames.read_frame(requests.read)
     if setup is None:
         return 0
-    from veil.fhe.evaluation.epoch_circuits import EpochCircuits  # imports Concrete: only now, under the memory limit
+    from veil.fhe.evaluation.epoch_circuits import EpochCircuits  # the parent imports this module, and has no Concrete
 
     material = EpochMaterial.from_bytes(setup[1])
     evaluations = EpochCircuits(material)
@@ -64,22 +73,35 @@ def main() -> int:
     del setup, material  # before the first evaluation unpacks the keys: else they would be here several times
     with fourier_plan.pinned() as pinned:
         result, wall_s = evaluations.evaluate(first, demand, telemetry)
+    if child.rss_bytes() > limit_bytes:  # a start can be over before the watch looks
+        return child.EXIT_MEMORY
     known = hashlib.sha256(result).hexdigest()
     memory.collect_rarely()
     memory.give_back()
-    memory.keep_for_next()
     _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes(), known=known, pinned=pinned))
     while (request := frames.read_frame(requests.read)) is not None:
         try:
-            question = msgspec.json.decode(request[0], type=EvaldRequest)
-            vectors = iter(request[2:])
-            telemetry_or_none = [next(vectors) if present else None for present in question.present]
-            result, wall_s = evaluations.evaluate(question.circuit, request[1], telemetry_or_none)
+            wall_s, results = _serve(evaluations, msgspec.json.decode(request[0], type=EvaldRequest), request[1:])
         except CiphertextInvalid as error:
             _answer(responses, EvaldAnswer(error=error.message, hint=error.hint))
         else:
-            _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes()), result)
+            _answer(responses, EvaldAnswer(wall_s=wall_s, rss_bytes=child.rss_bytes()), *results)
     return 0
+
+
+def _serve(evaluations: "EpochCircuits", question: EvaldRequest, blobs: list[bytes]) -> tuple[float, list[bytes]]:
+    """Does what is asked, and returns the seconds that it took with the answer's blobs."""
+    if question.keys is None:
+        vectors = iter(blobs[1:])
+        telemetry = [next(vectors) if present else None for present in question.present]
+        result, wall_s = evaluations.evaluate(question.circuit, blobs[0], telemetry)
+        return wall_s, [result]
+    begin_s = time.monotonic()
+    if question.keys == "expand":
+        evaluations.keys.expanded()
+    else:
+        evaluations.keys.shrink()
+    return time.monotonic() - begin_s, []
 
 
 def _answer(responses: BinaryIO, head: EvaldAnswer, *blobs: bytes) -> None:

@@ -3,15 +3,19 @@
 The child is started until its determinism class is one of the epoch's, and again when it dies. One evaluation runs at a
 time; each has a deadline, after which the child is ended, because native code cannot be interrupted. An evaluation whose
 child died is tried once more in a new one, and not again: inputs that kill children must not do so for ever.
+
+A child that nobody has needed for REST_AFTER_S rests: it frees its expanded keys, which are most of its memory. It stays the
+process that gave the known answer, with the same Fourier plan and the same seeded keys, and expands them again when it is woken.
 """
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from typing import Any, TypeVar
 
 from tenacity import AsyncRetrying, RetryError, retry_if_exception_type, stop_after_attempt, wait_random_exponential
 
-from veil.errors import CiphertextInvalid, ClassUnreachable, FheUnavailable
+from veil.errors import CiphertextInvalid, ClassUnreachable, DeadlineExceeded, FheUnavailable
 from veil.fhe.encryption import vectors
 from veil.fhe.encryption.publickey import PublicKey
 from veil.fhe.evaluation import installed
@@ -21,6 +25,8 @@ from veil.fhe.ports import Evaluation
 from veil.types import Epoch
 
 log = logging.getLogger(__name__)
+
+T = TypeVar("T")
 
 START_ATTEMPTS = 12
 """At most this many children are started to find one of the right class. With the Fourier plan pinned the first one is in it;
@@ -32,8 +38,11 @@ EVALUATIONS_WAITING_MAX = 64
 START_DEADLINE_S = 60.0
 EVALUATE_DEADLINE_S = 30.0
 
+REST_AFTER_S = 10.0
+"""Waking takes a core for 0.07 s with ``plain`` and 0.25 s with ``flooded``, so resting costs at most 2.5 % of a core."""
+
 MEMORY_LIMIT_BYTES = 1400 << 20
-"""The child may use this much memory. With ``flooded`` it needs up to 930 MiB."""
+"""The child may use this much memory. With ``flooded`` it needs about 500 MiB."""
 
 
 ReadAgain = Callable[[], Awaitable[EpochMaterial]]
@@ -79,7 +88,9 @@ class ChildEvaluator:
         self._child: EvalChild | None = None
         self._closed = False
         self._turn = asyncio.Lock()
-        self._waiting: set[asyncio.Task[Evaluation]] = set()
+        self._waiting: set[asyncio.Task[Any]] = set()
+        self._rest: asyncio.TimerHandle | None = None
+        """Is set from when the child is needed until it is told to rest."""
 
     @property
     def child_pid(self) -> int | None:
@@ -95,9 +106,20 @@ class ChildEvaluator:
         async with self._turn:
             self._closed = False
             await self._ready()
+        self._stay_awake()
+
+    def wake(self) -> None:
+        """Has a resting child expand its keys, in the background."""
+        if self._closed or self.child_pid is None:
+            return
+        if self._rest is None:
+            self._begin(self._change_keys())
+        self._stay_awake()
 
     async def close(self) -> None:
         self._closed = True
+        if self._rest is not None:
+            self._rest.cancel()
         for task in self._waiting:
             task.cancel()
         await asyncio.gather(*self._waiting, return_exceptions=True)
@@ -110,12 +132,36 @@ class ChildEvaluator:
         self._check(circuit, demand, telemetry)
         if len(self._waiting) >= EVALUATIONS_WAITING_MAX:
             raise FheUnavailable(f"{EVALUATIONS_WAITING_MAX} evaluations are waiting", hint="try again in a few seconds")
-        task = asyncio.create_task(self._in_turn(circuit, demand, telemetry), name="evaluate")
+        self._stay_awake()
+        return await asyncio.shield(self._begin(self._in_turn(circuit, demand, telemetry)))
+
+    def _stay_awake(self) -> None:
+        """Has the child rest REST_AFTER_S from now, and no earlier."""
+        if self._rest is not None:
+            self._rest.cancel()
+        self._rest = None if self._closed else asyncio.get_running_loop().call_later(REST_AFTER_S, self._let_rest)
+
+    def _let_rest(self) -> None:
+        self._rest = None
+        self._begin(self._change_keys())
+
+    async def _change_keys(self) -> None:
+        """Has the child expand or free its keys, whichever is wanted when the turn comes. A dead child is left dead."""
+        async with self._turn:
+            if self._child is None or not self._child.alive:
+                return
+            try:
+                await self._child.change_keys("shrink" if self._rest is None else "expand", self._evaluate_deadline_s)
+            except (FheUnavailable, DeadlineExceeded) as error:
+                log.warning("%s; the next evaluation gets a new evaluator", error)
+
+    def _begin(self, work: Coroutine[Any, Any, T]) -> "asyncio.Task[T]":
+        task = asyncio.create_task(work, name="evaluate")
         self._waiting.add(task)
         task.add_done_callback(self._done)
-        return await asyncio.shield(task)
+        return task
 
-    def _done(self, task: "asyncio.Task[Evaluation]") -> None:
+    def _done(self, task: "asyncio.Task[Any]") -> None:
         self._waiting.discard(task)
         if not task.cancelled():
             task.exception()  # marks it as seen: its caller may be gone
@@ -127,8 +173,10 @@ class ChildEvaluator:
                 return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
             except FheUnavailable as error:
                 log.warning("%s; trying once more in a new evaluator", error)
-            child = await self._ready()
-            return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
+                child = await self._ready()
+                return await child.evaluate(circuit, demand, telemetry, self._evaluate_deadline_s)
+            finally:
+                self._stay_awake()
 
     def _check(self, circuit: str, demand: bytes, telemetry: Sequence[bytes | None]) -> None:
         candidates = self._candidates.get(circuit)
