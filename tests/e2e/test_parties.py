@@ -86,6 +86,13 @@ def play_member(cluster: Cluster) -> None:
     assert not any(needle in shown for needle in NEEDLES)
 
 
+def play_candidate(cluster: Cluster) -> None:
+    """Is handed the boxes of its mark, and finds no figure in what it is given."""
+    captures = given(cluster)
+    assert any(b"veil/mark-boxes.1" in capture for capture in captures.values())
+    assert hits(captures) == set()
+
+
 def play_winner(cluster: Cluster) -> None:
     """Has it while it runs; what was there is gone when the replica has ended."""
     assert hits(files(cluster, "node-2")) != set()
@@ -141,6 +148,7 @@ PLAYERS: dict[str, Callable[[Cluster], None]] = {
     "members": play_member,
     "the coordinator": play_member,
     "the committee": play_member,
+    "candidates": play_candidate,
     "winners": play_winner,
     "home nodes": play_home,
     "the owner of a workload": play_owner,
