@@ -276,26 +276,27 @@ async def test_nothing_slips_through_while_rules_change(node: Node) -> None:
     print(f"seed {seed}")
     chance = random.Random(seed)
 
-    def ask() -> tuple[int, int]:
-        reached = asked = 0
+    answers: list[str] = []
+
+    def ask() -> None:
         while not done.is_set():
             for come_from, address in ((node.web, SERVER), (node.db, node.web.address)):
-                reached += reach(come_from.end, address, 80, timeout_s=0.05) not in (REFUSED, SILENT)
-                asked += 1
-        return reached, asked
+                answers.append(reach(come_from.end, address, 80, timeout_s=0.05))
 
     await node.narrow("{podSelector: {}}")
     asking = asyncio.create_task(asyncio.to_thread(ask))
-    for number in range(4):
+    number = 0
+    while not asking.done() and (number < 4 or len(answers) <= 100):
+        number += 1
         await node.networks.prepare(Network(home=node.networks.home(f"c-{number}"), namespace=f"c{number}", names=("c",)))
         await node.narrow(
             "{podSelector: {}}", f"{{podSelector: {{}}, ingress: [{{ports: [{{port: {chance.randrange(100, 65535)}}}]}}]}}"
         )
         await node.networks.remove(f"c-{number}")
     done.set()
-    reached, asked = await asking
-    print(f"{asked} connections during 12 changes")
-    assert (reached, asked > 100) == (0, True)
+    await asking
+    print(f"{len(answers)} connections during {3 * number} changes")
+    assert set(answers) <= {REFUSED, SILENT}
 
 
 async def test_a_restarted_agent_changes_nothing_and_nothing_is_left(node: Node, lan: Company) -> None:
