@@ -170,7 +170,7 @@ class Duties:
         await self._own_use.sync()
         capacity.keep_memory(self._own_use.memory_bytes, INSTANCE_BYTES)
         if (room := (self._own_use.memory_bytes, capacity.promised_cpu_milli)) != self._left_room:
-            await leave_room(self._parts.base.settings, *room)
+            await leave_room(self._parts.base.settings, self._parts.base.runtime, *room)
             self._left_room = room
 
     async def _sync_services(self) -> None:

@@ -2,7 +2,6 @@
 
 import asyncio
 from collections.abc import Callable, Iterable
-from dataclasses import replace
 from pathlib import Path
 
 from veil.agent.machine.capacity import SYSTEM_RESERVE, measure_machine, part_of
@@ -29,7 +28,6 @@ PIDS_GIVEN_PERCENT = 75
 MEMORY_LEAST_BYTES = 64 << 20
 
 WEIGHT_LEAST_PERCENT = 25
-"""What prepares a container has that weight, too."""
 
 
 def make_classes(settings: NodeSettings) -> RuntimeClasses:
@@ -78,12 +76,11 @@ def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *
     )
 
 
-async def leave_room(settings: NodeSettings, own_bytes: int, promised_milli: int) -> None:
+async def leave_room(settings: NodeSettings, runtime: Runtime, own_bytes: int, promised_milli: int) -> None:
     """Lets all containers together have what the node does not use itself, and as much weight as was promised to them."""
-    if settings.runtime == "containerd":
-        together = _together(settings, own_bytes)
-        weight_percent = weight_of(promised_milli, measure_machine(settings.directory).cpu_milli)
-        await asyncio.to_thread(limit_together, settings.cgroup_parent, replace(together, weight_percent=weight_percent))
+    if isinstance(runtime, ContainerdRuntime):
+        await asyncio.to_thread(limit_together, settings.cgroup_parent, _together(settings, own_bytes))
+        runtime.weight.set(weight_of(promised_milli, measure_machine(settings.directory).cpu_milli))
 
 
 def weight_of(promised_milli: int, machine_milli: int) -> int:

@@ -388,7 +388,9 @@ async def test_all_containers_together_leave_something_to_the_machine(
         await one.close()
 
 
-async def test_what_the_node_and_containerd_use_is_not_left_to_containers(private: PrivateContainerd, tmp_path: Path) -> None:
+async def test_what_the_node_and_containerd_use_is_not_left_to_containers(
+    private: PrivateContainerd, runtime: ContainerdRuntime, tmp_path: Path
+) -> None:
     given = {"containerd_socket": private.socket, "cgroup_parent": private.cgroup_parent}
     settings = NodeSettings(directory=tmp_path, name="n1", rpc_urls=(), contract="", **given)
     own, alone = OwnUse(daemon_socket(settings)), OwnUse()
@@ -397,10 +399,10 @@ async def test_what_the_node_and_containerd_use_is_not_left_to_containers(privat
     assert own.memory_bytes - alone.memory_bytes > 10 << 20, "containerd's"
     before = MACHINE_BYTES - SYSTEM_RESERVE.memory_bytes
     try:
-        await leave_room(settings, own.memory_bytes, 0)
+        await leave_room(settings, runtime, own.memory_bytes, 0)
         left = int(limits(private, "")["memory"])
         assert limits(private, "", WEIGHTS)["weight"] in ("256", "25")
-        await leave_room(settings, own.memory_bytes, 1 << 20)
+        await leave_room(settings, runtime, own.memory_bytes, 1 << 20)
         assert limits(private, "", WEIGHTS)["weight"] in ("1024", "100"), "as much as any other program, of cgroup v1 and v2"
         assert before - own.memory_bytes - (1 << 20) <= left <= before - own.memory_bytes
     finally:

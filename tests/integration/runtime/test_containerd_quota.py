@@ -5,6 +5,7 @@ import asyncio
 import json
 from collections.abc import AsyncIterator, Callable
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -52,10 +53,13 @@ class Watched:
     def weight(self) -> str:
         return self._read("cpu.shares", "cpu.weight")
 
-    def _read(self, *files: str) -> str:
+    def weight_of_all(self) -> str:
+        return self._read("cpu.shares", "cpu.weight", cgroup="")
+
+    def _read(self, *files: str, cgroup: str = "one") -> str:
         for root in leftovers.cgroup_roots():
             for file in files:
-                path = root / self._private.cgroup_parent.lstrip("/") / "one" / file
+                path = root / self._private.cgroup_parent.lstrip("/") / cgroup / file
                 if path.exists():
                     return path.read_text().split()[0]
         return "no cgroup"
@@ -94,6 +98,29 @@ async def test_runc_works_with_the_weight_of_others_and_the_image_with_its_own(w
     await runtime.start("one")
     assert watched.weight() in {0: ("10", "1"), 250: ("256", "10")}[cpu_milli]
     assert (watched.quota() in UNLIMITED) is (cpu_milli == 0)
+
+
+async def test_runc_is_not_held_back_by_the_small_weight_of_all_containers(
+    watched: Watched, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    runtime = await watched.driver()
+    await runtime.create(watched.spec())  # runc makes the cgroup of all
+    await runtime.delete("one")
+    call, found = runtime._tasks._call, {}
+
+    async def noted(name: str, /, **fields: Any) -> Any:
+        found[name] = watched.weight_of_all()
+        return await call(name, **fields)
+
+    monkeypatch.setattr(runtime._tasks, "_call", noted)
+    runtime.weight.set(25)
+    try:
+        await runtime.create(watched.spec())
+        await runtime.start("one")
+        assert found["Create"] == found["Start"] in ("1024", "100")
+        assert watched.weight_of_all() in ("256", "25")
+    finally:
+        runtime.weight.set(100)
 
 
 async def test_a_restart_in_place_has_it(watched: Watched) -> None:

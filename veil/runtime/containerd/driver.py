@@ -34,7 +34,7 @@ from veil.runtime.containerd.images.snapshots import IMAGE_MAX_BYTES, Snapshots
 from veil.runtime.containerd.images.store import ContainerdImages, UnpackedImage
 from veil.runtime.containerd.images.volume_files import fill, is_new
 from veil.runtime.containerd.isolation.apparmor import with_todays_profile
-from veil.runtime.containerd.isolation.limits import SharedLimits, files_limit, limit_cpu, limit_together
+from veil.runtime.containerd.isolation.limits import SharedLimits, SharedWeight, files_limit, limit_cpu, limit_together
 from veil.runtime.containerd.isolation.proc_files import OwnMachines
 from veil.runtime.containerd.isolation.user_namespace import clear, inside, laid, root_outside, suits
 from veil.runtime.containerd.isolation.user_namespace_trial import remember, why_not
@@ -58,7 +58,7 @@ from veil.runtime.containerd.sessions import open_session
 from veil.runtime.containerd.shims import bury, remove_bundle
 from veil.runtime.containerd.spec import User, resources, runtime_spec
 from veil.runtime.containerd.tasks import Task, Tasks, spec_any
-from veil.runtime.containerd.user import layer_roots, needs_files, resolve_user
+from veil.runtime.containerd.user import ImageUsers
 from veil.runtime.ids import check_id
 from veil.runtime.images.credentials import RegistryLogin
 from veil.runtime.images.pull_policy import PullPolicy
@@ -131,6 +131,8 @@ class ContainerdRuntime:
         self._runc_root = runc_root
         self._cgroup_parent = cgroup_parent
         self._shared_limits = confinement.shared_limits
+        self.weight = SharedWeight(cgroup_parent)
+        """What all containers weigh together; the node sets it."""
         self._locks, self._filling = Locks(), asyncio.Lock()
         self._ready: dict[str, tuple[Any, list[int]]] = {}
         """These containers' tasks were made here and only have to be let go; each has its record, and the log files that the task
@@ -141,6 +143,7 @@ class ContainerdRuntime:
         self._snapshots = Snapshots(self._connection, self._snapshotter, self._image_max_bytes)
         self._images = ContainerdImages(self._connection, self._snapshots, self._registries)
         self._tasks = Tasks(self._connection)
+        self._users = ImageUsers(self._connection, self._snapshots)
         try:
             async with asyncio.timeout(CONNECT_DEADLINE_S):
                 await self._until_it_answers()
@@ -361,8 +364,9 @@ class ContainerdRuntime:
     async def _let_go(self, record: Any) -> Container:
         """Start a task that is made. The record says so first: what was started must never look as if it had not been."""
         await self._set_labels(record, {STARTED: repr(time.time())})
-        await self._limit_cpu(record)
-        pid = await self._tasks.start(record.id)
+        with self.weight.starting():
+            await self._limit_cpu(record)
+            pid = await self._tasks.start(record.id)
         return view(record, Task(id=record.id, state=ContainerState.RUNNING, pid=pid, exit_code=0, finished_s=0.0))
 
     async def _limit_cpu(self, record: Any) -> None:
@@ -408,21 +412,10 @@ class ContainerdRuntime:
 
     async def _user(self, spec: ContainerSpec, image: UnpackedImage) -> User:
         """Returns the user that the specification names, else the image's. Raises ContainerFailed."""
-        found = await self._resolved(spec.user or str(image.config.get("User") or ""), spec, image)
+        found = await self._users.find(spec.user or str(image.config.get("User") or ""), image.chain)
         if spec.not_root and found.uid == 0:
             raise ContainerFailed(f"{spec.image} would run as root", hint="set runAsUser, or use an image with a USER")
         return replace(found, additional_gids=(*found.additional_gids, *spec.groups))
-
-    async def _resolved(self, user: str, spec: ContainerSpec, image: UnpackedImage) -> User:
-        """A snapshot is looked into unless numbers say all."""
-        if not needs_files(user):
-            return resolve_user(user, ())
-        key = f"user {spec.id}"
-        mounts = await self._snapshots.prepare(key, image.chain)
-        try:
-            return await asyncio.to_thread(resolve_user, user, layer_roots(mounts))
-        finally:
-            await self._snapshots.remove(key)
 
     async def _end(self, id: str, first_signal: int, grace_s: float) -> None:
         """Signal the task, kill it after ``grace_s``, return once it has ended."""
@@ -458,7 +451,6 @@ class ContainerdRuntime:
         Where containerd was killed, too, it can forget the task's directory, which would be in the way for ever.
         """
         id, logs = record.id, (Path(record.labels[STDOUT]), Path(record.labels[STDERR]))
-        await asyncio.to_thread(_touch, id, logs)
         try:
             await self._create_task_cleanly(record, mounts, logs)
         except BundleLeft as left:
@@ -468,17 +460,22 @@ class ContainerdRuntime:
 
     async def _create_task_cleanly(self, record: Any, mounts: Any, logs: tuple[Path, Path]) -> None:
         spec = json.loads(record.spec.value)
-        if self._own is not None:
-            await asyncio.to_thread(self._own.lay, record.id, spec, int(record.labels.get(CPU_MILLI, "") or 0))
-        root = await asyncio.to_thread(laid, spec, mounts)
+        root = await asyncio.to_thread(self._lay, record, spec, mounts, logs)
         try:
             async for attempt in _while_cleaning_up():
-                with attempt:
+                with attempt, self.weight.starting():
                     pid = await self._tasks.create(record.id, root, *logs, with_owner(record.runtime, root_outside(spec)))
         finally:
             await asyncio.to_thread(clear, self._mounts / record.id)
         if self._runs(record).is_gvisor and {"type": "network"} in spec["linux"]["namespaces"]:
             await asyncio.to_thread(set_up_network_of, pid)
+
+    def _lay(self, record: Any, spec: Mapping[str, Any], mounts: Any, logs: Sequence[Path]) -> Sequence[Any]:
+        """Makes the files and mounts that a task needs, and returns the mounts of its root. Blocks."""
+        _touch(record.id, logs)
+        if self._own is not None:
+            self._own.lay(record.id, spec, int(record.labels.get(CPU_MILLI, "") or 0))
+        return laid(spec, mounts)
 
     async def _delete_task(self, id: str) -> None:
         """A task that was never started holds its output open, and containerd 2 would wait 10 s for that: it is killed first."""

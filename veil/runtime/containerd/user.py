@@ -5,6 +5,7 @@ so they may lie: a symbolic link leads to another path of the image, never out o
 Source: the OCI image specification's ``User``: without a group, the user's own and its further groups apply.
 """
 
+import asyncio
 import os
 import stat
 from collections.abc import Iterable, Sequence
@@ -12,12 +13,52 @@ from pathlib import Path, PurePosixPath
 from typing import Any
 
 from veil.errors import ContainerFailed
+from veil.runtime.containerd.connection import ContainerdConnection
+from veil.runtime.containerd.images.snapshots import Snapshots
 from veil.runtime.containerd.spec import User
+from veil.runtime.locks import Locks
 
 MAX_FILE_BYTES = 1 << 20
 MAX_ID = (1 << 31) - 1
 MAX_LINKS = 8
 """How many symbolic links are followed on the way to one file."""
+
+USER_KEPT_S = 60.0
+"""How long the answer for one container serves the next ones."""
+
+
+class ImageUsers:
+    """Finds users in images. Replicas that start together share one look: a chain id names the content of all layers."""
+
+    def __init__(self, connection: ContainerdConnection, snapshots: Snapshots) -> None:
+        self._connection = connection
+        self._snapshots = snapshots
+        self._found: dict[str, tuple[float, User]] = {}
+        self._locks = Locks()
+
+    async def find(self, user: str, chain: str) -> User:
+        """Returns the ids of ``user`` in the image whose layers are ``chain``. Raises ContainerFailed."""
+        if not needs_files(user):
+            return resolve_user(user, ())
+        question = f"{chain} {user}"
+        async with self._locks[question]:
+            now_s = asyncio.get_running_loop().time()
+            self._found = {one: kept for one, kept in self._found.items() if now_s - kept[0] < USER_KEPT_S}
+            if question in self._found:
+                return self._found[question][1]
+            found = await self._look_into(chain, user)
+            self._found[question] = now_s, found
+            return found
+
+    async def _look_into(self, chain: str, user: str) -> User:
+        """The lease keeps containerd from collecting the snapshot while it is read."""
+        async with self._connection.lease() as lease:
+            key = f"user {lease}"
+            mounts = await self._snapshots.prepare(key, chain, lease=lease)
+            try:
+                return await asyncio.to_thread(resolve_user, user, layer_roots(mounts))
+            finally:
+                await self._snapshots.remove(key)
 
 
 def needs_files(user: str) -> bool:

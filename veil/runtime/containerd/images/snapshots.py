@@ -61,10 +61,10 @@ class Snapshots:
             return False
         return True
 
-    async def prepare(self, key: str, parent: str) -> Any:
+    async def prepare(self, key: str, parent: str, *, lease: str = "") -> Any:
         """Makes a writable snapshot on ``parent``, unless it is there already, and returns its mounts."""
         try:
-            return (await self._call("Prepare", key=key, parent=parent)).mounts
+            return (await self._call("Prepare", lease=lease, key=key, parent=parent)).mounts
         except AlreadyExists:
             return (await self._call("Mounts", key=key)).mounts
 

@@ -3,6 +3,8 @@
 import functools
 import logging
 import resource
+from collections.abc import Iterator
+from contextlib import contextmanager
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -17,12 +19,11 @@ _FILES = {
     "memory": ("memory.max", "memory.limit_in_bytes"),
     "pids": ("pids.max",),
     "cpu": ("cpu.max", "cpu.cfs_quota_us"),
-    "weight": ("cpu.weight", "cpu.shares"),
 }
 """Each limit is in one of these files, of cgroup v2 and v1."""
 
-_SHARES = 1024
-"""What cgroup v1 gives everything that is told no weight. v2 gives it 100."""
+_WEIGHTS = {"cpu.weight": 100, "cpu.shares": 1024}
+"""The weight of an ordinary program, by the file that has it in cgroup v2 and v1."""
 
 _NO_QUOTA = {"cpu.max": "max", "cpu.cfs_quota_us": "-1"}
 
@@ -44,14 +45,64 @@ class SharedLimits:
     limit leaves the machine to its owner. Node and containerd are not below that cgroup.
 
     ``cpu_milli`` of 0: all that others leave.
-
-    ``weight_percent``: of what another program of the machine weighs when both want a processor; 0 leaves it as it is.
     """
 
     memory_bytes: int
     pids: int
     cpu_milli: int = 0
-    weight_percent: int = 0
+
+
+class SharedWeight:
+    """Sets what all containers below ``parent`` weigh together when other programs want a processor too.
+
+    runc does a quarter of a start inside the container's cgroup. That is the node's work, and on a busy machine a small weight
+    would make it the slowest part by far. So the containers weigh as much as an ordinary program while one is being started. The
+    gain goes mostly to runc, which has a whole core's weight among them (:func:`limit_cpu`). A node that is killed meanwhile
+    leaves that weight until it runs again.
+
+    Each change writes one small file of the kernel, so the event loop may call this.
+    """
+
+    def __init__(self, parent: str) -> None:
+        self._parent = parent.lstrip("/")
+        self._percent = 0
+        self._starts = 0
+
+    def set(self, percent: int) -> None:
+        """Sets the weight between starts, from 1 to 100 % of an ordinary program's. It is left alone until the first call."""
+        self._percent = percent
+        if not self._write():
+            log.warning("this machine cannot set the weight of all containers together")
+
+    @contextmanager
+    def starting(self) -> Iterator[None]:
+        """Raises the weight until this block, and all that overlap it, have ended."""
+        self._count(+1)
+        try:
+            yield
+        finally:
+            self._count(-1)
+
+    def _count(self, starts: int) -> None:
+        before = self._wanted
+        self._starts += starts
+        if self._wanted != before:
+            self._write()
+
+    @property
+    def _wanted(self) -> int:
+        return 100 if self._starts and self._percent else self._percent
+
+    def _write(self) -> bool:
+        for root in roots():
+            for file, ordinary in _WEIGHTS.items():
+                if (path := root / self._parent / file).exists():
+                    try:
+                        path.write_text(str(self._wanted * ordinary // 100))
+                    except OSError:
+                        return False
+                    return True
+        return False
 
 
 def limit_together(parent: str, shared: SharedLimits) -> None:
@@ -61,8 +112,6 @@ def limit_together(parent: str, shared: SharedLimits) -> None:
     """
     quota_us = cpu_quota_us(shared.cpu_milli) if shared.cpu_milli else 0
     limits = {"memory": shared.memory_bytes, "pids": shared.pids, "cpu": quota_us}
-    if shared.weight_percent:
-        limits["weight"] = shared.weight_percent
     for kind, limit in limits.items():
         try:
             if not any(_set(root, root / parent.lstrip("/"), kind, limit) for root in cgroup_roots()):
@@ -86,8 +135,6 @@ def _set(root: Path, directory: Path, kind: str, limit: int) -> bool:
 
 
 def _text(file: str, limit: int) -> str:
-    if file == "cpu.shares":
-        return str(limit * _SHARES // 100)
     return str(limit) if limit else _NO_QUOTA[file]
 
 

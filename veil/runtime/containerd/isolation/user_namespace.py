@@ -73,8 +73,8 @@ def inside(plain: Mapping[str, Any], home: Path) -> dict[str, Any]:
     (network,) = (one.get("path", "") for one in linux["namespaces"] if one["type"] == "network")
     mounts = []
     for one in plain["mounts"]:
-        if one["type"] == "bind":
-            mounts.append({**one, "source": staged(one["source"], not is_own(one))})
+        if one["type"] == "bind" and not is_own(one):  # those are open to all, so their owner does not matter
+            mounts.append({**one, "source": staged(one["source"], True)})
         else:
             mounts.append(one)
     for device in linux["devices"]:

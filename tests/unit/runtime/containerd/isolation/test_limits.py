@@ -45,3 +45,32 @@ def test_what_cannot_be_done_from_here_is_said(hierarchies: Path) -> None:
     assert not limits.limit_cpu("/veil/other", 250)
     (hierarchies / "cpu.weight").mkdir()
     assert not limits.limit_cpu("/veil/one", 250)
+
+
+@pytest.mark.parametrize(("file", "small", "ordinary"), [("cpu.weight", "25", "100"), ("cpu.shares", "256", "1024")])
+def test_containers_weigh_as_a_program_until_the_last_start_ends(hierarchies: Path, file: str, small: str, ordinary: str) -> None:
+    path, weight = hierarchies.parent / file, limits.SharedWeight("/veil")
+    path.touch()
+    weight.set(50)
+    with weight.starting():
+        with pytest.raises(TimeoutError), weight.starting():
+            raise TimeoutError
+        weight.set(25)
+        assert path.read_text() == ordinary
+    assert path.read_text() == small
+
+
+def test_a_weight_that_the_node_has_not_set_is_left_alone(hierarchies: Path) -> None:
+    path = hierarchies.parent / "cpu.weight"
+    path.write_text("7")
+    with limits.SharedWeight("/veil").starting():
+        assert path.read_text() == "7"
+    assert path.read_text() == "7"
+
+
+def test_a_weight_that_cannot_be_set_is_logged_and_stops_no_start(hierarchies: Path, caplog: pytest.LogCaptureFixture) -> None:
+    (hierarchies.parent / "cpu.weight").mkdir()
+    weight = limits.SharedWeight("/veil")
+    weight.set(25)
+    with weight.starting():
+        assert caplog.messages == ["this machine cannot set the weight of all containers together"]
