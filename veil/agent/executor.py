@@ -45,7 +45,10 @@ from veil.types import Clock, ReplicaKey
 log = logging.getLogger(__name__)
 
 STARTS_AT_ONCE = 8
-"""How many creations and starts run at a time: more only makes each slower (facts: 16 a second on two cores, 8 wide)."""
+"""How many creations run at a time, and how many starts beside them: more only makes each slower (16 a second on two cores).
+
+A start does not queue behind creations: the first replicas, and a container that is restarted, would wait for the last replica.
+"""
 
 DISK_NEEDED_BYTES = 1 << 20
 """How much free disk a runtime needs to start a container; below it a failed start is the disk's fault."""
@@ -94,6 +97,7 @@ class Executor:
         self._troubles = parts.troubles
         self._gpus = gpus
         self._consent = consent
+        self._creations = asyncio.Semaphore(STARTS_AT_ONCE)
         self._starts = asyncio.Semaphore(STARTS_AT_ONCE)
 
     async def carry_out(self, key: ReplicaKey, plan: InstancePlan, decision: Decision) -> bool:
@@ -146,6 +150,12 @@ class Executor:
         (planned,) = [planned for planned in plan.everything if planned.name == action.container]
         if not await self._is_prepared(key, plan, planned.name):
             return False
+        image = self._image(key, plan, planned)
+        if plan.network is not None:
+            if action.verb is Verb.CREATE:
+                self._images.ensure(image, key)  # the image is fetched while the network is made
+            if not await self._network_ready(key, plan.network, planned.name):
+                return False
         if addresses.has_marks(planned.spec):
             try:
                 planned = replace(planned, spec=addresses.filled_in(planned.spec, await self._addresses(plan)))
@@ -155,7 +165,6 @@ class Executor:
             if action.verb is not Verb.CREATE and await self._has_other_addresses(planned.spec):
                 await self._containers.remove(key, action.id, grace_s=0)
                 return True  # and it is made anew at the next look
-        image = self._image(key, plan, planned)
         if action.verb is Verb.CREATE:
             if self._images.ensure(image, key) is not ImageState.PRESENT:
                 return self._wait_for_image(key, planned, image)
@@ -172,7 +181,7 @@ class Executor:
         return True
 
     async def _is_prepared(self, key: ReplicaKey, plan: InstancePlan, container: str) -> bool:
-        """True if the container may have, and has, what it needs beside its image."""
+        """True if the container may have, and has, what it needs beside its image and its network."""
         if plan.missing_class:
             self._troubles.refused(key, container, RUNTIME_CLASS_UNAVAILABLE, not_offered(plan.missing_class))
             return False
@@ -184,9 +193,7 @@ class Executor:
                 return False
         if plan.hosts is not None:
             self._volumes.write_hosts(plan.hosts)
-        if plan.volumes and not await self._volumes_ready(key, plan, container):
-            return False
-        return not plan.network or await self._network_ready(key, plan.network, container)
+        return not plan.volumes or await self._volumes_ready(key, plan, container)
 
     async def _addresses(self, plan: InstancePlan) -> Addresses:
         """Raises ContainerFailed where the runtime does not say them in time."""
@@ -250,7 +257,7 @@ class Executor:
 
     async def _create(self, key: ReplicaKey, spec: ContainerSpec) -> None:
         try:
-            async with self._starts:
+            async with self._creations:
                 await self._containers.create(key, spec)
         except ImageUnavailable:
             self._images.missing(spec.image)
