@@ -31,11 +31,10 @@ class FigureFilter(logging.Filter):
 
     def learn(self, resources: Iterable[Resources]) -> None:
         """Hides from now on the figures that these resources ask for."""
-        for one in resources:
-            for container in one.containers.values():
-                self._figures |= dict.fromkeys(_of_cpu(container.cpu_milli))
-                for size_bytes in (container.memory_bytes, container.disk_bytes):
-                    self._figures |= dict.fromkeys(_of_bytes(size_bytes))
+        for container in dict.fromkeys(container for one in resources for container in one.containers.values()):
+            self._figures |= dict.fromkeys(_of_cpu(container.cpu_milli))
+            for size_bytes in (container.memory_bytes, container.disk_bytes):
+                self._figures |= dict.fromkeys(_of_bytes(size_bytes))
         while len(self._figures) > REMEMBERED:
             del self._figures[next(iter(self._figures))]
 

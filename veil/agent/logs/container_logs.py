@@ -72,10 +72,11 @@ class Logs:
     def remove(self, instance: str) -> None:
         """Forget everything an Instance's containers said."""
         home = self.paths.instance(instance)
+        below = f"{home}/"
         with self._lock:
-            self._indexes = {path: index for path, index in self._indexes.items() if not path.is_relative_to(home)}
-            for path in [path for path in self._rotations if path.is_relative_to(home)]:
-                del self._rotations[path]
+            for path in [path for path in self._indexes if str(path).startswith(below)]:
+                del self._indexes[path]
+                self._rotations.pop(path, None)
             shutil.rmtree(home, ignore_errors=True)
 
     def instances(self) -> set[str]:

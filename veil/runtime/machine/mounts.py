@@ -15,19 +15,24 @@ _MS_BIND = 4096
 
 def mounts() -> list[tuple[Path, str]]:
     """Returns (mount point, file system type) in the order they were mounted (proc(5), mountinfo)."""
+    return [(Path(point), kind) for point, kind in _listed()]
+
+
+def _listed() -> list[tuple[str, str]]:
     found = []
     for line in Path("/proc/self/mountinfo").read_text().splitlines():
         head, _, tail = line.partition(" - ")
         point = head.split()[4].encode().decode("unicode_escape").encode("latin-1").decode(errors="surrogateescape")
-        found.append((Path(point), tail.split()[0]))
+        found.append((point, tail.split()[0]))
     return found
 
 
 def unmount_below(directory: Path) -> None:
     """Unmounts all below a directory, the last mounted first; detached, so that nothing can hold one."""
-    for point, _ in reversed(mounts()):
-        if point.is_relative_to(directory):
-            unmount(point)
+    below = os.path.join(directory, "")  # paths would cost more than the unmounting: every container has mounts
+    for point, _ in reversed(_listed()):
+        if f"{point}/".startswith(below):
+            unmount(Path(point))
 
 
 def unmount(point: Path) -> None:
