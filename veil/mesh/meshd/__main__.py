@@ -73,8 +73,8 @@ async def run(descriptor: int) -> None:
     setup, seed = await parent.receive()
     if not isinstance(setup, Setup):
         raise WireInvalid("the first message is not Setup")
-    resolve_nothing()
     with left_out(UNUSED if setup.mdns else (*UNUSED, MDNS)):
+        resolve_nothing()
         from veil.mesh.meshd.daemon import Daemon
     # libp2p logs each refused handshake and each failed dial as an error; its import sets the level. What matters is reported by
     # this package.

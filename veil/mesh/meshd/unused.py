@@ -13,13 +13,15 @@ from importlib.machinery import ModuleSpec
 from types import ModuleType
 from typing import Any, NoReturn
 
-from dns.asyncresolver import Resolver
-
 UNUSED = (
     # Nodes listen on TCP and dial TCP.
     *("libp2p.transport.quic", "aioquic", "libp2p.transport.websocket", "trio_websocket", "websockets"),
-    # Certificates for browsers, by ACME. Nodes prove who they are by Noise.
-    *("libp2p.security.tls.autotls", "httpx", "requests"),
+    # TLS, and its certificates for browsers by ACME. Nodes prove who they are by Noise.
+    *("libp2p.security.tls", "cryptography.x509", "httpx", "requests"),
+    # A client for name servers, which brings QUIC and asyncio. See resolve_nothing.
+    "dns",
+    # Stores for what is known of peers. The registry says it all.
+    "libp2p.peer.persistent",
     # RSA keys, and the ciphers of secio. Peers that are registered have Ed25519 keys, and Noise is all that is offered.
     "Crypto",
     # Metrics for a server of its own, which nobody starts.
@@ -28,12 +30,17 @@ UNUSED = (
 
 
 def resolve_nothing() -> None:
-    """Let libp2p have a resolver that asks nobody. It makes one as soon as it is imported, which fails on a machine that names no
-    server; names are resolved by :mod:`veil.mesh.meshd.dialling`."""
+    """Let libp2p have a resolver that asks nobody. It makes one as soon as it is imported, which needs the package ``dns`` and a
+    machine that names a server. Names are resolved by :mod:`veil.mesh.meshd.dialling`."""
+    from multiaddr.exceptions import ResolutionError
     from multiaddr.resolvers.dns import DNSResolver
 
-    def without_servers(self: DNSResolver) -> None:
-        self._resolver = Resolver(configure=False)
+    class NoServers:
+        async def resolve(self, *_: Any, **__: Any) -> NoReturn:
+            raise ResolutionError("libp2p resolves no names in this process")
+
+    def without_servers(self: Any) -> None:
+        self._resolver = NoServers()
 
     setattr(DNSResolver, "__init__", without_servers)  # noqa: B010 (it is a method)
 

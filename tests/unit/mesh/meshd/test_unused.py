@@ -1,5 +1,6 @@
 """Stand-ins for what is left out of libp2p: good for what an import does with them, and for nothing else."""
 
+import subprocess
 import sys
 from contextlib import suppress
 from importlib import import_module
@@ -57,3 +58,21 @@ def test_a_machine_that_names_no_server_has_a_resolver(monkeypatch: pytest.Monke
 
 def test_mdns_is_no_part_of_what_is_always_left_out() -> None:
     assert MDNS not in UNUSED
+
+
+def test_the_daemon_is_imported_without_name_servers_and_certificates() -> None:
+    code = """
+import sys, trio
+from veil.mesh.meshd.__main__ import MDNS, UNUSED, left_out, resolve_nothing
+with left_out((*UNUSED, MDNS)):
+    resolve_nothing()
+    import veil.mesh.meshd.daemon
+print(sorted({"dns", "aioquic", "OpenSSL", "cryptography.x509"} & sys.modules.keys()))
+from multiaddr import Multiaddr
+try:
+    trio.run(Multiaddr("/dns4/node.invalid/tcp/1").resolve)
+except Exception as error:
+    print(type(error).__name__)
+"""
+    done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True)
+    assert done.stdout.split() == ["[]", "ResolutionError"]
