@@ -5,6 +5,7 @@ import dataclasses
 import os
 import random
 import signal
+from pathlib import Path
 
 import psutil
 import pytest
@@ -175,6 +176,29 @@ async def test_an_evaluator_that_is_not_needed_rests_and_wakes_the_same(
     assert await settled(evaluator) > resting + 100 * MIB
     assert (await evaluator.evaluate(*asked)).result == before.result
     assert evaluator.child_pid == pid
+
+
+@pytest.mark.turn("evaluator")
+async def test_keys_that_changed_on_disk_are_never_used(world, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    material, file = world.ceremony.material, tmp_path / "keys"
+    asked = (CIRCUIT, world.encryptor.demand(SMALL), [told(world, NODE)])
+    file.write_bytes(material.evaluation_keys)
+    monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 0.0)
+    reading = ChildEvaluator(material, keys_file=file, threads=1)
+    await reading.start()
+    try:
+        pid = reading.child_pid
+        await settled(reading)
+        before = await reading.evaluate(*asked)
+        assert await settled(reading) < 75 * MIB
+        assert reading.child_pid == pid
+        with file.open("r+b") as changed:
+            changed.seek(MIB)
+            changed.write(bytes(64))
+        assert (await reading.evaluate(*asked)).result == before.result
+        assert reading.child_pid != pid
+    finally:
+        await reading.close()
 
 
 async def test_waking_starts_no_child(world) -> None:

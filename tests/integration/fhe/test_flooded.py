@@ -32,7 +32,7 @@ pytestmark = [
 
 SPECS = (CircuitSpec("default", "choose", 4), CircuitSpec("default", "pairs", 4), CircuitSpec("precise", "choose", 8))
 EVALUATIONS = 4
-RSS_MAX_BYTES = 560 << 20
+RSS_MAX_BYTES = 540 << 20
 
 
 async def test_a_flooded_epoch_decides_and_hides() -> None:

@@ -13,6 +13,7 @@ from veil.fhe import values
 from veil.fhe.encryption import vectors
 from veil.fhe.evaluation import expansion
 from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, KeyContext
+from veil.fhe.evaluation.key_source import KeySource
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -87,7 +88,7 @@ def test_keys_and_rows_of_the_wrong_size_do_not_reach_native_code(world) -> None
     (bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
     for expand, key in ((expansion.fourier_key, bootstrap), (expansion.keyswitch_key, keyswitch)):
         with pytest.raises(CiphertextInvalid, match="not as large"):
-            expand(dataclasses.replace(key, payload=key.payload[:-8]))
+            expand(KeySource(dataclasses.replace(key, payload=key.payload[:-8])))
     no_keys = KeyContext(keyswitch=(), bootstrap=(), transforms=())
     with pytest.raises(CiphertextInvalid, match="shapes"):
         CompiledCircuit(material.circuits[0].server).run([vectors.trivial([0])], no_keys)

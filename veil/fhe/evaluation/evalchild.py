@@ -4,9 +4,11 @@ import asyncio
 import contextlib
 import hashlib
 import logging
+import os
 import sys
 from collections import deque
 from collections.abc import Sequence
+from pathlib import Path
 from typing import Literal
 
 import msgspec
@@ -56,7 +58,13 @@ class EvalChild:
 
     @classmethod
     async def spawn(
-        cls, material: EpochMaterial, *, deadline_s: float, memory_limit_bytes: int, threads: int | None = None
+        cls,
+        material: EpochMaterial,
+        *,
+        deadline_s: float,
+        memory_limit_bytes: int,
+        threads: int | None = None,
+        keys_file: Path | None = None,
     ) -> "EvalChild":
         """Starts a child with the epoch's material and waits for its known answer. Raises FheUnavailable, DeadlineExceeded."""
         process = await asyncio.create_subprocess_exec(
@@ -70,7 +78,7 @@ class EvalChild:
         )
         child = cls(process)
         try:
-            head, _ = await child._ask([b"{}", material.to_parts()], deadline_s)
+            head, _ = await child._ask([os.fsencode(keys_file or ""), material.to_parts()], deadline_s)
         except BaseException:
             await child.kill()
             raise

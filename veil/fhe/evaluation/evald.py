@@ -2,20 +2,22 @@
 
 Frames on standard input, frames on standard output, one answer for each question, in order:
 
-* first ``[{}, material]`` → ``[{"class": hex, "wall_s": s, "rss_bytes": n}]``: the digest of the known answer, by which
+* first ``[path, material]`` → ``[{"class": hex, "wall_s": s, "rss_bytes": n}]``: the digest of the known answer, by which
   processes whose results agree bit for bit know each other (:mod:`veil.fhe.evaluation.fourier_plan` says why they may not).
+  The path is empty, or that of a file with the evaluation keys (:mod:`veil.fhe.evaluation.key_source`).
 * then ``[{"circuit": name, "present": [bool, …]}, demand, vector, …]`` →
   ``[{"wall_s": s, "rss_bytes": n}, result]``, or ``[{"error": message, "hint": hint}]`` for inputs that are not well-formed.
 * or ``[{"keys": "shrink"}]`` or ``[{"keys": "expand"}]`` → ``[{"wall_s": s, "rss_bytes": n}]``: frees the expanded keys, or makes
   them again (:mod:`veil.fhe.evaluation.expansion`). An evaluation expands them by itself.
 
-Ends when its input ends, when its parent ends, or past its memory limit.
+Ends when its input ends, when its parent ends, past its memory limit, or when the file of its keys has changed.
 """
 
 import hashlib
 import os
 import sys
 import time
+from pathlib import Path
 from typing import TYPE_CHECKING, BinaryIO, Literal
 
 import msgspec
@@ -67,7 +69,7 @@ def main() -> int:
     from veil.fhe.evaluation.epoch_circuits import EpochCircuits  # the parent imports this module, and has no Concrete
 
     material = EpochMaterial.from_bytes(setup[1])
-    evaluations = EpochCircuits(material)
+    evaluations = EpochCircuits(material, Path(os.fsdecode(setup[0])) if setup[0] else None)
     first = material.circuits[0].name
     demand, *telemetry = frames.unpack(material.known_input)
     del setup, material  # before the first evaluation unpacks the keys: else they would be here several times

@@ -5,12 +5,13 @@ time; each has a deadline, after which the child is ended, because native code c
 child died is tried once more in a new one, and not again: inputs that kill children must not do so for ever.
 
 A child that nobody has needed for REST_AFTER_S rests: it frees its expanded keys, which are most of its memory. It stays the
-process that gave the known answer, with the same Fourier plan and the same seeded keys, and expands them again when it is woken.
+process that gave the known answer, with the same Fourier plan, and expands the same seeded keys again when it is woken.
 """
 
 import asyncio
 import logging
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from pathlib import Path
 from typing import Any, TypeVar
 
 from tenacity import AsyncRetrying, RetryError, retry_if_exception_type, stop_after_attempt, wait_random_exponential
@@ -39,7 +40,7 @@ START_DEADLINE_S = 60.0
 EVALUATE_DEADLINE_S = 30.0
 
 REST_AFTER_S = 10.0
-"""Waking takes a core for 0.07 s with ``plain`` and 0.25 s with ``flooded``, so resting costs at most 2.5 % of a core."""
+"""Waking takes a core for 0.1 s with ``plain`` and 0.4 s with ``flooded``, so resting costs at most 4 % of a core."""
 
 MEMORY_LIMIT_BYTES = 1400 << 20
 """The child may use this much memory. With ``flooded`` it needs about 500 MiB."""
@@ -65,6 +66,7 @@ class ChildEvaluator:
         material: EpochMaterial,
         *,
         read_again: ReadAgain | None = None,
+        keys_file: Path | None = None,
         start_attempts: int = START_ATTEMPTS,
         start_deadline_s: float = START_DEADLINE_S,
         evaluate_deadline_s: float = EVALUATE_DEADLINE_S,
@@ -72,8 +74,8 @@ class ChildEvaluator:
         threads: int | None = None,
     ) -> None:
         """``read_again`` gives the material for each child; without it the material is kept here, tens of megabytes that only a
-        new child needs. ``threads`` of the child, None for one a core. Where several evaluators share a machine, fewer are
-        faster.
+        new child needs. With a ``keys_file`` that has the evaluation keys, the child keeps no copy of them either. ``threads`` of
+        the child, None for one a core. Where several evaluators share a machine, fewer are faster.
         """
         self.epoch = Epoch(material.epoch)
         self._read = read_again or _keeping(material)
@@ -85,6 +87,7 @@ class ChildEvaluator:
         self._evaluate_deadline_s = evaluate_deadline_s
         self._memory_limit_bytes = memory_limit_bytes
         self._threads = threads
+        self._keys_file = keys_file
         self._child: EvalChild | None = None
         self._closed = False
         self._turn = asyncio.Lock()
@@ -225,6 +228,7 @@ class ChildEvaluator:
             deadline_s=self._start_deadline_s,
             memory_limit_bytes=self._memory_limit_bytes,
             threads=self._threads,
+            keys_file=self._keys_file,
         )
         if child.known not in self._classes:
             await child.kill()

@@ -8,14 +8,15 @@ keys are five times as large, so an evaluator keeps them only while it is needed
 import ctypes
 import functools
 from collections.abc import Iterator
+from pathlib import Path
 
 import numpy as np
 from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from veil.errors import CiphertextInvalid
-from veil.fhe import values
 from veil.fhe.evaluation.concrete_runtime import KeyContext, library
-from veil.fhe.values import Rows, SeededKey
+from veil.fhe.evaluation.key_source import KeySource, key_sources
+from veil.fhe.values import Rows
 
 PIECE_WORDS = 1 << 15
 """Masks are made in pieces of about this size, which stay in the processor's cache."""
@@ -26,11 +27,11 @@ _SKIPPED_BYTES = 1
 
 
 class EvaluationKeys:
-    """Holds an epoch's seeded keys, and from :meth:`expanded` until :meth:`shrink` the expanded ones too."""
+    """Holds an epoch's expanded keys from :meth:`expanded` until :meth:`shrink`."""
 
-    def __init__(self, serialized: bytes) -> None:
+    def __init__(self, serialized: bytes, file: Path | None = None) -> None:
         library()  # so that its Fourier plan can be pinned before the first expansion
-        self._bootstrap, self._keyswitch = values.seeded_keys(serialized)
+        self._bootstrap, self._keyswitch = key_sources(serialized, file)
         self._context: KeyContext | None = None
 
     def expanded(self) -> KeyContext:
@@ -48,30 +49,29 @@ class EvaluationKeys:
         self._context = None
 
 
-def keyswitch_key(key: SeededKey) -> Rows:
+def keyswitch_key(key: KeySource) -> Rows:
     """Returns the key's LWE ciphertexts. Raises CiphertextInvalid for a key of the wrong size."""
-    dimension = key.params["outputLweDimension"]
-    bodies = _bodies(key, (key.params["inputLweDimension"] * key.params["levelCount"], 1))
-    rows = np.empty((len(bodies), dimension + 1), dtype=np.uint64)
-    for taken, masks in _masks(key, len(bodies), dimension, together=1):
-        rows[taken, :-1], rows[taken, -1:] = masks, bodies[taken]
+    count, dimension = key.params["inputLweDimension"] * key.params["levelCount"], key.params["outputLweDimension"]
+    rows = np.empty((count, dimension + 1), dtype=np.uint64)
+    for taken, masks, bodies in _ciphertexts(key, count, mask_words=dimension, body_words=1, together=1):
+        rows[taken, :-1], rows[taken, -1:] = masks, bodies
     return rows
 
 
-def fourier_key(key: SeededKey) -> Rows:
+def fourier_key(key: KeySource) -> Rows:
     """Returns a bootstrapping key in the Fourier domain, as words. Raises CiphertextInvalid for a key of the wrong size."""
     levels, base_log, count, size = (key.params[name] for name in ("levelCount", "baseLog", "glweDimension", "polynomialSize"))
     per_bit = levels * (count + 1)
-    bodies = _bodies(key, (key.params["inputLweDimension"] * per_bit, size))
+    total = key.params["inputLweDimension"] * per_bit
     transform = ctypes.c_void_p(_transform(size).ctypes.data)
     scratch_bytes, alignment = ctypes.c_size_t(), ctypes.c_size_t()
     library().concrete_cpu_bootstrap_key_convert_u64_to_fourier_scratch(
         ctypes.byref(scratch_bytes), ctypes.byref(alignment), transform
     )
     scratch = _aligned(scratch_bytes.value, alignment.value)
-    fourier = _aligned(8 * bodies.size * (count + 1), alignment.value).reshape(len(bodies), -1)
-    for taken, masks in _masks(key, len(bodies), count * size, together=per_bit):
-        rows = np.concatenate((masks, bodies[taken]), axis=1)
+    fourier = _aligned(8 * total * (count + 1) * size, alignment.value).reshape(total, -1)
+    for taken, masks, bodies in _ciphertexts(key, total, mask_words=count * size, body_words=size, together=per_bit):
+        rows = np.concatenate((masks, bodies), axis=1)
         sizes = map(ctypes.c_size_t, (levels, base_log, count, size, len(rows) // per_bit))
         library().concrete_cpu_bootstrap_key_convert_u64_to_fourier(
             rows.ctypes, fourier[taken].ctypes, *sizes, transform, scratch.ctypes, scratch_bytes
@@ -79,27 +79,26 @@ def fourier_key(key: SeededKey) -> Rows:
     return fourier
 
 
-def _bodies(key: SeededKey, shape: tuple[int, int]) -> Rows:
-    if len(key.payload) != 8 * (values.SEED_WORDS + shape[0] * shape[1]):
-        raise CiphertextInvalid("an evaluation key is not as large as its parameters say", hint="hold a new key ceremony")
-    return np.frombuffer(key.payload, dtype="<u8")[values.SEED_WORDS :].reshape(shape)
+def _ciphertexts(
+    key: KeySource, count: int, *, mask_words: int, body_words: int, together: int
+) -> Iterator[tuple[slice, Rows, Rows]]:
+    """Yields the place, masks and bodies of a multiple of ``together`` ciphertexts at a time; each piece overwrites the last.
 
-
-def _masks(key: SeededKey, count: int, words: int, *, together: int) -> Iterator[tuple[slice, Rows]]:
-    """Yields the masks of ``count`` ciphertexts in pieces, each with its place; the next piece overwrites the last.
-
-    A piece has a multiple of ``together`` masks. Block i of the stream is the encryption of i, as 16 bytes from the lowest.
+    Block i of the masks' stream is the encryption of i, as 16 bytes from the lowest.
     """
-    step = together * max(1, PIECE_WORDS // (together * words))
-    cipher = Cipher(algorithms.AES(key.payload[:_BLOCK_BYTES]), modes.ECB()).encryptor()  # noqa: S305 (of counters)
-    blocks = np.arange(8 * step * words // _BLOCK_BYTES + 2, dtype="<u8")
+    if key.size_bytes != 8 * count * body_words:
+        raise CiphertextInvalid("an evaluation key is not as large as its parameters say", hint="hold a new key ceremony")
+    step = together * max(1, PIECE_WORDS // (together * mask_words))
+    cipher = Cipher(algorithms.AES(key.seed), modes.ECB()).encryptor()  # noqa: S305 (of counters)
+    blocks = np.arange(8 * step * mask_words // _BLOCK_BYTES + 2, dtype="<u8")
     counters, stream = np.zeros((len(blocks), 2), dtype="<u8"), bytearray(_BLOCK_BYTES * (len(blocks) + 1))
-    for start in range(0, count, step):
-        first, offset = divmod(_SKIPPED_BYTES + 8 * start * words, _BLOCK_BYTES)
+    for number, piece in enumerate(key.bodies(8 * step * body_words)):
+        start, bodies = number * step, np.frombuffer(piece, dtype="<u8").reshape(-1, body_words)
+        first, offset = divmod(_SKIPPED_BYTES + 8 * start * mask_words, _BLOCK_BYTES)
         np.add(blocks, np.uint64(first), out=counters[:, 0])
         cipher.update_into(counters.data.cast("B"), stream)
-        taken = min(step, count - start)
-        yield slice(start, start + taken), np.frombuffer(stream, "<u8", taken * words, offset).reshape(taken, words)
+        masks = np.frombuffer(stream, "<u8", len(bodies) * mask_words, offset).reshape(-1, mask_words)
+        yield slice(start, start + len(bodies)), masks, bodies
 
 
 @functools.cache

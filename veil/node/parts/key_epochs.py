@@ -28,9 +28,11 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
     """Makes the parts; no epoch is loaded until its loop runs."""
     settings, journal, projection = base.settings, base.journal, state.projection
     claims = ShareClaims(base.identity, projection, journal.id, lambda: state.follower.caught_up)
+    blobs = BlobStore(settings.directory / "blobs")
     loader = EpochLoader(
         identity=base.identity,
         mesh=state.mesh,
+        blob_file=blobs.path,
         journal=journal,
         claims=claims,
         public_key_file=settings.public_key_file,
@@ -40,6 +42,6 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
     return KeyEpochs(
         claims=claims,
         epochs=EpochKeeper(projection=projection, loader=loader, on_parts=circles.epoch_changed),
-        retired=RetiredEpochs(BlobStore(settings.directory / "blobs"), journal.shares, projection, base.clock),
+        retired=RetiredEpochs(blobs, journal.shares, projection, base.clock),
         budget=DecryptionBudget(journal.rounds, state.view.key_epoch, lambda: state.view.policy().decisions_per_candidate),
     )
