@@ -1,19 +1,11 @@
 """Concrete's runtime alone gives what ``concrete.fhe`` gives, bit for bit, and brings less along."""
 
-import dataclasses
 import os
 import subprocess
 import sys
 from pathlib import Path
 
 import pytest
-
-from veil.errors import CiphertextInvalid
-from veil.fhe import values
-from veil.fhe.encryption import vectors
-from veil.fhe.evaluation import expansion
-from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, KeyContext
-from veil.fhe.evaluation.key_source import KeySource
 
 pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
@@ -51,6 +43,26 @@ for one, rows, found in zip(material.circuits, given, lean, strict=True):
     print(one.name, "the same" if same else "differs")
 """
 
+WRONG_SIZES = """
+import dataclasses, sys, pytest
+from veil.errors import CiphertextInvalid
+from veil.fhe import values
+from veil.fhe.encryption import vectors
+from veil.fhe.evaluation import expansion
+from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, KeyContext
+from veil.fhe.evaluation.key_source import KeySource
+from veil.fhe.material import EpochMaterial
+
+material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
+(bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
+for expand, key in ((expansion.fourier_key, bootstrap), (expansion.keyswitch_key, keyswitch)):
+    with pytest.raises(CiphertextInvalid, match="not as large"):
+        expand(KeySource(dataclasses.replace(key, payload=key.payload[:-8])))
+no_keys = KeyContext(keyswitch=(), bootstrap=(), transforms=())
+with pytest.raises(CiphertextInvalid, match="shapes"):
+    CompiledCircuit(material.circuits[0].server).run([vectors.trivial([0])], no_keys)
+"""
+
 
 @pytest.mark.turn("classes")
 def test_the_runtime_alone_gives_the_same_bits(world) -> None:
@@ -84,11 +96,5 @@ def test_a_loaded_circuit_leaves_no_file(world, tmp_path: Path) -> None:
 
 
 def test_keys_and_rows_of_the_wrong_size_do_not_reach_native_code(world) -> None:
-    material = world.ceremony.material
-    (bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
-    for expand, key in ((expansion.fourier_key, bootstrap), (expansion.keyswitch_key, keyswitch)):
-        with pytest.raises(CiphertextInvalid, match="not as large"):
-            expand(KeySource(dataclasses.replace(key, payload=key.payload[:-8])))
-    no_keys = KeyContext(keyswitch=(), bootstrap=(), transforms=())
-    with pytest.raises(CiphertextInvalid, match="shapes"):
-        CompiledCircuit(material.circuits[0].server).run([vectors.trivial([0])], no_keys)
+    """In a process of its own, which loads the runtime as an evaluator does."""
+    subprocess.run([sys.executable, "-c", WRONG_SIZES], input=world.ceremony.material.to_bytes(), timeout=120, check=True)

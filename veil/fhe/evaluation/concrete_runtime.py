@@ -108,5 +108,6 @@ def _rows_at(descriptor: Sequence[int]) -> Rows:
     """Returns a copy of the array that a descriptor describes."""
     _, address, offset, *axes = descriptor
     sizes, strides = axes[: len(axes) // 2], axes[len(axes) // 2 :]
-    first = np.frombuffer(ctypes.c_uint64.from_address(address + 8 * offset), dtype=np.uint64)
-    return np.lib.stride_tricks.as_strided(first, sizes, [8 * stride for stride in strides]).copy()
+    first = np.ctypeslib.as_array((ctypes.c_uint64 * 1).from_address(address + 8 * offset))
+    rows: Rows = np.lib.stride_tricks.as_strided(first, sizes, [8 * stride for stride in strides]).copy()
+    return rows
