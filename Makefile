@@ -221,7 +221,7 @@ bench-isolation: setup ## whether connections slip through while the firewall's 
 	@$(BIN)/python -m bench.isolation
 
 .PHONY: bench-apply
-bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (25 minutes; root)
+bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to running, beside Kubernetes and Docker Swarm; memory at rest (20 minutes; OPTIONS=; root)
 	@VEIL_TEST_DOCKERD="$(CURDIR)/.setup/dockerd/usr/sbin" $(BIN)/python -m bench.apply --beside kubernetes swarm $(OPTIONS)
 
 .setup/kubernetes: | .setup

@@ -103,6 +103,7 @@ def measure(options: argparse.Namespace) -> dict[str, Any]:
         peers = _start_peers(stack, options.beside)
         if IDLE in options.rows:
             fields |= at_rest.measure(options.rest, next((one for one in peers if isinstance(one, KubernetesOrchestrator)), None))
+            print(f"{IDLE}: {json.dumps(fields)}", file=sys.stderr)
         if rows:
             everyone = [VeilOrchestrator(Layout(stack.enter_context(Cluster("containerd")).directory)), *peers]
             first = {one.name: round(one.time_start(replace(THREE, kind=options.kind)), 3) for one in everyone}
@@ -155,7 +156,7 @@ def parse(arguments: Sequence[str]) -> argparse.Namespace:
     parser.add_argument("--rows", choices=[*ROWS, IDLE], nargs="+", default=[*ROWS, IDLE], help="what is measured (default: all)")
     parser.add_argument("--runs", type=int, default=5, help="of each row; half as many of the burst and on the busy machine")
     parser.add_argument("--load", type=int, default=20, help="processes that keep the busy machine busy")
-    parser.add_argument("--rest", type=float, default=60.0, metavar="SECONDS", help="how long nodes are left alone for `idle`")
+    parser.add_argument("--rest", type=float, default=15.0, metavar="SECONDS", help="how long nodes are left alone for `idle`")
     kinds = ("Deployment", "Workload")
     parser.add_argument("--kind", choices=kinds, default=kinds[0], help="a Workload's replicas use the node's network")
     parser.add_argument("--json", action="store_true", help="one line of JSON")
