@@ -33,6 +33,7 @@ pytestmark = [
 SPECS = (CircuitSpec("default", "choose", 4), CircuitSpec("default", "pairs", 4), CircuitSpec("precise", "choose", 8))
 EVALUATIONS = 4
 RSS_MAX_BYTES = 540 << 20
+"""The expanded keys are 350 MiB, the seeded ones 85 MiB, which this evaluator keeps because it has no file of them."""
 
 
 async def test_a_flooded_epoch_decides_and_hides() -> None:
