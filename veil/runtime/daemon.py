@@ -24,6 +24,7 @@ from veil.runtime.machine import leftovers
 from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.mounts import unmount_below
+from veil.runtime.machine.programs import search_path as search_path
 
 log = logging.getLogger(__name__)
 
@@ -35,7 +36,6 @@ MAX_SOCKET_PATH_BYTES = 107 - len(".ttrpc")
 _POLL_S = 0.01
 _CAP_SYS_ADMIN = 21
 _PROGRAMS = ("containerd", "containerd-shim-runc-v2", "runc")
-_SBIN = "/usr/local/sbin:/usr/sbin:/sbin"
 _STATES = Path("/run/veil")
 """The roots of running containers are here: their unprivileged users have to get there, and homes are closed to others."""
 _TASKS = "io.containerd.runtime.v2.task"
@@ -220,11 +220,6 @@ def _accepts(path: Path) -> bool:
 
 def _toml(path: Path) -> str:
     return json.dumps(str(path))
-
-
-def search_path() -> str:
-    """Returns PATH with the directories where runc is, which a user's often lacks."""
-    return os.environ.get("PATH", os.defpath) + os.pathsep + _SBIN
 
 
 def _capability(number: int) -> bool:

@@ -18,7 +18,7 @@ from msgspec import structs
 
 from bench.mesh.wires import wires
 from tests.integration.services.site_machine import Machine, a_certificate, a_machine
-from veil.runtime.daemon import search_path
+from veil.runtime.machine.programs import search_path
 from veil.services import proxy
 from veil.services.carrier import haproxy, outgoing
 from veil.services.carrier.sites import PROGRAM
