@@ -8,6 +8,7 @@ transactions and is a separate thing (:mod:`veil.chain.transactions.signer`).
 import base64
 import hashlib
 import os
+from functools import lru_cache
 from pathlib import Path
 
 import base58
@@ -31,6 +32,7 @@ _LIBP2P_KEY_CID = bytes.fromhex("0172")
 _CID_DIGITS_MAX = 100
 
 
+@lru_cache(maxsize=4096)
 def peer_id_text(peer: PeerId) -> str:
     """The libp2p form, ``12D3KooW…``."""
     return base58.b58encode(_ED25519_MULTIHASH + peer).decode()
@@ -132,6 +134,12 @@ def verify(peer: PeerId, data: bytes, signature: bytes) -> None:
 def seal(peer: PeerId, plaintext: bytes) -> bytes:
     """An anonymous sealed box (X25519, XSalsa20-Poly1305) that only ``peer`` opens; 48 bytes longer than ``plaintext``."""
     try:
-        return SealedBox(PublicKey(crypto_sign_ed25519_pk_to_curve25519(peer))).encrypt(plaintext)
+        return _box_of(peer).encrypt(plaintext)
     except (CryptoError, ValueError, RuntimeError) as error:
         raise Untrusted(f"{peer.hex()} is not a key that can be sealed to") from error
+
+
+@lru_cache(maxsize=1024)
+def _box_of(peer: PeerId) -> SealedBox:
+    """Converting a key costs nearly as much as sealing. A box holds only the public key: each message gets its own secret."""
+    return SealedBox(PublicKey(crypto_sign_ed25519_pk_to_curve25519(peer)))

@@ -1,6 +1,7 @@
 """Builds the Merkle tree over the leaves of one append, as OpenZeppelin's MerkleProof verifies it (sorted pairs, keccak-256)."""
 
 from collections.abc import Sequence
+from functools import lru_cache
 
 from eth_hash.auto import keccak
 
@@ -18,22 +19,26 @@ def _pair(left: bytes, right: bytes) -> Digest:
     return Digest(keccak(min(left, right) + max(left, right)))
 
 
+@lru_cache(maxsize=8)
+def _levels(leaves: tuple[Digest, ...]) -> tuple[tuple[Digest, ...], ...]:
+    """Returns the tree from the leaves up, and remembers it: callers ask for the proof of one leaf after the other."""
+    levels = [leaves]
+    while len(level := levels[-1]) > 1:
+        levels.append(tuple(_pair(*level[i : i + 2]) if i + 1 < len(level) else level[i] for i in range(0, len(level), 2)))
+    return tuple(levels)
+
+
 def root_of(leaves: Sequence[Digest]) -> Digest:
     """Returns the root over at least one leaf; an odd node moves up unchanged."""
-    level = list(leaves)
-    while len(level) > 1:
-        level = [_pair(*level[i : i + 2]) if i + 1 < len(level) else level[i] for i in range(0, len(level), 2)]
-    return level[0]
+    return _levels(tuple(leaves))[-1][0]
 
 
 def proof_of(leaves: Sequence[Digest], index: int) -> tuple[Digest, ...]:
     """Returns the siblings from leaf ``index`` up to the root."""
-    level, proof = list(leaves), []
-    while len(level) > 1:
-        sibling = index ^ 1
-        if sibling < len(level):
+    proof = []
+    for level in _levels(tuple(leaves))[:-1]:
+        if (sibling := index ^ 1) < len(level):
             proof.append(level[sibling])
-        level = [_pair(*level[i : i + 2]) if i + 1 < len(level) else level[i] for i in range(0, len(level), 2)]
         index //= 2
     return tuple(proof)
 

@@ -66,6 +66,7 @@ ObjectKind = Literal[
 """The kinds of objects that have an envelope."""
 
 
+@lru_cache(maxsize=4096)
 def object_id(namespace: str, name: str) -> ObjectId:
     """Returns 16 bytes of SHA-256 of the namespace, then 16 of the name (a Namespace itself has an empty name).
 

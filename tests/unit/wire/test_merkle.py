@@ -4,8 +4,10 @@ import random
 from typing import Any
 
 import pytest
+from eth_hash.auto import keccak
 
 from veil.types import Digest
+from veil.wire import merkle
 from veil.wire.merkle import is_in, proof_of, root_of
 
 
@@ -35,3 +37,11 @@ def test_the_root_depends_on_every_leaf() -> None:
     for index in range(9):
         roots.add(root_of([*leaves[:index], Digest(draw.randbytes(32)), *leaves[index + 1 :]]))
     assert len(roots) == 10
+
+
+def test_the_proofs_of_all_leaves_hash_the_tree_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    hashed: list[bytes] = []
+    monkeypatch.setattr(merkle, "keccak", lambda data: hashed.append(data) or keccak(data))
+    leaves = [Digest(keccak(b"hashed once %d" % index)) for index in range(64)]
+    assert len({proof_of(leaves, index) for index in range(64)}) == 64
+    assert len(hashed) == 63
