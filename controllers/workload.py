@@ -8,6 +8,7 @@ Workload is gone.
 Status is not written here: the node computes a Workload's status from its Instances.
 """
 
+import asyncio
 import contextlib
 import logging
 import time
@@ -32,6 +33,9 @@ whose Workload was seen to be deleted goes at once."""
 
 FIRST_SWEEP_S = ORPHAN_GRACE_S + 0.5
 """The first sweep comes when what was found without a Workload at the start has waited long enough."""
+
+CREATED_AT_ONCE = 8
+"""How many Instances of a Workload are created together. Replicas that reach the coordinator apart may cost a round each."""
 
 RETRY = RetryPauses(0.025, SWEEP_S)
 """The first pauses are short: the API is on the same machine."""
@@ -126,13 +130,19 @@ class WorkloadController:
         uids = {obj["metadata"]["name"]: str(obj["metadata"].get("uid", "")) for obj in instances}
         for name in step.remove:
             await self._remove(key, name, uids[name])
-        for generation, replica in step.create:
-            with contextlib.suppress(AlreadyExists):
-                await self._api.create(INSTANCES, new_instance(workload, generation, replica), key.namespace)
+        await self._create(key, [new_instance(workload, generation, replica) for generation, replica in step.create])
         if step:
             log.info("workload %s: %d created, %d removed", key, len(step.create), len(step.remove))
         coming = [at_s for obj in instances if (at_s := settles_s(workload, obj)) > planned_s]
         return min(coming) - self._wall_s() if coming else None
+
+    async def _create(self, key: WorkloadName, instances: list[Obj]) -> None:
+        """Creates the Instances that are not there yet. No request is under way any more when it raises."""
+        for begin in range(0, len(instances), CREATED_AT_ONCE):
+            calls = (self._api.create(INSTANCES, obj, key.namespace) for obj in instances[begin : begin + CREATED_AT_ONCE])
+            for result in await asyncio.gather(*calls, return_exceptions=True):
+                if isinstance(result, BaseException) and not isinstance(result, AlreadyExists):
+                    raise result
 
     async def _orphaned(self, key: WorkloadName, instances: list[Obj]) -> None:
         if instances and key not in self._deleted:

@@ -52,16 +52,18 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     The same input with another ``now`` gives the same status as before, so that it may be recomputed at any time.
     """
     desired, generation = desired_of(workload), int(workload["metadata"]["generation"])
-    current = [one for one in instances if observed_of(one).generation == desired.generation]
-    current = [one for one in current if observed_of(one).replica < desired.replicas and not _ending(one)]
-    old = [one for one in instances if observed_of(one).generation != desired.generation]
+    observed = [(one, observed_of(one)) for one in instances]
+    lasting = [(one, seen) for one, seen in observed if seen.phase != TERMINATING]
+    current = [one for one, seen in lasting if seen.generation == desired.generation and seen.replica < desired.replicas]
+    old = [one for one, seen in observed if seen.generation != desired.generation]
     updated, left = len(current), [one for one in old if desired.ordered and not is_outdated(desired, observed_of(one))]
     current, old = current + [one for one in left if not _ending(one)], [one for one in old if one not in left]
     waits = bool((workload.get("spec") or {}).get("minReadySeconds"))
     now_s = datetime.fromisoformat(now).timestamp() if waits else 0.0
+    available = {seen.name for one, seen in observed if (settled(workload, one, now_s) if waits else seen).available}
 
     def is_available(one: Obj) -> bool:
-        return settled(workload, one, now_s).available
+        return one["metadata"]["name"] in available
 
     verdicts = {
         "Placed": _placed(current, desired.replicas),
@@ -84,8 +86,8 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     return {
         **{key: value for key, value in before.items() if key not in ("conditions", *_COUNTS)},
         "observedGeneration": generation,
-        "replicas": sum(not _ending(one) for one in instances),
-        "readyReplicas": sum(observed_of(one).ready and not _ending(one) for one in instances),
+        "replicas": len(lasting),
+        "readyReplicas": sum(seen.ready for _, seen in lasting),
         "updatedReplicas": updated,
         **counts,
         "conditions": _conditions(verdicts, before.get("conditions") or [], generation, now),

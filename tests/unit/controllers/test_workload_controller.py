@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from controllers.workload import ORPHAN_GRACE_S, SWEEP_S, WorkloadController, WorkloadName
+from controllers.workload import CREATED_AT_ONCE, ORPHAN_GRACE_S, SWEEP_S, WorkloadController, WorkloadName
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, Conflict, NodeUnavailable, NotFound
 from veil.types import Obj, rfc3339
@@ -27,6 +27,7 @@ class MemoryApi:
         self.calls: list[str] = []
         self.failures = 0
         self.changing: dict[str, int] = {}
+        self.most_at_once = 0
         self.overlaps = 0
         self._uids = 0
 
@@ -76,13 +77,13 @@ class MemoryApi:
         }
 
     async def create(self, resource: Resource, obj: Obj, namespace: str = "") -> Obj:
-        await self._changing(obj["spec"]["workload"], "create")
+        await self._changing(obj["metadata"]["name"], "create")
         if (resource.kind, namespace, obj["metadata"]["name"]) in self.objects:
             raise AlreadyExists("there already")
         return self.put(resource.kind, obj)
 
     async def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "") -> Obj:
-        await self._changing(name.rsplit("-", 2)[0], "delete")
+        await self._changing(name, "delete")
         live = self.objects.get((resource.kind, namespace, name))
         if live is None:
             raise NotFound("gone")
@@ -90,13 +91,14 @@ class MemoryApi:
             raise Conflict("another one")
         return self.objects.pop((resource.kind, namespace, name))
 
-    async def _changing(self, workload: str, verb: str) -> None:
-        self.changing[workload] = self.changing.get(workload, 0) + 1
-        self.overlaps += self.changing[workload] > 1
+    async def _changing(self, name: str, verb: str) -> None:
+        self.changing[name] = self.changing.get(name, 0) + 1
+        self.most_at_once = max(self.most_at_once, sum(self.changing.values()))
+        self.overlaps += self.changing[name] > 1
         try:
             await self._enter(verb)
         finally:
-            self.changing[workload] -= 1
+            self.changing[name] -= 1
 
 
 @pytest.fixture
@@ -278,16 +280,23 @@ async def test_the_sweep_comes_again_whatever_fails(api: MemoryApi, controller: 
     assert api.instances() == {"web-1-0"}
 
 
-async def test_one_workload_is_never_changed_twice_at_once_and_bursts_collapse(
+async def test_one_instance_is_never_changed_twice_at_once_and_bursts_collapse(
     api: MemoryApi, controller: WorkloadController
 ) -> None:
     api.workload(5)
-    for _ in range(50):
+    for _ in range(25):
         controller.queue.add(KEY)
         await asyncio.sleep(0.001)
     await rest(controller)
     assert (len(api.instances()), api.overlaps) == (5, 0)
     assert api.calls.count("find") == 2
+
+
+async def test_instances_are_created_several_at_a_time(api: MemoryApi, controller: WorkloadController) -> None:
+    api.workload(30)
+    controller.queue.add(KEY)
+    await rest(controller)
+    assert (len(api.instances()), api.calls.count("create"), api.most_at_once) == (30, 30, CREATED_AT_ONCE)
 
 
 async def test_a_twin_without_the_queue_is_caught(api: MemoryApi, controller: WorkloadController) -> None:

@@ -7,6 +7,7 @@ caught up with the chain, a workload that is not in it may only be unread: nothi
 
 import logging
 from collections.abc import Callable, Iterable, Iterator
+from functools import cache, partial
 from typing import Any
 
 from veil.agent.plan.builds import by_digest
@@ -89,6 +90,9 @@ def desired_instances(
     ``here``: what the chain says of claims that are on this node.
     """
     desired: dict[ReplicaKey, DesiredInstance] = {}
+    # The replicas of a workload have the same bytes. What was read of them is secret, so it is not kept beyond this call.
+    body_in = cache(partial(decode, kind=Body, max_bytes=BODY_MAX_BYTES))
+    resources_in = cache(partial(decode, kind=Resources))
     for binding in bindings:
         reserved = binding.state == "reserved"
         if binding.state == "superseded" or (reserved and not binding.template):
@@ -97,13 +101,13 @@ def desired_instances(
         if caught_up and (row is None or row.deleting):
             continue
         envelope = envelope_of(row) if row is not None and row.envelope else None
-        key, template = binding.key, _template(binding)
+        key, template = binding.key, _template(binding, body_in)
         desired[key] = DesiredInstance(
             key=key,
             namespace=binding.namespace,
             workload=binding.workload,
             spec=template,
-            resources=decode(binding.resources, Resources),
+            resources=resources_in(binding.resources),
             uid=envelope.uid.hex() if envelope else "",
             public=bool(envelope and envelope.body),
             own=owns(binding.object_id),
@@ -127,10 +131,10 @@ def _is_at(place: str, claim: dict[str, Any], namespace: str, projection: Projec
     return envelope is not None and is_same and same_place(projection.with_annex(envelope).steering.place(0), place)
 
 
-def _template(binding: Binding) -> dict[str, Any]:
+def _template(binding: Binding, body_in: Callable[[bytes], Body]) -> dict[str, Any]:
     """Returns the binding's template; empty if the owner published none, and the agent then says that it cannot be run."""
     try:
-        spec = decode(binding.template, Body, max_bytes=BODY_MAX_BYTES).spec
+        spec = body_in(binding.template).spec
         own = with_given_labels(spec["template"], binding.workload, binding.key.replica)
         template = by_digest(in_place(own, spec.get("objects") or {}), spec.get("images") or {})
     except (WireInvalid, KeyError, TypeError, ValueError, AttributeError) as error:
