@@ -5,6 +5,7 @@ Exit codes are those of the error (:mod:`veil.errors`): 1 for what the user gave
 that is not what it claims to be.
 """
 
+import gc
 import sys
 from collections.abc import Sequence
 from importlib import import_module
@@ -15,7 +16,6 @@ import click
 from veil import __version__, screen
 from veil.cli.groups import CommandGroup
 from veil.cli.output import print_error
-from veil.cli.usage_errors import explained
 from veil.errors import ConfigInvalid, VeilError
 
 SECTIONS = {
@@ -74,6 +74,9 @@ _OLD_NAMES = {"cluster": "registry.registry", "role": "registry.role", "rights":
 
 INTERRUPTED = 130
 
+COLLECT_AFTER = 50_000
+"""How many new objects start Python's collector. Most commands end before that, and their imports make no garbage."""
+
 
 class Commands(CommandGroup):
     """Imports a command when it is used. The command has the name of its module."""
@@ -120,6 +123,8 @@ def run(arguments: Sequence[str]) -> int:
         click.echo(error.format_message())
         return 0
     except click.UsageError as error:
+        from veil.cli.usage_errors import explained
+
         print_error(explained(error))
         return ConfigInvalid.exit_code
     except click.ClickException as error:
@@ -142,4 +147,7 @@ def main() -> None:
 
     begin_in_utf8()
     screen.begin()
-    sys.exit(run(sys.argv[1:]))
+    gc.set_threshold(COLLECT_AFTER)
+    code = run(sys.argv[1:])
+    gc.freeze()  # the interpreter would look through all modules once more before it ends
+    sys.exit(code)
