@@ -28,6 +28,10 @@ LETTER = "renewals/1"
 ONE_BY_ONE_S = 60.0
 """How long a node that did not accept a letter is sent no other of that form."""
 
+KNOWN_S = 10.0
+"""How long a node that answered a letter is known to accept that form. A failure within it is a lost letter, as on a busy
+machine, where a message for each renewal would make things worse."""
+
 
 class Letters:
     """Sends and answers the renewals of the node ``own``, which answers itself without the mesh.
@@ -58,6 +62,7 @@ class Letters:
         self._spawn = spawn
         self._waiting: dict[PeerId, list[AskRenewal]] = {}
         self._refused_s: dict[tuple[PeerId, str], float] = {}
+        self._answered_s: dict[tuple[PeerId, str], float] = {}
         mesh.serve(PADDED, self._serve_padded)
 
     def add(self, asked: AskRenewal) -> None:
@@ -86,11 +91,14 @@ class Letters:
             try:
                 self._hear(peer, asked, await self._ask(peer, form, letter))
             except MeshUnavailable:
+                if now_s - self._answered_s.get((peer, form), float("-inf")) < KNOWN_S:
+                    return
                 self._refused_s[peer, form] = now_s
             except VeilError as error:
                 log.debug("renewals were not answered: %s", error.message)
                 return
             else:
+                self._answered_s[peer, form] = self._clock.monotonic_s()
                 return
         for one in asked:
             self._spawn(self._one_by_one(one))

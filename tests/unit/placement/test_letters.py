@@ -5,6 +5,7 @@ import asyncio
 import pytest
 
 from tests.unit.placement.simulator.cluster import Cluster
+from veil.errors import MeshUnavailable
 from veil.placement.effects import RENEW
 from veil.placement.letters import LETTER, ONE_BY_ONE_S, PADDED
 
@@ -87,3 +88,21 @@ async def test_a_node_of_an_earlier_version_hears_every_renewal(tmp_path):
         found = await count(cluster, ONE_BY_ONE_S / 2)
         assert found[RENEW] >= 8 * 2 * (ONE_BY_ONE_S / 2 / cluster.settings.renew_s - 2)
         assert all(len(cluster.holders(key)) == 1 for key in cluster.keys(cluster.workloads[0]))
+
+
+async def test_a_letter_that_fails_once_does_not_change_the_form(tmp_path, monkeypatch):
+    async with Cluster(tmp_path) as cluster:
+        await at_rest(cluster)
+        failed = []
+
+        async def congested(peer, protocol, payload, *, deadline_s):
+            failed.append(protocol)
+            raise MeshUnavailable("too many streams")
+
+        with monkeypatch.context() as patch:
+            for member in cluster.members:
+                patch.setattr(member.mesh, "request", congested)
+            await asyncio.sleep(2 * cluster.settings.renew_s)
+        found = await count(cluster)
+        assert PADDED in failed
+        assert found[LETTER] == found[RENEW] == 0 < found[PADDED]
