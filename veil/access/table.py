@@ -96,10 +96,12 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "holdings/1": (Content.PLACES,),
     "pads/1": (Content.PUBLIC,),
     "pending/1": TAKEN,
+    "pending/2": TAKEN,
     "renew/1": TAKEN,
     "renewals/1": TAKEN,
     "renewals/2": TAKEN,
     "round/1": TAKEN,
+    "round/2": TAKEN,
     # about a namespace
     "audit/1": (Content.PLACES, Content.TRANSCRIPTS),
     "exec-input/1": (Content.COMMANDS,),

@@ -20,7 +20,7 @@ from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.effects import PENDING, Effects, ReplicaGone, Show
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, key_of
-from veil.placement.messages import open_any, open_passed
+from veil.placement.messages import COVER_ROUND, open_any, open_passed
 from veil.placement.ports import CapacityPort, PlacementJournal, ReportPort
 from veil.placement.reasons import STOPPED
 from veil.placement.rules.ranking import shard_of
@@ -87,6 +87,7 @@ class Core:
     def _dispatch(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
         match message:
             case rounds.Open():
+                self._wake_evaluator(message.epoch)
                 return self.candidate.on_open(sender, message, signed)
             case rounds.Commit():
                 return self.coordinator.on_commit(sender, message, signed) + self.member.on_commit(sender, message, signed)
@@ -97,6 +98,8 @@ class Core:
             case rounds.Inputs():
                 return self.candidate.on_inputs(sender, message)
             case rounds.Telemetry():
+                if message.round != COVER_ROUND:
+                    self._wake_evaluator(message.epoch)
                 return self.member.on_telemetry(sender, message, signed)
             case rounds.ReleaseRequest():
                 return self.member.on_release_request(sender, message)
@@ -131,6 +134,11 @@ class Core:
             case rounds.Bound() | rounds.Countersigned():
                 return self.holdings.on_bound(sender, message)
         raise WireInvalid(f"a {type(message).__name__} is not expected here")
+
+    def _wake_evaluator(self, epoch: int) -> None:
+        """Lets a resting evaluator get ready while the round collects its inputs."""
+        if (parts := self.local.parts_of(epoch)) is not None and parts.evaluator is not None:
+            parts.evaluator.wake()
 
     def _on_passed(self, by: PeerId, passed: rounds.Passed) -> Effects:
         message, signed = open_passed(passed, self.local.cluster), passed.message
@@ -186,6 +194,11 @@ class Core:
             self._reports.report(*key, pending.status, None)
 
     # time, the chain, and finished effects
+
+    @property
+    def waits_for_chain(self) -> bool:
+        """True if a message was ahead of this node's view: an opening, a request for a key, or the proof of a binding."""
+        return self.candidate.waits_for_chain or self.keys.waits_for_chain or self.holdings.waits_for_chain
 
     def look_again(self, *, view_changed: bool = False) -> Effects:
         """Advances all roles after time has passed, or the view has moved."""

@@ -20,6 +20,11 @@ PENDING = "pending/1"
 HOLDINGS = "holdings/1"
 PADS = "pads/1"
 
+ROUND_BUNDLE = "round/2"
+PENDING_BUNDLE = "pending/2"
+BUNDLED = {ROUND: ROUND_BUNDLE, PENDING: PENDING_BUNDLE}
+"""The protocols that carry several messages of these in one request."""
+
 REFETCH_S = 0.5
 """How long to wait between two attempts to get a content that no reachable node had."""
 

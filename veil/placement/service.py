@@ -8,6 +8,7 @@ import asyncio
 import logging
 from collections.abc import Callable, Collection, Coroutine, Iterable
 from dataclasses import dataclass
+from functools import partial
 from typing import Any
 
 from veil.chain.ports import Chain
@@ -20,12 +21,15 @@ from veil.placement.coordinator.notes import Noted
 from veil.placement.core import Core
 from veil.placement.cut_off import CutOff
 from veil.placement.effects import (
+    BUNDLED,
     HOLDINGS,
     PADS,
     PENDING,
+    PENDING_BUNDLE,
     REFETCH_S,
     RENEW,
     ROUND,
+    ROUND_BUNDLE,
     Append,
     AskHoldings,
     AskPads,
@@ -57,7 +61,7 @@ from veil.store.transcripts import Transcripts
 from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, ReplicaKey, Shard
 from veil.wire.codec import decode, encode
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import InstanceStatus, RenewReply
+from veil.wire.placement.rounds import BUNDLE_MAX, InstanceStatus, MessageBundle, RenewReply
 
 log = logging.getLogger(__name__)
 
@@ -75,8 +79,14 @@ RESEND_S = 0.3
 ATTEMPT_S = 2.0
 """How long one attempt may take."""
 
+BUNDLE_MIN = 3
+"""From so many messages for one node at one moment, they share a request: that costs both ends far more than a message."""
+
 EVALUATOR_FIRST_S = 0.002
 """How long a result waits when another evaluation is due: so long it takes to hand that one's inputs over."""
+
+EXPECT_AGAIN_S = 1.0
+"""How often the messages of rounds make this node poll the chain at once, unless one of them waits for a block."""
 
 FETCH_DEADLINE_S = 3.0
 PUSH_DEADLINE_S = 2.0
@@ -136,6 +146,7 @@ class PlacementService:
             cut_off=CutOff(mesh, node.view, node.clock, patience_s=node.settings.lease_s / 4),
         )
         self._stirred_s = self._local.now()
+        self._expected_s = float("-inf")
         self._wanted: list[WantedReplica] = []
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
@@ -163,6 +174,8 @@ class PlacementService:
         self._mesh.serve(RENEW, self._serve_renewal)
         self._mesh.serve(LETTER, self._letters.serve)
         self._mesh.serve(PENDING, self._serve_pending)
+        self._mesh.serve(ROUND_BUNDLE, partial(self._serve_bundle, ROUND))
+        self._mesh.serve(PENDING_BUNDLE, partial(self._serve_bundle, PENDING))
         self._mesh.serve(HOLDINGS, self._serve_holdings)
         self._mesh.serve(PADS, self._pad_work.serve)
         self._unsubscribe = self._local.view.subscribe(self._view_changed)
@@ -331,8 +344,10 @@ class PlacementService:
                 callback()
 
     async def _serve_round(self, peer: PeerId, payload: bytes) -> bytes:
-        self._chain.expect("a round is under way")
         self._perform(self._core.receive(peer, payload))
+        if self._core.waits_for_chain or self._local.now() >= self._expected_s + EXPECT_AGAIN_S:
+            self._expected_s = self._local.now()
+            self._chain.expect("a round is under way")
         return b""
 
     async def _serve_renewal(self, peer: PeerId, payload: bytes) -> bytes:
@@ -344,6 +359,14 @@ class PlacementService:
         self._core.receive_pending(peer, payload)
         return b""
 
+    async def _serve_one(self, protocol: str, peer: PeerId, payload: bytes) -> None:
+        await {ROUND: self._serve_round, PENDING: self._serve_pending}[protocol](peer, payload)
+
+    async def _serve_bundle(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
+        for signed in decode(payload, MessageBundle).messages:
+            await self._serve_one(protocol, peer, encode(signed))
+        return b""
+
     async def _serve_holdings(self, peer: PeerId, payload: bytes) -> bytes:
         return encode(self._core.holdings.told(peer, decode(payload, HoldingsQuestion).shards))
 
@@ -353,10 +376,11 @@ class PlacementService:
         if self._closed:
             return
         self._stirred_s = self._local.now()
+        sends: dict[tuple[PeerId, str], list[Send]] = {}
         for effect in effects:
             match effect:
                 case Send():
-                    self._spawn(self._send(effect))
+                    sends.setdefault((effect.peer, effect.protocol), []).append(effect)
                 case AskRenewal():
                     self._letters.add(effect)
                 case AskHoldings():
@@ -376,6 +400,8 @@ class PlacementService:
                     self._keep(effect)
                 case _:
                     pass
+        for alike in sends.values():
+            self._post(alike)
 
     def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
         task = asyncio.get_running_loop().create_task(work)
@@ -399,8 +425,7 @@ class PlacementService:
             log.error("a message is not sent: %s", error.message)
             return
         if effect.peer == self._local.peer:
-            serve = {ROUND: self._serve_round, PENDING: self._serve_pending}[effect.protocol]
-            await serve(effect.peer, payload)
+            await self._serve_one(effect.protocol, effect.peer, payload)
             return
         deadline_s = self._local.now() + effect.deadline_s
         while (left_s := deadline_s - self._local.now()) > 0:
@@ -410,6 +435,26 @@ class PlacementService:
             except VeilError as error:
                 log.debug("%s to %s: %s", effect.protocol, effect.peer.hex()[:16], error.message)
                 await asyncio.sleep(RESEND_S)
+
+    def _post(self, sends: list[Send]) -> None:
+        """Sends messages of one protocol to one node."""
+        if len(sends) < BUNDLE_MIN or sends[0].peer == self._local.peer:
+            for one in sends:
+                self._spawn(self._send(one))
+            return
+        for begin in range(0, len(sends), BUNDLE_MAX):
+            self._spawn(self._send_bundle(sends[begin : begin + BUNDLE_MAX]))
+
+    async def _send_bundle(self, sends: list[Send]) -> None:
+        """Sends the messages in one request. If that fails, as with nodes of earlier versions, each goes alone."""
+        peer, protocol = sends[0].peer, BUNDLED[sends[0].protocol]
+        try:
+            payload = encode(MessageBundle(messages=tuple(one.message for one in sends)))
+            await self._mesh.request(peer, protocol, payload, deadline_s=sends[0].deadline_s)
+        except VeilError as error:
+            log.debug("%s to %s: %s", protocol, peer.hex()[:16], error.message)
+            for one in sends:
+                self._spawn(self._send(one))
 
     async def _renew(self, effect: AskRenewal) -> None:
         try:

@@ -123,7 +123,7 @@ class PlacementSettings:
 DEV = PlacementSettings(
     renew_s=1.0,
     lease_s=20.0,
-    reserve_s=6.0,
+    reserve_s=15.0,
     gather_s=0.15,
     commit_s=1.0,
     release_s=15.0,
@@ -142,7 +142,10 @@ DEV = PlacementSettings(
     renew_on_change=True,
     finality="latest",
 )
-"""The preset for one machine: messages take a millisecond, evaluations share two cores, and people wait in front of it."""
+"""The preset for one machine: messages take a millisecond, evaluations share two cores, and people wait in front of it.
+
+A reservation lasts nearly a lease: on a busy machine an append takes many seconds, and one that comes late costs another round.
+"""
 
 LAN = PlacementSettings(
     renew_s=5.0,

@@ -358,3 +358,56 @@ async def test_a_turn_that_fails_in_an_unforeseen_way_is_not_the_last(cluster, m
         assert caplog.records[-1].exc_info is not None
         monkeypatch.setattr(Core, "look_again", look)
         await cluster.all_bound(await cluster.apply("web", 3))
+
+
+class Tally(Drop):
+    """Loses nothing, and keeps the requests."""
+
+    def __init__(self):
+        super().__init__()
+        self.requests = []
+
+    def meets(self, passage):
+        if passage.leg == "request":
+            self.requests.append(passage)
+        return False
+
+    def count(self, *protocols):
+        return sum(passage.protocol in protocols for passage in self.requests)
+
+
+async def requests_for(directory, replicas, *, unserved=()):
+    """Places a confidential workload that fits on one node, and returns the requests and what each node has shown."""
+    directory.mkdir()
+    tiny = Figures(cpu_milli=10, memory_bytes=GIB // 100, disk_bytes=0, gpu_count=0)
+    async with Cluster(directory) as cluster:
+        for member in cluster.members:
+            member.service.local.view.home_peers = tuple(cluster.peers)
+            for protocol in unserved:
+                member.mesh._handlers.pop(protocol)
+        cluster.network.afflict(tally := Tally())
+        await cluster.all_bound(await cluster.apply("web", replicas, figures=tiny, confidential=True))
+        await asyncio.sleep(5.0)
+        return tally, [member.reports.history for member in cluster.members]
+
+
+async def test_the_requests_of_a_placement_do_not_grow_with_its_replicas(tmp_path):
+    (few, _), (many, shown) = await requests_for(tmp_path / "few", 3), await requests_for(tmp_path / "many", 30)
+    assert many.count("round/1", "round/2") <= few.count("round/1", "round/2") + 12, "the winner and its roles may differ"
+    assert many.count("pending/1") == 0 < many.count("pending/2") == few.count("pending/2")
+    assert all(history.count("Placing") == 30 for history in shown)
+
+
+async def test_a_node_of_an_earlier_version_gets_each_message_alone(tmp_path):
+    tally, shown = await requests_for(tmp_path / "old", 5, unserved=["pending/2", "round/2"])
+    assert tally.count("pending/1") >= 10
+    assert all(history.count("Placing") == 5 for history in shown)
+
+
+async def test_a_round_wakes_the_evaluators_and_cover_traffic_does_not(cluster):
+    async with cluster:
+        evaluators = [member.service.local.epoch.evaluator for member in cluster.members]
+        await asyncio.sleep(2 * cluster.settings.cover_tick_s)
+        assert not any(evaluator.wakes for evaluator in evaluators)
+        await cluster.all_bound(await cluster.apply("web", 1))
+        assert all(evaluator.wakes for evaluator in evaluators)

@@ -154,6 +154,7 @@ messages:
   leases and statuses:
     veil/instance-status.1: "c170f79"
     veil/pending.1: "c170f79"
+    veil/bundle.1: "0.5.0"
     veil/renew.3: "83805bd"
     veil/renew-reply.2: "1ef033b"
     veil/renewals.1: "77e9f9a"

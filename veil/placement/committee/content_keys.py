@@ -27,7 +27,7 @@ from veil.wire.codec import decode
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import SealedPart
 from veil.wire.placement.marks import MarkKeyRequest
-from veil.wire.placement.rounds import ContentKeyShare, KeyRequest, Open
+from veil.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Open
 from veil.wire.sealed import name_of
 
 log = logging.getLogger(__name__)
@@ -48,26 +48,43 @@ class _Granted:
     until_s: float
 
 
+@dataclass(frozen=True, slots=True)
+class _Early:
+    """A request for a template's key whose leaf does not count here yet: the coordinator sees its append first."""
+
+    sender: PeerId
+    request: KeyRequest | MarkKeyRequest
+    bound: AnyBound
+    until_s: float
+
+
 class KeyKeeper:
     """Answers KeyRequests. A refused one is not answered: the winner's and the coordinator's time limits end the wait."""
 
     def __init__(self, local: Local) -> None:
         self.local = local
         self._waiting: OrderedDict[tuple[Digest, PeerId, RoundId], _Granted] = OrderedDict()
+        self._early: OrderedDict[tuple[RoundId, PeerId], _Early] = OrderedDict()
         self._parts: OrderedDict[Digest, bytes] = OrderedDict()
         self._chosen: OrderedDict[RoundId, set[PeerId]] = OrderedDict()
         self._counted: OrderedDict[tuple[Digest, PeerId], None] = OrderedDict()
         """Decisions that counted here, by transcript and winner."""
 
-    def on_key_request(self, sender: PeerId, request: KeyRequest | MarkKeyRequest) -> Effects:
+    def on_key_request(self, sender: PeerId, request: KeyRequest | MarkKeyRequest, *, may_wait: bool = True) -> Effects:
+        """Gives a share to the winner. A request that is ahead of this node's view of the log waits for it, for ``offer_s``."""
+        until = self.local.now() + self.local.settings.offer_s
+        winner, bound = PeerId(request.winner), request.bound
         try:
-            opened, found = self._check(sender, request)
+            opened = self._check(sender, request)
+            if may_wait and request.piece == "template" and bound is not None and not is_bound(self.local, bound, final=True):
+                self._early[RoundId(opened.round), winner] = _Early(sender, request, bound, until)
+                while len(self._early) > ROUNDS_HELD_MAX:
+                    self._early.popitem(last=False)
+                return []
+            wanted = Digest(self._part_of(opened, request))
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
             log.warning("no key share for a request of %s: %s", sender.hex()[:16], error.message)
             return []
-        wanted = Digest(found)
-        until = self.local.now() + self.local.settings.offer_s
-        winner = PeerId(request.winner)
         self._waiting[wanted, winner, RoundId(opened.round)] = _Granted(opened, winner, request.piece, until)
         while len(self._waiting) > ROUNDS_HELD_MAX:
             self._waiting.popitem(last=False)
@@ -75,16 +92,26 @@ class KeyKeeper:
             return self.on_content(wanted, self._parts[wanted])
         return [FetchContent(wanted)]
 
+    @property
+    def waits_for_chain(self) -> bool:
+        """True if a request waits for its leaf to count."""
+        return bool(self._early)
+
     def chosen(self, round: RoundId) -> frozenset[PeerId]:
         """Returns the nodes that ``round`` decided for and that this member was asked to give keys to."""
         return frozenset(self._chosen.get(round, ()))
 
     def tick(self) -> Effects:
-        """Asks again for parts that did not come, and forgets requests that are over."""
+        """Asks again for parts that did not come, answers early requests whose leaf counts, and forgets those that are over."""
         now = self.local.now()
         for key in [key for key, granted in self._waiting.items() if now > granted.until_s]:
             del self._waiting[key]
-        return [FetchContent(wanted) for wanted, _, _ in self._waiting]
+        effects: Effects = [FetchContent(wanted) for wanted, _, _ in self._waiting]
+        for of, early in list(self._early.items()):
+            if now > early.until_s or is_bound(self.local, early.bound, final=True):
+                del self._early[of]
+                effects += self.on_key_request(early.sender, early.request, may_wait=False)
+        return effects
 
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Sends key shares once the sealed part that a granted request waits for has come."""
@@ -118,8 +145,8 @@ class KeyKeeper:
 
     # what must hold
 
-    def _check(self, sender: PeerId, request: KeyRequest | MarkKeyRequest) -> tuple[Open, bytes]:
-        """Returns the opening, and the digest of the part whose key is asked for. Raises Untrusted with the reason."""
+    def _check(self, sender: PeerId, request: KeyRequest | MarkKeyRequest) -> Open:
+        """Returns the opening of a round that chose the request's winner. Raises Untrusted with the reason."""
         opened, inputs = read_round(self.local, request.open, request.inputs)
         read_commits(self.local, opened, inputs)
         parts = self.local.parts_of(opened.epoch)
@@ -132,7 +159,7 @@ class KeyKeeper:
         if request.piece == "resources" and self.local.wall_s() > opened.expires_s:
             raise Untrusted("the round is over")
         self._check_choice(parts, opened, request)
-        return opened, self._part_of(opened, request)
+        return opened
 
     def _check_choice(self, parts: EpochParts, opened: Open, request: KeyRequest | MarkKeyRequest) -> None:
         """Members that come back after an unchecked decision do not undo it: its winner still gets the template's key."""
@@ -149,6 +176,7 @@ class KeyKeeper:
                 remembered.popitem(last=False)
 
     def _part_of(self, opened: Open, request: KeyRequest | MarkKeyRequest) -> bytes:
+        """Returns the digest of the part whose key is asked for. Raises Untrusted with the reason."""
         found = anchored_in(self.local.view, ObjectId(opened.object_id), opened.epoch)
         if found is None or found.generation != opened.generation:
             raise Untrusted("the chain has a different generation")

@@ -22,6 +22,8 @@ class Winners:
         self._leases = leases
         self._proofs: dict[ReplicaKey, ChoiceProof] = {}
         self._due_s = 0.0
+        self._asked: set[tuple[PeerId, bytes, bytes]] = set()
+        """The winners, rounds and roots for which keys were asked since the last repetition."""
 
     def won(self, key: ReplicaKey, bound: AnyBound, accepted: Accepted) -> Effects:
         if accepted.proof is not None:
@@ -38,6 +40,7 @@ class Winners:
         if now < self._due_s:
             return []
         self._due_s = now + self.local.settings.bound_retry_s
+        self._asked.clear()
         effects: Effects = []
         for key, lease in self._leases.all().items():
             waits = lease.status.reason == reasons.WAITING_FOR_KEY and key in self._proofs
@@ -47,13 +50,19 @@ class Winners:
         return effects
 
     def _tell(self, bound: AnyBound, proof: ChoiceProof | None) -> Effects:
-        """Sends the proof to the winner; for a confidential workload also its template's key."""
+        """Sends the proof to the winner; for a confidential workload also its template's key.
+
+        One key opens the template for all replicas that the winner has of a round, so it is asked for once.
+        """
         winner = PeerId(bound.leaf.peer)
         effects: Effects = [self.local.send(winner, bound)]
         found = anchored(self.local.view, ObjectId(bound.leaf.object_id))
         parts = self.local.parts_of(bound.leaf.epoch)
         if found is None or not found.envelope.template or proof is None or parts is None:
             return effects
+        if (asked := (winner, bound.leaf.round, bound.root)) in self._asked:
+            return effects
+        self._asked.add(asked)
         request = proof.key_request(winner, "template", bound)
         committee = parts.key_epoch.committee
         return effects + [self.local.send(PeerId(committee[member - 1]), request) for member in proof.members]

@@ -4,6 +4,7 @@ from functools import lru_cache
 
 from veil.placement.local import Local
 from veil.types import Digest, Generation, ObjectId, ReplicaKey, Shard
+from veil.wire.codec import decode
 from veil.wire.merkle import is_in, leaf_hash, proof_of, root_of
 from veil.wire.placement.rounds import Bound, Leaf, PendingReason
 
@@ -16,9 +17,15 @@ def key_of(said: Leaf | PendingReason) -> ReplicaKey:
     return ReplicaKey(ObjectId(said.object_id), Generation(said.generation), said.replica)
 
 
+@lru_cache(maxsize=PROOFS_REMEMBERED)
+def leaf_of(encoded: bytes) -> Leaf:
+    """Returns the leaf of a binding, read once: a reservation is looked at with every tick."""
+    return decode(encoded, Leaf)
+
+
 def make_bound(shard: Shard, sequence: int, leaves: list[Leaf], index: int) -> Bound:
     """Returns the proof of the leaf at ``index``."""
-    hashes = [leaf_hash(leaf) for leaf in leaves]
+    hashes = [hash_of(leaf) for leaf in leaves]
     return Bound(leaf=leaves[index], shard=shard, sequence=sequence, root=root_of(hashes), proof=proof_of(hashes, index))
 
 

@@ -35,7 +35,7 @@ class LogTail:
 
     def advance(self) -> list[LogRow]:
         """Returns rows that are new since the last call, oldest first (after a reorg: also those that took a sequence anew)."""
-        if not self._rows:
+        if not self._rows and self._view.log_at(self._shard, 1) is not None:
             self._rows = list(self._view.log(self._shard))
             return list(self._rows)
         while self._rows and self._view.log_at(self._shard, self._rows[-1].sequence) != self._rows[-1]:

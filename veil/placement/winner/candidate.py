@@ -96,6 +96,11 @@ class Candidate:
         self._marks = OwnMarks(local)
         self._cover_s = 0.0
 
+    @property
+    def waits_for_chain(self) -> bool:
+        """True if an opening could not be answered yet."""
+        return bool(self._unseen)
+
     # telemetry
 
     def on_open(self, sender: PeerId, opened: Open, signed: Signed) -> Effects:

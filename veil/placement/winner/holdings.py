@@ -21,7 +21,7 @@ from veil.placement import reasons
 from veil.placement.effects import Effects, FetchContent, Send
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
-from veil.placement.log.leaves import key_of, leaf_is_appended
+from veil.placement.log.leaves import key_of, leaf_is_appended, leaf_of
 from veil.placement.log.tails import LogTails
 from veil.placement.ports import BindingTable, CapacityPort
 from veil.placement.rules.eligibility import anchored, anchored_in
@@ -37,7 +37,7 @@ from veil.wire.needs import HostPort
 from veil.wire.objects import Resources, SealedPart
 from veil.wire.placement.holdings import HoldingsAnswer, ShardEnd
 from veil.wire.placement.renewals import RENEWALS_MAX
-from veil.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, Leaf, LeafBatch, RenewReply
+from veil.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, LeafBatch, RenewReply
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -127,6 +127,11 @@ class Holdings:
     def bindings(self) -> list[Binding]:
         """Returns all bindings: reserved, bound (run them) and superseded (stop them, then :meth:`release`)."""
         return list(self._held.values())
+
+    @property
+    def waits_for_chain(self) -> bool:
+        """True if a proof has come that this node's view does not confirm yet."""
+        return any(not binding.bound and self._progress[key].proof is not None for key, binding in self._held.items())
 
     def holds(self, key: ReplicaKey) -> bool:
         """True if the replica is bound here, or its leaf is appended."""
@@ -235,11 +240,16 @@ class Holdings:
         return effects
 
     def on_key_share(self, sender: PeerId, share: ContentKeyShare) -> Effects:
-        """Takes a share of the key of a confidential template."""
+        """Takes a share of the key of a confidential template, for all replicas of the round."""
         effects: Effects = []
+        if share.piece != "template" or not is_member(self.local, sender, share.member):
+            return effects
         for key, binding in list(self._held.items()):
-            mine = decode(binding.leaf, Leaf).round == share.round and self._progress[key].content == share.part
-            if share.piece == "template" and mine and is_member(self.local, sender, share.member):
+            if binding.template or leaf_of(binding.leaf).round != share.round:
+                continue
+            if self._progress[key].content is None:
+                effects += self._want_template(key, binding)
+            if self._progress[key].content == share.part:
                 self._progress[key].shares[share.member] = share.share
                 self._open_template(key)
                 effects += self._look_at(key)
@@ -454,7 +464,7 @@ class Holdings:
         except WireInvalid:
             return
         row = self.local.view.log_at(batch.shard, batch.sequence)
-        leaf = decode(self._held[key].leaf, Leaf)
+        leaf = leaf_of(self._held[key].leaf)
         hashes = [Digest(item) for item in batch.leaves]
         if row is None or row.data != wanted or batch.shard != shard_of(key.object_id) or row.root != root_of(hashes):
             return
@@ -470,7 +480,7 @@ class Holdings:
         progress = self._progress[key]
         if binding.template or progress.sealed is not None:
             return []
-        found = anchored_in(self.local.view, key.object_id, decode(binding.leaf, Leaf).epoch)
+        found = anchored_in(self.local.view, key.object_id, leaf_of(binding.leaf).epoch)
         if found is None or found.generation != key.generation:
             return []
         progress.content = Digest(found.envelope.template or found.envelope.body)

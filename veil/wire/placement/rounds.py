@@ -398,6 +398,16 @@ class PendingReason(Message, frozen=True, tag="veil/pending.1"):
     status: InstanceStatus
 
 
+BUNDLE_MAX = 64
+"""How many messages one bundle may have."""
+
+
+class MessageBundle(Message, frozen=True, tag="veil/bundle.1"):
+    """Carries several messages to one node, such as one for each replica. Each is handled as if it had come alone."""
+
+    messages: Annotated[tuple[Signed, ...], Meta(min_length=1, max_length=BUNDLE_MAX)]
+
+
 def read_bound(content: bytes) -> AnyBound:
     """Returns a proof of either kind, as a node's journal has it. Raises WireInvalid."""
     try:

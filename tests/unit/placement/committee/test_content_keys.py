@@ -3,6 +3,7 @@
 from dataclasses import replace
 
 import msgspec
+import pytest
 
 from tests.doubles.fhe import FakeDecryptor
 from tests.unit.placement.committee.key_requests import decided, key_share
@@ -201,3 +202,21 @@ def test_a_key_share_goes_no_further_down_the_order_than_replicas_and_refusals_n
     fourth = msgspec.structs.replace(proof.key_request(chosen[3], "resources"), place=3)
     assert len(key_share(table, fourth)) == 1, "two replicas: one node more"
     assert key_share(table, msgspec.structs.replace(fourth, place=2)) == []
+
+
+@pytest.mark.parametrize(("appended", "late", "shares"), [("the leaf", False, 1), ("the leaf", True, 0), ("another", False, 0)])
+def test_a_request_ahead_of_the_log_waits_for_its_leaf_for_a_while(appended, late, shares):
+    table = Table(confidential=True)
+    proof, chosen = decided(table)
+    facts = {"object_id": table.workload.id, "generation": 1, "replica": 0, "round": table.round, "epoch": 1}
+    leaf = Leaf(salt=bytes(32), transcript=bytes(32), peer=chosen[0], checked=True, **facts)
+    keeper, request = KeyKeeper(table.local(2)), proof.key_request(chosen[0], "template", make_bound(table.shard, 1, [leaf], 0))
+    assert keeper.on_key_request(table.peers[table.coordinator], request) == keeper.tick() == []
+    assert keeper.waits_for_chain
+    if late:
+        table.clock.time_s += keeper.local.settings.offer_s + 1
+        assert keeper.tick() == []
+    root = root_of([leaf_hash(leaf)]) if appended == "the leaf" else bytes(32)
+    table.view.append(table.shard, 1, root, sender=f"operator-{table.coordinator}")
+    given = [share for fetch in keeper.tick() for share in keeper.on_content(fetch.digest, table.workload.blobs[fetch.digest])]
+    assert [share.peer for share in given] == [chosen[0]] * shares

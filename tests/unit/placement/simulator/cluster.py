@@ -34,7 +34,7 @@ from veil.wire.released.node_info import NodeInfoV3
 from veil.wire.signed import sign
 from veil.wire.steering import Steering
 
-SETTINGS = replace(DEV, lease_s=8.0)
+SETTINGS = replace(DEV, lease_s=8.0, reserve_s=6.0)
 ADMIN = Address("0x" + "ad" * 20)
 NODE = Figures(cpu_milli=2000, memory_bytes=8 * GIB, disk_bytes=64 * GIB, gpu_count=0)
 SMALL = Figures(cpu_milli=500, memory_bytes=GIB, disk_bytes=GIB, gpu_count=0)

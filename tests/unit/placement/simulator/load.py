@@ -12,7 +12,7 @@ from veil.placement.rules import ranking
 from veil.placement.settings import DEV
 from veil.types import Figures
 
-SETTINGS = replace(DEV, tick_s=0.2, renew_s=3.0, cover_tick_s=0.0, bound_retry_s=3.0)
+SETTINGS = replace(DEV, tick_s=0.2, renew_s=3.0, reserve_s=6.0, cover_tick_s=0.0, bound_retry_s=3.0)
 COMMITTEE = 3
 TINY = Figures(cpu_milli=100, memory_bytes=GIB // 8, disk_bytes=GIB // 8, gpu_count=0)
 ROOMY = Figures(cpu_milli=256_000, memory_bytes=1024 * GIB, disk_bytes=4096 * GIB, gpu_count=0)

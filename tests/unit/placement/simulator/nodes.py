@@ -27,7 +27,9 @@ from veil.store.rows import LogRow
 from veil.store.terms import term_of
 from veil.types import SHARDS, Figures
 
-SETTINGS = replace(DEV, lease_s=8.0, tick_s=0.4, finality="safe", cover_tick_s=0.0, backoff_max_s=8.0, offer_s=3.0, release_s=5.0)
+SETTINGS = replace(
+    DEV, lease_s=8.0, reserve_s=6.0, tick_s=0.4, finality="safe", cover_tick_s=0.0, backoff_max_s=8.0, offer_s=3.0, release_s=5.0
+)
 FINAL_LAG = 1
 DRAIN_AT_S = 12.0
 SMALL = Figures(cpu_milli=500, memory_bytes=GIB, disk_bytes=GIB, gpu_count=0)
