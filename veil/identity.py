@@ -140,6 +140,6 @@ def seal(peer: PeerId, plaintext: bytes) -> bytes:
 
 
 @lru_cache(maxsize=1024)
-def _box_of(peer: PeerId) -> SealedBox:
+def _box_of(peer: PeerId) -> SealedBox[PublicKey]:
     """Converting a key costs nearly as much as sealing. A box holds only the public key: each message gets its own secret."""
     return SealedBox(PublicKey(crypto_sign_ed25519_pk_to_curve25519(peer)))
