@@ -24,7 +24,7 @@ from veil.runtime.machine import leftovers
 from veil.runtime.machine.detached import ProcessId, identify, read_record, spawn
 from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.mounts import unmount_below
-from veil.runtime.machine.programs import search_path as search_path
+from veil.runtime.machine.programs import search_path
 
 log = logging.getLogger(__name__)
 

@@ -12,7 +12,7 @@ from veil.config import load_settings
 from veil.errors import ConfigInvalid, RuntimeUnavailable
 from veil.runtime.classes import RUNC
 from veil.runtime.containerd.isolation.user_namespace_trial import remembered
-from veil.runtime.daemon import search_path
+from veil.runtime.machine.programs import search_path
 
 TODO = (
     "see docs/how-to/choose-a-runtime.md for the requirements, then restart the node; a service needs this release's unit file. "
