@@ -11,7 +11,6 @@ import os
 import statistics
 import time
 from collections.abc import Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -23,6 +22,7 @@ from veil.dev.status import status_of
 from veil.errors import VeilError
 
 PROCESSES = ("node", "meshd", "evald", "controllers")
+CARRIER = "veil.services.carrier.process"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,15 +42,10 @@ def processes_of(node: Mapping[str, Any]) -> dict[str, int]:
 
 
 def all_processes_of(node: Mapping[str, Any]) -> dict[str, int]:
-    """The same, and what else the node has started and still runs: a Python module by its package, a program by its name."""
-    found = processes_of(node)
-    for child in psutil.Process(found["node"]).children(recursive=True) if "node" in found else ():
-        with suppress(psutil.NoSuchProcess):
-            if child.pid not in found.values():
-                module = next((word for word in child.cmdline() if word.startswith("veil.")), None)
-                name = module.split(".")[1] if module else child.name()
-                found[f"{name}-{child.pid}" if name in found else name] = child.pid
-    return found
+    """The same, and the process that carries connections. That one outlives the node, so it is found by its arguments."""
+    own = {CARRIER, str(Path(node["directory"], "peer.key"))}
+    carriers = [one.pid for one in psutil.process_iter(["cmdline"]) if own <= set(one.info["cmdline"] or ())]
+    return processes_of(node) | {f"carrier-{number}" if number else "carrier": pid for number, pid in enumerate(carriers)}
 
 
 def footprints(nodes: Sequence[Sequence[int]], period_s: float) -> list[Footprint]:

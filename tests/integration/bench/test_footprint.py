@@ -5,7 +5,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from bench.footprint import footprints, processes_of
+from bench.footprint import CARRIER, all_processes_of, footprints, processes_of
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
 from veil.types import ClusterId
@@ -36,6 +36,15 @@ def test_a_busy_process_and_one_that_holds_memory_are_told_apart() -> None:
 def test_containerd_is_no_part_of_a_node() -> None:
     pids = {"containerd": 1, "node": 2, "meshd": 3, "controllers": 5}
     assert processes_of({"name": "node-1", "pids": pids}) == {"node": 2, "meshd": 3, "controllers": 5}
+
+
+def test_a_node_s_own_carrier_is_part_of_it(tmp_path: Path) -> None:
+    command = [sys.executable, "-c", "print(flush=True); open(0).read()", CARRIER, str(tmp_path / "peer.key")]
+    with subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE) as carrier:
+        assert carrier.stdout is not None
+        carrier.stdout.readline()
+        assert all_processes_of({"directory": str(tmp_path), "pids": {"node": 2}}) == {"node": 2, "carrier": carrier.pid}
+        assert all_processes_of({"directory": str(tmp_path / "other"), "pids": {"node": 2}}) == {"node": 2}
 
 
 async def test_a_meshd_holds_only_what_it_uses(tmp_path: Path) -> None:
