@@ -181,7 +181,11 @@ class Cluster:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._veil("down")
+        try:
+            self._veil("down")
+        except (KeyboardInterrupt, SystemExit):  # which ended the command halfway
+            self._veil("down")
+            raise
         self._temporary.cleanup()
 
     def _veil(self, *arguments: str) -> None:
