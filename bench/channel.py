@@ -9,7 +9,7 @@ import asyncio
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 
-from bench.apply import CPU_MILLI, FEW, Bench
+from bench.orchestrators import Demand, VeilOrchestrator
 from bench.rounds import Cluster
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import DevChain
@@ -68,12 +68,16 @@ def apply_s(runs: int, *, channel: bool = True) -> list[float]:
         layout = Layout(cluster.directory)
         if channel:
             asyncio.run(turn_on(layout))
-        bench = Bench(cluster, None)
-        bench.veil(1, FEW, CPU_MILLI[FEW])
+        veil = VeilOrchestrator(layout)
+        veil.time_start(_three())
         slow = asyncio.run(slow_down(layout))
-        taken_s = [bench.veil(1, FEW, CPU_MILLI[FEW]) for _ in range(runs)]
+        taken_s = [veil.time_start(_three()) for _ in range(runs)]
     assert not slow.running()
     return taken_s
+
+
+def _three() -> Demand:
+    return Demand(replicas=3, cpu_milli=100, kind="Workload")
 
 
 def main() -> None:

@@ -19,8 +19,8 @@ from pathlib import Path
 import msgspec
 import psutil
 
-from bench.apply import RUNNING_DEADLINE_S, manifest
 from bench.git_server import PASSWORD, USER, GitServer, Repository, certificates
+from bench.orchestrators import RUNNING_DEADLINE_S, workload
 from bench.rounds import NAMESPACE, Cluster
 from bench.running import Programs
 from veil.client.blocking import BlockingClient, unix_config
@@ -79,7 +79,7 @@ class Bench:
     def first_sync(self) -> tuple[float, float]:
         """Seconds, and those of processor time."""
         for number in range(MANIFESTS):
-            self._write(manifest(f"w{number}", 0, CPU_MILLI, "1"))
+            self._write(workload(f"w{number}", 0, CPU_MILLI, "1"))
         began_s, before_s = time.time(), self._cpu_s(*self._processes)
         commit = self._repository.push()
         self._api.create(GITSOURCES, source(self._server), NAMESPACE)
@@ -98,7 +98,7 @@ class Bench:
 
     def change(self, word: str) -> float:
         """Seconds from the push of a command with ``word`` to its container being ready."""
-        self._write(manifest(CHANGED, 1, CPU_MILLI, word))
+        self._write(workload(CHANGED, 1, CPU_MILLI, word))
         began_s = time.time()
         self._repository.push()
         self._programs.wait(word, 1, RUNNING_DEADLINE_S)

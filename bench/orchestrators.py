@@ -55,29 +55,31 @@ class Demand:
 
     def manifests(self) -> str:
         """Returns the file."""
-        make = _deployment if self.kind == "Deployment" else _workload
-        return "\n---\n".join(json.dumps(make(f"w{self.word}-{number}", self)) for number in range(self.workloads))
+        return "\n---\n".join(json.dumps(self._manifest(f"w{self.word}-{number}")) for number in range(self.workloads))
+
+    def _manifest(self, name: str) -> Obj:
+        return _deployment(name, self) if self.kind == "Deployment" else workload(name, self.replicas, self.cpu_milli, self.word)
 
 
-def _pod(demand: Demand) -> Obj:
+def _pod(cpu_milli: int, seconds: str) -> Obj:
     """Its program ends at once when it is told to."""
-    resources = {"requests": {"cpu": f"{demand.cpu_milli}m", "memory": "16Mi"}}
-    container = {"name": "main", "image": BUSYBOX_IMAGE, "command": ["sleep", demand.word], "resources": resources}
+    resources = {"requests": {"cpu": f"{cpu_milli}m", "memory": "16Mi"}}
+    container = {"name": "main", "image": BUSYBOX_IMAGE, "command": ["sleep", seconds], "resources": resources}
     return {"terminationGracePeriodSeconds": 0, "containers": [container]}
 
 
-def _workload(name: str, demand: Demand) -> Obj:
-    spec = {"replicas": demand.replicas, "template": _pod(demand)}
+def workload(name: str, replicas: int, cpu_milli: int, seconds: str) -> Obj:
+    """Returns a Workload whose programs sleep for ``seconds``."""
     return {
         "apiVersion": "veil.dev/v1alpha1",
         "kind": "Workload",
         "metadata": {"name": name, "namespace": "default"},
-        "spec": spec,
+        "spec": {"replicas": replicas, "template": _pod(cpu_milli, seconds)},
     }
 
 
 def _deployment(name: str, demand: Demand) -> Obj:
-    labels, pod = {"app": name}, _pod(demand)
+    labels, pod = {"app": name}, _pod(demand.cpu_milli, demand.word)
     pod["containers"][0]["ports"] = [{"containerPort": 8080}]
     if demand.apart:
         term = {"labelSelector": {"matchLabels": labels}, "topologyKey": "kubernetes.io/hostname"}
