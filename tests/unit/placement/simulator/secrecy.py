@@ -144,6 +144,8 @@ class Secrecy:
             self.require(len(served) < len(decision.opened.replicas) + OFFERS_MAX, "keys for more nodes than a round may ask")
 
     def refusals(self, effect, message):
+        if isinstance(message, Decline) and message.reason == reasons.RELEASED:
+            return  # no refusal: a winner tells any coordinator that shows it a leaf that it holds the replica no more
         if isinstance(message, Accept | Decline) and (decision := self.decisions.get(message.round)):
             self.require(effect.peer == decision.coordinator, "an answer to an offer goes to a node that did not make it")
         elif isinstance(message, ReleaseRequest) and self.is_sealed(read_opening(message.open, CLUSTER).epoch):
