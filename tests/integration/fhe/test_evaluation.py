@@ -159,46 +159,29 @@ async def settled(evaluator: ChildEvaluator) -> int:
 
 
 async def test_an_evaluator_that_is_not_needed_rests_and_wakes_the_same(
-    world, evaluator: ChildEvaluator, monkeypatch: pytest.MonkeyPatch
+    world, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    asked, pid = (CIRCUIT, world.encryptor.demand(SMALL), [told(world, NODE)]), evaluator.child_pid
-    monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 0.0)
-    before = await evaluator.evaluate(*asked)
-    resting = await settled(evaluator)
-    assert resting < 110 * MIB
-    assert (await evaluator.evaluate(*asked)).result == before.result, "without being woken"
-    assert await settled(evaluator) < 110 * MIB
-
-    monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 3600.0)
-    evaluator.wake()
-    evaluator.wake()
-    assert len(evaluator._waiting) == 1
-    assert await settled(evaluator) > resting + 100 * MIB
-    assert (await evaluator.evaluate(*asked)).result == before.result
-    assert evaluator.child_pid == pid
-
-
-@pytest.mark.turn("evaluator")
-async def test_keys_that_changed_on_disk_are_never_used(world, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    material, file = world.ceremony.material, tmp_path / "keys"
     asked = (CIRCUIT, world.encryptor.demand(SMALL), [told(world, NODE)])
-    file.write_bytes(material.evaluation_keys)
     monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 0.0)
-    reading = ChildEvaluator(material, keys_file=file, threads=1)
-    await reading.start()
+    evaluator = ChildEvaluator(world.ceremony.material, keys_directory=tmp_path, threads=1)
+    await evaluator.start()
     try:
-        pid = reading.child_pid
-        await settled(reading)
-        before = await reading.evaluate(*asked)
-        assert await settled(reading) < 75 * MIB
-        assert reading.child_pid == pid
-        with file.open("r+b") as changed:
-            changed.seek(MIB)
-            changed.write(bytes(64))
-        assert (await reading.evaluate(*asked)).result == before.result
-        assert reading.child_pid != pid
+        pid, before = evaluator.child_pid, await evaluator.evaluate(*asked)
+        resting = await settled(evaluator)
+        assert resting < 75 * MIB
+        assert list(tmp_path.iterdir()) == []
+        assert (await evaluator.evaluate(*asked)).result == before.result, "without being woken"
+        assert await settled(evaluator) < 75 * MIB
+
+        monkeypatch.setattr(evaluator_module, "REST_AFTER_S", 3600.0)
+        evaluator.wake()
+        evaluator.wake()
+        assert len(evaluator._waiting) == 1
+        assert await settled(evaluator) > resting + 100 * MIB
+        assert (await evaluator.evaluate(*asked)).result == before.result
+        assert evaluator.child_pid == pid
     finally:
-        await reading.close()
+        await evaluator.close()
 
 
 async def test_waking_starts_no_child(world) -> None:

@@ -11,6 +11,7 @@ pytestmark = [pytest.mark.fhe, pytest.mark.timeout(240)]
 
 BOTH_WAYS = """
 import os, sys, tempfile
+from pathlib import Path
 from veil.fhe import frames, values
 from veil.fhe.evaluation import fourier_plan
 from veil.fhe.evaluation.epoch_circuits import EpochCircuits, LoadedCircuit
@@ -18,12 +19,12 @@ from veil.fhe.material import EpochMaterial
 
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
 demand, *telemetry = frames.unpack(material.known_input)
-evaluations, given, lean = EpochCircuits(material), [], []
+evaluations, given, lean = EpochCircuits(material, Path(tempfile.gettempdir())), [], []
 with fourier_plan.pinned():
     for one in material.circuits:
         circuit = LoadedCircuit(one)
         given.append(evaluations._inputs(demand, telemetry, circuit))
-        evaluations.keys.shrink()
+        evaluations.keys.rest()
         lean.append(circuit.run(evaluations.keys, given[-1]))
 assert len(os.listdir("/proc/self/task")) == 1 or os.uname().machine != "x86_64", "a runtime for tasks was started"
 print("brought along:", *sorted({"concrete.fhe", "mlir", "scipy", "networkx", "z3"} & set(sys.modules)))
@@ -50,14 +51,13 @@ from veil.fhe import values
 from veil.fhe.encryption import vectors
 from veil.fhe.evaluation import expansion
 from veil.fhe.evaluation.concrete_runtime import CompiledCircuit, KeyContext
-from veil.fhe.evaluation.key_source import KeySource
 from veil.fhe.material import EpochMaterial
 
 material = EpochMaterial.from_bytes(sys.stdin.buffer.read())
 (bootstrap,), (keyswitch,) = values.seeded_keys(material.evaluation_keys)
 for expand, key in ((expansion.fourier_key, bootstrap), (expansion.keyswitch_key, keyswitch)):
     with pytest.raises(CiphertextInvalid, match="not as large"):
-        expand(KeySource(dataclasses.replace(key, payload=key.payload[:-8])))
+        expand(dataclasses.replace(key, payload=key.payload[:-8]))
 no_keys = KeyContext(keyswitch=(), bootstrap=(), transforms=())
 with pytest.raises(CiphertextInvalid, match="shapes"):
     CompiledCircuit(material.circuits[0].server).run([vectors.trivial([0])], no_keys)

@@ -34,14 +34,14 @@ class LoadedCircuit:
 class EpochCircuits:
     """Holds all circuits of an epoch, loaded once."""
 
-    def __init__(self, material: EpochMaterial, keys_file: Path | None = None) -> None:
+    def __init__(self, material: EpochMaterial, keys_directory: Path | None = None) -> None:
         public = PublicKey.from_bytes(material.public_key)
         self._key = public.name
         self._prepared = CircuitInputs(public, parse_encoding(material.encoding))
         archives = dict.fromkeys(circuit.server for circuit in material.circuits)  # the tops of one size share one
         compiled = {archive: CompiledCircuit(archive) for archive in archives}
         self._circuits = {circuit.name: LoadedCircuit(circuit, compiled[circuit.server]) for circuit in material.circuits}
-        self.keys = EvaluationKeys(material.evaluation_keys, keys_file)
+        self.keys = EvaluationKeys(material.evaluation_keys, keys_directory)
 
     def evaluate(self, name: str, demand: bytes, telemetry: Sequence[bytes | None]) -> tuple[bytes, float]:
         """Returns the result and the seconds it took. Raises CiphertextInvalid for unknown circuits and malformed vectors."""

@@ -64,7 +64,7 @@ class EvalChild:
         deadline_s: float,
         memory_limit_bytes: int,
         threads: int | None = None,
-        keys_file: Path | None = None,
+        keys_directory: Path | None = None,
     ) -> "EvalChild":
         """Starts a child with the epoch's material and waits for its known answer. Raises FheUnavailable, DeadlineExceeded."""
         process = await asyncio.create_subprocess_exec(
@@ -78,7 +78,7 @@ class EvalChild:
         )
         child = cls(process)
         try:
-            head, _ = await child._ask([os.fsencode(keys_file or ""), material.to_parts()], deadline_s)
+            head, _ = await child._ask([os.fsencode(keys_directory or ""), material.to_parts()], deadline_s)
         except BaseException:
             await child.kill()
             raise
@@ -108,8 +108,8 @@ class EvalChild:
         (result,) = blobs
         return Evaluation(result=result, digest=Digest(hashlib.sha256(result).digest()), wall_s=head.wall_s)
 
-    async def change_keys(self, change: Literal["expand", "shrink"], deadline_s: float) -> None:
-        """Has the child make its expanded keys, or free them. After FheUnavailable or DeadlineExceeded it is dead."""
+    async def change_keys(self, change: Literal["wake", "rest"], deadline_s: float) -> None:
+        """Has the child read its keys, or give their memory back. After FheUnavailable or DeadlineExceeded it is dead."""
         try:
             head, _ = await self._ask([msgspec.json.encode(EvaldRequest(keys=change))], deadline_s)
         except BaseException:

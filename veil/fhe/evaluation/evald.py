@@ -4,13 +4,13 @@ Frames on standard input, frames on standard output, one answer for each questio
 
 * first ``[path, material]`` → ``[{"class": hex, "wall_s": s, "rss_bytes": n}]``: the digest of the known answer, by which
   processes whose results agree bit for bit know each other (:mod:`veil.fhe.evaluation.fourier_plan` says why they may not).
-  The path is empty, or that of a file with the evaluation keys (:mod:`veil.fhe.evaluation.key_source`).
+  The path is empty, or that of a directory for the expanded keys (:mod:`veil.fhe.evaluation.key_file`).
 * then ``[{"circuit": name, "present": [bool, …]}, demand, vector, …]`` →
   ``[{"wall_s": s, "rss_bytes": n}, result]``, or ``[{"error": message, "hint": hint}]`` for inputs that are not well-formed.
-* or ``[{"keys": "shrink"}]`` or ``[{"keys": "expand"}]`` → ``[{"wall_s": s, "rss_bytes": n}]``: frees the expanded keys, or makes
-  them again (:mod:`veil.fhe.evaluation.expansion`). An evaluation expands them by itself.
+* or ``[{"keys": "rest"}]`` or ``[{"keys": "wake"}]`` → ``[{"wall_s": s, "rss_bytes": n}]``: gives the keys' memory back, or reads
+  them again. An evaluation reads them by itself.
 
-Ends when its input ends, when its parent ends, past its memory limit, or when the file of its keys has changed.
+Ends when its input ends, when its parent ends, or past its memory limit.
 """
 
 import hashlib
@@ -40,7 +40,7 @@ class EvaldRequest(msgspec.Struct, forbid_unknown_fields=True):
 
     circuit: str = ""
     present: list[bool] = []
-    keys: Literal["expand", "shrink"] | None = None
+    keys: Literal["wake", "rest"] | None = None
     """If this is set, nothing is evaluated."""
 
 
@@ -99,10 +99,10 @@ def _serve(evaluations: "EpochCircuits", question: EvaldRequest, blobs: list[byt
         result, wall_s = evaluations.evaluate(question.circuit, blobs[0], telemetry)
         return wall_s, [result]
     begin_s = time.monotonic()
-    if question.keys == "expand":
-        evaluations.keys.expanded()
+    if question.keys == "wake":
+        evaluations.keys.wake()
     else:
-        evaluations.keys.shrink()
+        evaluations.keys.rest()
     return time.monotonic() - begin_s, []
 
 

@@ -4,8 +4,8 @@ The child is started until its determinism class is one of the epoch's, and agai
 time; each has a deadline, after which the child is ended, because native code cannot be interrupted. An evaluation whose
 child died is tried once more in a new one, and not again: inputs that kill children must not do so for ever.
 
-A child that nobody has needed for REST_AFTER_S rests: it frees its expanded keys, which are most of its memory. It stays the
-process that gave the known answer, with the same Fourier plan, and expands the same seeded keys again when it is woken.
+A child that nobody has needed for REST_AFTER_S rests: it gives back the memory of its expanded keys, which is most of what it
+has (:mod:`veil.fhe.evaluation.key_file`).
 """
 
 import asyncio
@@ -40,7 +40,7 @@ START_DEADLINE_S = 60.0
 EVALUATE_DEADLINE_S = 30.0
 
 REST_AFTER_S = 10.0
-"""Waking takes a core for 0.1 s with ``plain`` and 0.4 s with ``flooded``, so resting costs at most 4 % of a core."""
+"""Longer than the pauses between the rounds of a rollout."""
 
 MEMORY_LIMIT_BYTES = 1400 << 20
 """The child may use this much memory. With ``flooded`` it needs about 500 MiB."""
@@ -66,7 +66,7 @@ class ChildEvaluator:
         material: EpochMaterial,
         *,
         read_again: ReadAgain | None = None,
-        keys_file: Path | None = None,
+        keys_directory: Path | None = None,
         start_attempts: int = START_ATTEMPTS,
         start_deadline_s: float = START_DEADLINE_S,
         evaluate_deadline_s: float = EVALUATE_DEADLINE_S,
@@ -74,7 +74,7 @@ class ChildEvaluator:
         threads: int | None = None,
     ) -> None:
         """``read_again`` gives the material for each child; without it the material is kept here, tens of megabytes that only a
-        new child needs. With a ``keys_file`` that has the evaluation keys, the child keeps no copy of them either. ``threads`` of
+        new child needs. The child keeps its expanded keys in ``keys_directory``, or in memory without one. ``threads`` of
         the child, None for one a core. Where several evaluators share a machine, fewer are faster.
         """
         self.epoch = Epoch(material.epoch)
@@ -87,7 +87,7 @@ class ChildEvaluator:
         self._evaluate_deadline_s = evaluate_deadline_s
         self._memory_limit_bytes = memory_limit_bytes
         self._threads = threads
-        self._keys_file = keys_file
+        self._keys_directory = keys_directory
         self._child: EvalChild | None = None
         self._closed = False
         self._turn = asyncio.Lock()
@@ -112,7 +112,7 @@ class ChildEvaluator:
         self._stay_awake()
 
     def wake(self) -> None:
-        """Has a resting child expand its keys, in the background."""
+        """Has a resting child read its keys, in the background."""
         if self._closed or self.child_pid is None:
             return
         if self._rest is None:
@@ -149,12 +149,12 @@ class ChildEvaluator:
         self._begin(self._change_keys())
 
     async def _change_keys(self) -> None:
-        """Has the child expand or free its keys, whichever is wanted when the turn comes. A dead child is left dead."""
+        """Has the child wake or rest, whichever is wanted when the turn comes. A dead child is left dead."""
         async with self._turn:
             if self._child is None or not self._child.alive:
                 return
             try:
-                await self._child.change_keys("shrink" if self._rest is None else "expand", self._evaluate_deadline_s)
+                await self._child.change_keys("rest" if self._rest is None else "wake", self._evaluate_deadline_s)
             except (FheUnavailable, DeadlineExceeded) as error:
                 log.warning("%s; the next evaluation gets a new evaluator", error)
 
@@ -228,7 +228,7 @@ class ChildEvaluator:
             deadline_s=self._start_deadline_s,
             memory_limit_bytes=self._memory_limit_bytes,
             threads=self._threads,
-            keys_file=self._keys_file,
+            keys_directory=self._keys_directory,
         )
         if child.known not in self._classes:
             await child.kill()

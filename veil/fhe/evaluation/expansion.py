@@ -1,8 +1,8 @@
-"""Expands evaluation keys from the form in which they travel to the one that look-ups read, and gives that memory back.
+"""Expands evaluation keys from the form in which they travel to the one that look-ups read.
 
 A key travels as a seed and the bodies of its ciphertexts. Their masks are one stream of AES under the seed. Concrete computes
 that stream without the processor's instructions for AES, which takes seconds; here OpenSSL computes the same bytes. The expanded
-keys are five times as large, so an evaluator keeps them only while it is needed.
+keys are five times as large, so an evaluator keeps them in files (:mod:`veil.fhe.evaluation.key_file`).
 """
 
 import ctypes
@@ -15,41 +15,51 @@ from cryptography.hazmat.primitives.ciphers import Cipher, algorithms, modes
 
 from veil.errors import CiphertextInvalid
 from veil.fhe.evaluation.concrete_runtime import KeyContext, library
-from veil.fhe.evaluation.key_source import KeySource, key_sources
-from veil.fhe.values import Rows
+from veil.fhe.evaluation.key_file import ExpandedKey
+from veil.fhe.values import SEED_WORDS, Rows, SeededKey, seeded_keys
 
 PIECE_WORDS = 1 << 15
 """Masks are made in pieces of about this size, which stay in the processor's cache."""
 
+_SEED_BYTES = 8 * SEED_WORDS
 _BLOCK_BYTES = 16
 _SKIPPED_BYTES = 1
 """Concrete's generator begins with the second byte of its stream."""
 
 
 class EvaluationKeys:
-    """Holds an epoch's expanded keys from :meth:`expanded` until :meth:`shrink`."""
+    """Holds an epoch's keys. With a ``directory`` the expanded ones are in files there, and take no memory after :meth:`rest`."""
 
-    def __init__(self, serialized: bytes, file: Path | None = None) -> None:
-        library()  # so that its Fourier plan can be pinned before the first expansion
-        self._bootstrap, self._keyswitch = key_sources(serialized, file)
+    def __init__(self, serialized: bytes, directory: Path | None = None) -> None:
+        library()  # so that its Fourier plan can be pinned before the expansion
+        self._seeded = seeded_keys(serialized)
+        self._directory = directory
+        self._expanded: list[ExpandedKey] = []
         self._context: KeyContext | None = None
 
     def expanded(self) -> KeyContext:
-        """Returns the keys for a circuit, the same bit for bit each time. A process's first call chooses the Fourier plan."""
+        """Returns the keys for a circuit. The first call expands them, and chooses the process's Fourier plan."""
         if self._context is None:
+            seeded_bootstrap, seeded_keyswitch = self._seeded
+            transforms = [_transform(key.params["polynomialSize"]).ctypes.data for key in seeded_bootstrap]
+            bootstrap = [ExpandedKey(fourier_key(key), self._directory) for key in seeded_bootstrap]
+            keyswitch = [ExpandedKey(keyswitch_key(key), self._directory) for key in seeded_keyswitch]
+            self._seeded, self._expanded = [], [*bootstrap, *keyswitch]
             self._context = KeyContext(
-                transforms=[_transform(key.params["polynomialSize"]).ctypes.data for key in self._bootstrap],
-                bootstrap=[fourier_key(key) for key in self._bootstrap],
-                keyswitch=[keyswitch_key(key) for key in self._keyswitch],
+                transforms=transforms, bootstrap=[key.words for key in bootstrap], keyswitch=[key.words for key in keyswitch]
             )
         return self._context
 
-    def shrink(self) -> None:
-        """Frees the expanded keys."""
-        self._context = None
+    def rest(self) -> None:
+        for key in self._expanded:
+            key.rest()
+
+    def wake(self) -> None:
+        for key in self._expanded:
+            key.wake()
 
 
-def keyswitch_key(key: KeySource) -> Rows:
+def keyswitch_key(key: SeededKey) -> Rows:
     """Returns the key's LWE ciphertexts. Raises CiphertextInvalid for a key of the wrong size."""
     count, dimension = key.params["inputLweDimension"] * key.params["levelCount"], key.params["outputLweDimension"]
     rows = np.empty((count, dimension + 1), dtype=np.uint64)
@@ -58,7 +68,7 @@ def keyswitch_key(key: KeySource) -> Rows:
     return rows
 
 
-def fourier_key(key: KeySource) -> Rows:
+def fourier_key(key: SeededKey) -> Rows:
     """Returns a bootstrapping key in the Fourier domain, as words. Raises CiphertextInvalid for a key of the wrong size."""
     levels, base_log, count, size = (key.params[name] for name in ("levelCount", "baseLog", "glweDimension", "polynomialSize"))
     per_bit = levels * (count + 1)
@@ -80,20 +90,21 @@ def fourier_key(key: KeySource) -> Rows:
 
 
 def _ciphertexts(
-    key: KeySource, count: int, *, mask_words: int, body_words: int, together: int
+    key: SeededKey, count: int, *, mask_words: int, body_words: int, together: int
 ) -> Iterator[tuple[slice, Rows, Rows]]:
     """Yields the place, masks and bodies of a multiple of ``together`` ciphertexts at a time; each piece overwrites the last.
 
     Block i of the masks' stream is the encryption of i, as 16 bytes from the lowest.
     """
-    if key.size_bytes != 8 * count * body_words:
+    if len(key.payload) != _SEED_BYTES + 8 * count * body_words:
         raise CiphertextInvalid("an evaluation key is not as large as its parameters say", hint="hold a new key ceremony")
     step = together * max(1, PIECE_WORDS // (together * mask_words))
-    cipher = Cipher(algorithms.AES(key.seed), modes.ECB()).encryptor()  # noqa: S305 (of counters)
+    cipher = Cipher(algorithms.AES(key.payload[:_SEED_BYTES]), modes.ECB()).encryptor()  # noqa: S305 (of counters)
     blocks = np.arange(8 * step * mask_words // _BLOCK_BYTES + 2, dtype="<u8")
     counters, stream = np.zeros((len(blocks), 2), dtype="<u8"), bytearray(_BLOCK_BYTES * (len(blocks) + 1))
-    for number, piece in enumerate(key.bodies(8 * step * body_words)):
-        start, bodies = number * step, np.frombuffer(piece, dtype="<u8").reshape(-1, body_words)
+    all_bodies = np.frombuffer(key.payload, dtype="<u8", offset=_SEED_BYTES).reshape(count, body_words)
+    for start in range(0, count, step):
+        bodies = all_bodies[start : start + step]
         first, offset = divmod(_SKIPPED_BYTES + 8 * start * mask_words, _BLOCK_BYTES)
         np.add(blocks, np.uint64(first), out=counters[:, 0])
         cipher.update_into(counters.data.cast("B"), stream)

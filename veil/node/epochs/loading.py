@@ -85,7 +85,7 @@ class EpochLoader:
         *,
         identity: Identity,
         mesh: Mesh,
-        blob_file: Callable[[Digest], Path],
+        keys_directory: Path,
         journal: Journal,
         claims: ShareClaims,
         public_key_file: Path | None,
@@ -94,7 +94,7 @@ class EpochLoader:
     ) -> None:
         self._identity = identity
         self._mesh = mesh
-        self._blob_file = blob_file
+        self._keys_directory = keys_directory
         self._journal = journal
         self._claims = claims
         self._public_key_file = public_key_file
@@ -141,8 +141,8 @@ class EpochLoader:
                 f"the registry does not name this node's journal for its share of epoch {epoch.epoch} yet",
                 hint="the node publishes it by itself; the operator's account needs funds for the transaction",
             )
-        read_again, keys_file = partial(self._material, epoch), self._blob_file(Digest(epoch.evaluation_keys))
-        return MemberEvaluator(ChildEvaluator(material, read_again=read_again, keys_file=keys_file, threads=self._threads))
+        read_again, directory = partial(self._material, epoch), self._keys_directory
+        return MemberEvaluator(ChildEvaluator(material, read_again=read_again, keys_directory=directory, threads=self._threads))
 
     async def _material(self, epoch: KeyEpoch) -> EpochMaterial:
         blobs = {wanted: await self._fetch(wanted, KEYS_FETCH_TIMEOUT_S) for wanted in material_digests(epoch)}

@@ -32,7 +32,7 @@ def make_key_epochs(base: Foundation, state: ClusterState, circles: Circles) -> 
     loader = EpochLoader(
         identity=base.identity,
         mesh=state.mesh,
-        blob_file=blobs.path,
+        keys_directory=settings.directory,
         journal=journal,
         claims=claims,
         public_key_file=settings.public_key_file,

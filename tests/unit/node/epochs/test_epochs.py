@@ -37,7 +37,7 @@ class FakeChild:
     started: list["FakeChild"] = []
     error: Exception | None = None
 
-    def __init__(self, material: EpochMaterial, *, read_again: ReadAgain, keys_file: Path, threads: int | None) -> None:
+    def __init__(self, material: EpochMaterial, *, read_again: ReadAgain, keys_directory: Path, threads: int | None) -> None:
         self.running = False
         self.read_again = read_again
 
@@ -78,7 +78,7 @@ class Keeping:
         loader = EpochLoader(
             identity=self.world.identity,
             mesh=self.world.mesh,
-            blob_file=lambda digest: self.directory / digest.hex(),
+            keys_directory=self.directory,
             journal=self.journal,
             claims=self.claims,
             public_key_file=public_key_file,

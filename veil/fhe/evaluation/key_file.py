@@ -1,0 +1,55 @@
+"""Keeps an expanded evaluation key in a file without a name, so that a resting evaluator's memory is free for other programs.
+
+The pages of a mapped file belong to the kernel's cache. It gives them to any program that needs memory, and reads them again
+when the evaluator does. The file has no name, so nothing else opens it and it is gone with the process.
+"""
+
+import contextlib
+import logging
+import mmap
+import shutil
+import tempfile
+from pathlib import Path
+
+import numpy as np
+
+from veil.fhe.values import Rows
+
+log = logging.getLogger(__name__)
+
+DISK_LEFT_BYTES = 1 << 30
+"""A key stays in memory where its file would leave less of the disk: the node's journal needs it more."""
+
+
+class ExpandedKey:
+    """Holds one key's words: in a file in ``directory`` where there is room, else in memory."""
+
+    def __init__(self, rows: Rows, directory: Path | None) -> None:
+        self._mapping = _mapped(rows, directory) if directory is not None else None
+        self.words: Rows = rows.reshape(-1) if self._mapping is None else np.frombuffer(self._mapping, dtype=np.uint64)
+
+    def rest(self) -> None:
+        """Gives the pages of a file back to the kernel. The words stay readable."""
+        if self._mapping is not None:
+            self._mapping.madvise(mmap.MADV_DONTNEED)
+
+    def wake(self) -> None:
+        """Touches every page, so that no look-up waits for the disk."""
+        self.words[:: mmap.PAGESIZE // self.words.itemsize].max()
+
+
+def _mapped(rows: Rows, directory: Path) -> mmap.mmap | None:
+    """Returns a read-only mapping of a copy on disk; None where the disk does not take it."""
+    try:
+        if shutil.disk_usage(directory).free - rows.nbytes < DISK_LEFT_BYTES:
+            return None
+        with tempfile.TemporaryFile(dir=directory) as file:
+            file.write(rows.data)
+            file.flush()
+            mapping = mmap.mmap(file.fileno(), 0, prot=mmap.PROT_READ)
+    except OSError as error:
+        log.warning("an evaluation key stays in memory: %s: %s", directory, error.strerror)
+        return None
+    with contextlib.suppress(OSError):  # a kernel without huge pages
+        mapping.madvise(mmap.MADV_HUGEPAGE)
+    return mapping
