@@ -23,7 +23,7 @@ log = logging.getLogger(__name__)
 ASK_FREELY = "ASK_FREELY"
 """The registry's role of accounts whose workloads may ask any node alone, and as often as they like."""
 
-
+_ASK_FREELY_ID = role_id(ASK_FREELY)
 _DEFAULTS = ClusterPolicy()
 
 
@@ -99,7 +99,7 @@ class NodeView:
     def asker(self, object_id: ObjectId) -> Asker:
         """Names organisations only where all members count them: older ones would draw other candidates."""
         accounts = self.access.confirmed_owners(object_id[:16])
-        free = not accounts.isdisjoint(self._projection.roles().get(role_id(ASK_FREELY), ()))
+        free = not accounts.isdisjoint(self._projection.roles().get(_ASK_FREELY_ID, ()))
         counted = accounts if self.policy().least_version >= EXTENSIBLE_SINCE else ()
         return Asker(accounts, free=free, organisations=frozenset(map(self._projection.organisation_of, counted)))
 

@@ -84,6 +84,20 @@ class Core:
             log.warning("a message of %s is dropped: %s", sender.hex()[:16], error)
             return []
 
+    def receive_all(self, sender: PeerId, payloads: Iterable[bytes]) -> Effects:
+        """Handles messages that came together, with one sync of the disk for all bindings that they change.
+
+        A message that the disk has no room for is dropped, and holds up no other.
+        """
+        effects: Effects = []
+        with self.holdings.together():
+            for payload in payloads:
+                try:
+                    effects += self.receive(sender, payload)
+                except StorageUnavailable as error:
+                    log.warning("a message of %s is dropped: %s", sender.hex()[:16], error.message)
+        return effects
+
     def _dispatch(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
         match message:
             case rounds.Open():
@@ -210,7 +224,8 @@ class Core:
     def _look_at_holdings(self, view_changed: bool) -> Effects:
         """A full disk holds up what is to run here, and nothing that this node does for others. The next turn tries again."""
         try:
-            effects, full = self.holdings.look_again(view_changed=view_changed or bool(self._disk_full)), ""
+            with self.holdings.together():
+                effects, full = self.holdings.look_again(view_changed=view_changed or bool(self._disk_full)), ""
         except StorageUnavailable as error:
             effects, full = [], error.message
         if full and full != self._disk_full:
@@ -221,7 +236,8 @@ class Core:
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Hands the result of a FetchContent to the roles."""
         roles = (self.member, self.keys, self.offers, self.candidate, self.holdings, self.held_pads)
-        return self._shown([effect for role in roles for effect in role.on_content(wanted, content)])
+        with self.holdings.together():
+            return self._shown([effect for role in roles for effect in role.on_content(wanted, content)])
 
     def on_pads_made(self, epoch: int, batch: Digest, made: Made | None) -> Effects:
         """Takes the result of a MakePads; ``made`` is None when it came to nothing."""

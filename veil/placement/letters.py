@@ -10,6 +10,7 @@ from typing import Any
 
 from veil.errors import MeshUnavailable, VeilError
 from veil.mesh.ports import Mesh
+from veil.placement.batches import Batches, BatchPace, Spawn
 from veil.placement.effects import AskRenewal, Effects
 from veil.placement.winner.renewals import ANSWER_MAX_S
 from veil.types import Clock, PeerId, ReplicaKey
@@ -32,6 +33,9 @@ KNOWN_S = 10.0
 """How long a node that answered a letter is known to accept that form. A failure within it is a lost letter, as on a busy
 machine, where a message for each renewal would make things worse."""
 
+PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, rest_s=0.2)
+"""A replica that starts changes its status several times within the rest, and only the last one is sent."""
+
 
 class Letters:
     """Sends and answers the renewals of the node ``own``, which answers itself without the mesh.
@@ -50,7 +54,7 @@ class Letters:
         answered: Callable[[ReplicaKey, PeerId, RenewReply], Effects],
         receive: Callable[[PeerId, Iterable[Signed]], tuple[list[RenewReply], Effects]],
         perform: Callable[[Effects], None],
-        spawn: Callable[[Coroutine[Any, Any, None]], None],
+        spawn: Spawn,
     ) -> None:
         self._mesh = mesh
         self._clock = clock
@@ -60,24 +64,17 @@ class Letters:
         self._receive = receive
         self._perform = perform
         self._spawn = spawn
-        self._waiting: dict[PeerId, list[AskRenewal]] = {}
+        self._batches = Batches(self._send, PACE, spawn)
         self._refused_s: dict[tuple[PeerId, str], float] = {}
         self._answered_s: dict[tuple[PeerId, str], float] = {}
         mesh.serve(PADDED, self._serve_padded)
 
     def add(self, asked: AskRenewal) -> None:
-        """Queues a renewal, which goes out with all others that are added in this turn of the event loop."""
-        if not self._waiting:
-            self._spawn(self._post())
-        self._waiting.setdefault(asked.peer, []).append(asked)
-
-    async def _post(self) -> None:
-        waiting, self._waiting = self._waiting, {}
-        for peer, asked in waiting.items():
-            for begin in range(0, len(asked), RENEWALS_MAX):
-                self._spawn(self._send(peer, asked[begin : begin + RENEWALS_MAX]))
+        """Queues a renewal, which goes out with all others for its receiver."""
+        self._batches.add(asked.peer, asked)
 
     async def _send(self, peer: PeerId, asked: list[AskRenewal]) -> None:
+        asked = list({one.key: one for one in asked}.values())
         if peer == self._own:
             replies, effects = self._receive(peer, [one.message for one in asked])
             self._perform(effects)

@@ -5,6 +5,7 @@ leaves the process or takes time is an effect (:mod:`veil.placement.effects`).
 """
 
 from collections.abc import Callable, Collection, Mapping, Sequence
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Protocol
 
@@ -174,7 +175,11 @@ class BindingTable(Protocol):
     """Records in the journal what this node has promised or holds."""
 
     def put(self, binding: Binding) -> None:
-        """Stores a binding, durably once it returns."""
+        """Stores a binding, durably once it returns; within :meth:`together`, once that block ends."""
+        ...
+
+    def together(self) -> AbstractContextManager[None]:
+        """Returns a block whose writes share one sync of the disk. Its end raises StorageUnavailable if that fails."""
         ...
 
     def get(self, object_id: ObjectId, generation: Generation, replica: int) -> Binding | None: ...

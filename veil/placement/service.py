@@ -6,13 +6,13 @@ view and the results of what it asked for, one at a time, and begins what it ask
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Coroutine, Iterable
+from collections.abc import Callable, Collection, Coroutine, Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
 from veil.chain.ports import Chain
-from veil.errors import Conflict, LimitExceeded, NotYet, VeilError
+from veil.errors import Conflict, NotYet, VeilError
 from veil.identity import Identity
 from veil.loops import Backoff
 from veil.mesh.ports import Mesh
@@ -21,7 +21,6 @@ from veil.placement.coordinator.notes import Noted
 from veil.placement.core import Core
 from veil.placement.cut_off import CutOff
 from veil.placement.effects import (
-    BUNDLED,
     HOLDINGS,
     PADS,
     PENDING,
@@ -50,6 +49,7 @@ from veil.placement.liveness import MeshLiveness
 from veil.placement.local import Local
 from veil.placement.log.bystanders import bystanders
 from veil.placement.log.leaves import hash_of
+from veil.placement.outbox import ATTEMPT_S, Outbox
 from veil.placement.pad_work import PadWork
 from veil.placement.ports import CapacityPort, ClusterView, EpochParts, PlacementJournal, ReportPort, WantedReplica
 from veil.placement.rules.policies import Traits
@@ -61,7 +61,8 @@ from veil.store.transcripts import Transcripts
 from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, ReplicaKey, Shard
 from veil.wire.codec import decode, encode
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
-from veil.wire.placement.rounds import BUNDLE_MAX, InstanceStatus, MessageBundle, RenewReply
+from veil.wire.placement.rounds import InstanceStatus, MessageBundle, RenewReply
+from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
@@ -72,15 +73,6 @@ STILL_TICK_S = 0.5
 
 FAILED_TURN_MAX_S = 2.0
 """The longest pause after a turn that failed: leases are renewed in turns."""
-
-RESEND_S = 0.3
-"""How long to wait between two attempts to send a message that was not accepted."""
-
-ATTEMPT_S = 2.0
-"""How long one attempt may take."""
-
-BUNDLE_MIN = 3
-"""From so many messages for one node at one moment, they share a request: that costs both ends far more than a message."""
 
 EVALUATOR_FIRST_S = 0.002
 """How long a result waits when another evaluation is due: so long it takes to hand that one's inputs over."""
@@ -150,6 +142,7 @@ class PlacementService:
         self._wanted: list[WantedReplica] = []
         self._core = Core(self._local, storage.journal, capacity, reports, storage.pads, self._bindings_changed)
         self._pad_work = PadWork(mesh, self._core, self._perform)
+        self._outbox = Outbox(mesh, self._local, receive=self._hear_itself, spawn=self._spawn)
         self._letters = Letters(
             mesh,
             node.clock,
@@ -170,10 +163,10 @@ class PlacementService:
 
     async def start(self) -> None:
         """Begins to answer and to act. The mesh has been started."""
-        self._mesh.serve(ROUND, self._serve_round)
+        self._mesh.serve(ROUND, partial(self._serve_one, ROUND))
         self._mesh.serve(RENEW, self._serve_renewal)
         self._mesh.serve(LETTER, self._letters.serve)
-        self._mesh.serve(PENDING, self._serve_pending)
+        self._mesh.serve(PENDING, partial(self._serve_one, PENDING))
         self._mesh.serve(ROUND_BUNDLE, partial(self._serve_bundle, ROUND))
         self._mesh.serve(PENDING_BUNDLE, partial(self._serve_bundle, PENDING))
         self._mesh.serve(HOLDINGS, self._serve_holdings)
@@ -343,28 +336,30 @@ class PlacementService:
             for callback in self._coordination_callbacks:
                 callback()
 
-    async def _serve_round(self, peer: PeerId, payload: bytes) -> bytes:
-        self._perform(self._core.receive(peer, payload))
+    def _hear(self, protocol: str, peer: PeerId, payloads: Sequence[bytes]) -> None:
+        if protocol == PENDING:
+            for payload in payloads:
+                self._core.receive_pending(peer, payload)
+            return
+        self._perform(self._core.receive_all(peer, payloads))
         if self._core.waits_for_chain or self._local.now() >= self._expected_s + EXPECT_AGAIN_S:
             self._expected_s = self._local.now()
             self._chain.expect("a round is under way")
-        return b""
+
+    def _hear_itself(self, protocol: str, messages: Sequence[Signed]) -> None:
+        self._hear(protocol, self._local.peer, [encode(signed) for signed in messages])
 
     async def _serve_renewal(self, peer: PeerId, payload: bytes) -> bytes:
         reply, effects = self._core.receive_renewal(peer, payload)
         self._perform(effects)
         return encode(reply)
 
-    async def _serve_pending(self, peer: PeerId, payload: bytes) -> bytes:
-        self._core.receive_pending(peer, payload)
+    async def _serve_one(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
+        self._hear(protocol, peer, [payload])
         return b""
 
-    async def _serve_one(self, protocol: str, peer: PeerId, payload: bytes) -> None:
-        await {ROUND: self._serve_round, PENDING: self._serve_pending}[protocol](peer, payload)
-
     async def _serve_bundle(self, protocol: str, peer: PeerId, payload: bytes) -> bytes:
-        for signed in decode(payload, MessageBundle).messages:
-            await self._serve_one(protocol, peer, encode(signed))
+        self._hear(protocol, peer, [encode(signed) for signed in decode(payload, MessageBundle).messages])
         return b""
 
     async def _serve_holdings(self, peer: PeerId, payload: bytes) -> bytes:
@@ -376,11 +371,10 @@ class PlacementService:
         if self._closed:
             return
         self._stirred_s = self._local.now()
-        sends: dict[tuple[PeerId, str], list[Send]] = {}
         for effect in effects:
             match effect:
                 case Send():
-                    sends.setdefault((effect.peer, effect.protocol), []).append(effect)
+                    self._outbox.add(effect)
                 case AskRenewal():
                     self._letters.add(effect)
                 case AskHoldings():
@@ -400,13 +394,12 @@ class PlacementService:
                     self._keep(effect)
                 case _:
                     pass
-        for alike in sends.values():
-            self._post(alike)
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> None:
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
         task = asyncio.get_running_loop().create_task(work)
         self._tasks.add(task)
         task.add_done_callback(self._ended)
+        return task
 
     def _ended(self, task: asyncio.Task[None]) -> None:
         self._tasks.discard(task)
@@ -416,45 +409,6 @@ class PlacementService:
             log.warning("placement: %s: %s", error.reason, error.message)
         else:
             log.critical("placement: %s", error, exc_info=error)
-
-    async def _send(self, effect: Send) -> None:
-        """Sends a message until it is accepted, or no longer of use. A node talks to itself without the mesh."""
-        try:
-            payload = encode(effect.message)
-        except LimitExceeded as error:
-            log.error("a message is not sent: %s", error.message)
-            return
-        if effect.peer == self._local.peer:
-            await self._serve_one(effect.protocol, effect.peer, payload)
-            return
-        deadline_s = self._local.now() + effect.deadline_s
-        while (left_s := deadline_s - self._local.now()) > 0:
-            try:
-                await self._mesh.request(effect.peer, effect.protocol, payload, deadline_s=min(ATTEMPT_S, left_s))
-                return
-            except VeilError as error:
-                log.debug("%s to %s: %s", effect.protocol, effect.peer.hex()[:16], error.message)
-                await asyncio.sleep(RESEND_S)
-
-    def _post(self, sends: list[Send]) -> None:
-        """Sends messages of one protocol to one node."""
-        if len(sends) < BUNDLE_MIN or sends[0].peer == self._local.peer:
-            for one in sends:
-                self._spawn(self._send(one))
-            return
-        for begin in range(0, len(sends), BUNDLE_MAX):
-            self._spawn(self._send_bundle(sends[begin : begin + BUNDLE_MAX]))
-
-    async def _send_bundle(self, sends: list[Send]) -> None:
-        """Sends the messages in one request. If that fails, as with nodes of earlier versions, each goes alone."""
-        peer, protocol = sends[0].peer, BUNDLED[sends[0].protocol]
-        try:
-            payload = encode(MessageBundle(messages=tuple(one.message for one in sends)))
-            await self._mesh.request(peer, protocol, payload, deadline_s=sends[0].deadline_s)
-        except VeilError as error:
-            log.debug("%s to %s: %s", protocol, peer.hex()[:16], error.message)
-            for one in sends:
-                self._spawn(self._send(one))
 
     async def _renew(self, effect: AskRenewal) -> None:
         try:

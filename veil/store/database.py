@@ -143,6 +143,30 @@ def wipe(connection: sqlite3.Connection) -> None:
 
 
 @contextmanager
+def unsynced(connection: sqlite3.Connection) -> Iterator[None]:
+    """The block's commits to a durable database survive the process, and power loss only after :func:`sync`."""
+    connection.execute("PRAGMA synchronous=NORMAL")
+    try:
+        yield
+    finally:
+        connection.execute("PRAGMA synchronous=FULL")
+
+
+def sync(connection: sqlite3.Connection) -> None:
+    """Has all commits so far survive power loss. Raises StorageUnavailable.
+
+    They are in the write-ahead log, or were synced when they left it. SQLite holds no lock on that file, which closing it here
+    would release.
+    """
+    _, _, path = connection.execute("PRAGMA database_list").fetchone()
+    try:
+        with open(f"{path}-wal", "rb") as written:
+            os.fdatasync(written.fileno())
+    except OSError as error:
+        raise StorageUnavailable(f"a write to the node's database failed: {error}", hint="check the disk") from error
+
+
+@contextmanager
 def transaction(connection: sqlite3.Connection) -> Iterator[sqlite3.Connection]:
     """All of the block's statements or none. Raises StorageUnavailable when the disk does not take them."""
     try:

@@ -41,13 +41,13 @@ class Trap(Drop):
     """Loses everything of the round from the first message of a kind on that the victim sends or is sent."""
 
     def __init__(self, tag, victim, seen):
-        super().__init__(protocol="round/1")
+        super().__init__()
         self.tag, self.victim, self.seen = tag, victim, seen
 
     def meets(self, passage):
         if self.tag in passage.payload and self.victim in (passage.sender, passage.receiver):
             self.seen.set()
-        return self.seen.is_set() and super().meets(passage)
+        return self.seen.is_set() and passage.protocol.startswith("round/") and super().meets(passage)
 
 
 def log_rows(cluster, workload):
@@ -288,6 +288,7 @@ async def test_who_appends_first_each_time_is_met_by_a_turn(cluster, monkeypatch
 async def test_lost_messages_are_sent_again(cluster):
     async with cluster:
         cluster.network.afflict(Drop(protocol="round/1", times=10))
+        cluster.network.afflict(Drop(protocol="round/2", times=3))
         workload = await cluster.apply("web", 2)
         await asyncio.sleep(5.0)
         cluster.network.heal()

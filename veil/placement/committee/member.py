@@ -107,7 +107,8 @@ class CommitteeMember:
             self._used.setdefault(pad, (signer, round))
         self._forget(signer)
         request = self._requests.get(round)
-        return self._advance(request) if request else []
+        is_whole = request is not None and all((peer, round) in self._telemetry for peer in request.commits)
+        return self._advance(request) if request and is_whole else []
 
     def on_pads(self) -> Effects:
         """Reads the telemetry that waited for pads which have now arrived."""
@@ -223,10 +224,10 @@ class CommitteeMember:
         """Takes a demand that was fetched; ``content`` is None when no node had it."""
         if content is None:
             return []
-        if not any(entry.open.demand == wanted for entry in self._requests.values()):
-            return []
-        self.local.demands.keep(wanted, content)
-        return self.look_again()
+        entries = [entry for entry in self._requests.values() if entry.open.demand == wanted]
+        if entries:
+            self.local.demands.keep(wanted, content)
+        return [effect for entry in entries for effect in self._advance(entry)]
 
     def look_again(self) -> Effects:
         """Advances all requests after the view or the clock has moved."""

@@ -148,12 +148,12 @@ class ShardAppends:
             flight.retry_s = now + self.local.settings.append_retry_s
             return [flight.effect]
         self._queue = [w for w in self._queue if w.base == self.news and not self._expired(w, EXPIRY_MARGIN_S)]
+        if not self._queue:
+            return []
         sequence = max(last_seen, self.last_own) + 1
         if self.is_closed or self.local.view.log_at(self.shard, sequence) is not None:
             return []  # a node's turn, or an append that was not taken into account yet
         batch, self._queue = self._queue[:LEAVES_MAX], self._queue[LEAVES_MAX:]
-        if not batch:
-            return []
         self._flight = self._depart(sequence, batch)
         return [self._flight.effect]
 

@@ -449,7 +449,9 @@ class Coordinator:
     # appends
 
     def _shard(self, shard: Shard) -> ShardAppends:
-        return self._appends.setdefault(shard, ShardAppends(self.local, shard, self.shards.news(shard)))
+        if shard not in self._appends:
+            self._appends[shard] = ShardAppends(self.local, shard, self.shards.news(shard))
+        return self._appends[shard]
 
     def _next(self, shard: Shard) -> Effects:
         if not self.shards.is_acting(shard):

@@ -6,7 +6,7 @@ capacity reserved, and the promise is in the journal before the answer leaves.
 """
 
 import logging
-from collections import OrderedDict
+from collections import Counter, OrderedDict
 from dataclasses import dataclass, field, replace
 from typing import Any
 
@@ -189,12 +189,13 @@ class Candidate:
 
     def _standing(self, found: Anchored, left_over: float = 0.0, *, besides: ReplicaKey | None = None) -> CandidateState:
         held = [one for one in self._holdings.bindings() if one.state != "superseded" and one.key != besides]
-        owners = [of.owner for one in held if (of := anchored(self.local.view, one.object_id)) is not None]
+        replicas = Counter(one.object_id for one in held)
+        owned = [of for of in replicas if (its := anchored(self.local.view, of)) is not None and its.owner == found.owner]
         return CandidateState(
             left_over=left_over,
             since_last_s=self._since_last_s(found.owner),
             holds_same=any((one.object_id, one.generation) == (found.object_id, found.generation) for one in held),
-            held_of_owner=owners.count(found.owner),
+            held_of_owner=sum(replicas[of] for of in owned),
             owner=found.owner,
             closed=self._capacity.closed or self._is_kept_off(found.object_id),
         )
@@ -331,7 +332,13 @@ class Candidate:
         if not self._marks.allow(offered.open, offered.offer):
             log.warning("round %s: this node showed no mark for its offer", offered.open.round.hex()[:8])
             return [self._answer(offered, self._declined(offered, reasons.KEY_UNAVAILABLE))]
-        return [self._answer(offered, self._reserve(offered, resources))]
+        try:
+            with self._holdings.together():
+                answer = self._reserve(offered, resources)
+        except StorageUnavailable as error:  # the reservations end by themselves
+            log.error("an offer is declined: %s", error.message)
+            answer = self._declined(offered, reasons.STORAGE_UNAVAILABLE)
+        return [self._answer(offered, answer)]
 
     def _reserve(self, offered: _Offered, resources: Resources) -> Send:
         """Reserves as many of the replicas as there is exactly room for: capacity, then the journal, then the promise.

@@ -14,6 +14,7 @@ what still runs goes on, and nothing is started before a coordinator has spoken.
 
 import logging
 from collections.abc import Callable, Iterable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field, replace
 
 from veil.errors import WireInvalid
@@ -156,8 +157,12 @@ class Holdings:
         progress = self._progress.get(key)
         return progress.tenure.permit if progress is not None and progress.tenure is not None else "end"
 
+    def together(self) -> AbstractContextManager[None]:
+        """Returns a block at whose end all changed bindings are durable. Nothing may leave the node before that."""
+        return self._table.together()
+
     def reserved(self, binding: Binding, *, held: bool = False) -> None:
-        """Stores a new reservation, durable when this returns; one of an earlier round is replaced.
+        """Stores a new reservation; one of an earlier round is replaced.
 
         ``held``: another node runs it.
         """
@@ -234,8 +239,10 @@ class Holdings:
         for key in list(self._held):
             if self._progress[key].content == wanted:
                 self._on_template(key, content)
-            elif self._lacks_append(self._held[key]):
+            elif self._lacks_append(self._held[key]) and self._is_batch(key, wanted):
                 self._on_batch(key, wanted, content)
+            else:
+                continue
             effects += self._look_at(key)
         return effects
 
@@ -456,6 +463,10 @@ class Holdings:
         self.changed()
 
     # contents
+
+    def _is_batch(self, key: ReplicaKey, wanted: Digest) -> bool:
+        """True if the content is the leaves of an append that may have the replica's."""
+        return FetchContent(wanted) in self._search_log(key)
 
     def _on_batch(self, key: ReplicaKey, wanted: Digest, content: bytes) -> None:
         """Makes the proof out of an append's leaves, if ours is among them."""

@@ -1,10 +1,12 @@
 """The replicas that this node holds or has promised to hold."""
 
 import sqlite3
+from collections.abc import Iterator
+from contextlib import contextmanager, nullcontext
 from dataclasses import astuple, dataclass
 from typing import Literal
 
-from veil.store.database import transaction, wipe
+from veil.store.database import sync, transaction, unsynced, wipe
 from veil.types import Generation, ObjectId, ReplicaKey
 
 BindingState = Literal["reserved", "bound", "superseded"]
@@ -42,11 +44,26 @@ class Binding:
 class Bindings:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
+        self._blocks = 0
+        self._needs_sync = False
+
+    @contextmanager
+    def together(self) -> Iterator[None]:
+        """Lets the puts of the block share one sync of the disk, at its end. Other writes are on disk at once, as always."""
+        self._blocks += 1
+        try:
+            yield
+        finally:
+            self._blocks -= 1
+            if self._needs_sync:
+                self._needs_sync = False
+                sync(self._database)
 
     def put(self, binding: Binding) -> None:
         """Insert or replace."""
-        with transaction(self._database) as database:
+        with unsynced(self._database) if self._blocks else nullcontext(), transaction(self._database) as database:
             database.execute("INSERT OR REPLACE INTO bindings VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)", astuple(binding))
+        self._needs_sync = self._blocks > 0
 
     def get(self, object_id: ObjectId, generation: int, replica: int) -> Binding | None:
         query = "SELECT * FROM bindings WHERE object_id=? AND generation=? AND replica=?"

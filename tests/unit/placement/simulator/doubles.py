@@ -3,6 +3,7 @@
 import hashlib
 import os
 from collections import Counter
+from contextlib import nullcontext
 from dataclasses import dataclass, field, replace
 
 import msgspec
@@ -97,6 +98,9 @@ class MemoryBindings:
 
     def put(self, binding):
         self.rows[binding.object_id, binding.generation, binding.replica] = binding
+
+    def together(self):
+        return nullcontext()
 
     def get(self, *key):
         return self.rows.get(key)

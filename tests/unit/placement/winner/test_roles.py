@@ -1,6 +1,7 @@
 """Candidates and winners: what they take, answer and refuse."""
 
 import math
+from contextlib import contextmanager
 from dataclasses import replace
 
 import msgspec
@@ -145,6 +146,17 @@ def test_a_promise_that_the_disk_does_not_take_is_none(winner):
     (decline,) = winner.offer()
     assert (type(decline), decline.reason) == (Decline, reasons.STORAGE_UNAVAILABLE)
     assert winner.capacity.free().cpu_milli == 2000
+
+
+def test_a_promise_whose_sync_fails_is_not_given(winner):
+    @contextmanager
+    def fails_at_the_end():
+        yield
+        raise StorageUnavailable("a write to the node's database failed: Input/output error")
+
+    winner.journal.bindings.together = fails_at_the_end
+    (decline,) = winner.offer()
+    assert (type(decline), decline.reason) == (Decline, reasons.STORAGE_UNAVAILABLE)
 
 
 def test_shares_may_come_before_the_offer(table, winner):

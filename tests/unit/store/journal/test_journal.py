@@ -42,6 +42,30 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "journal.db"
 
 
+def test_bindings_that_are_put_together_share_one_sync(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    journal, synced = Journal(path), []
+    monkeypatch.setattr(os, "fdatasync", lambda descriptor: synced.append(os.readlink(f"/proc/self/fd/{descriptor}")))
+    with journal.bindings.together():
+        for replica in range(3):
+            journal.bindings.put(replace(BINDING, replica=replica))
+        assert journal._database.execute("PRAGMA synchronous").fetchone() == (2,), "any other write is synced at once"
+        assert not synced
+    with journal.bindings.together():
+        pass
+    assert synced == [f"{path}-wal"]
+    assert len(Journal(path).bindings.all()) == 3
+
+
+def test_a_sync_that_fails_is_reported(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def fail(_descriptor: int) -> None:
+        raise OSError("Input/output error")
+
+    journal = Journal(path)
+    monkeypatch.setattr(os, "fdatasync", fail)
+    with pytest.raises(StorageUnavailable), journal.bindings.together():
+        journal.bindings.put(BINDING)
+
+
 def test_counters(path: Path) -> None:
     journal = Journal(path)
     assert [journal.counters.next("a"), journal.counters.next("a"), journal.counters.next("b")] == [1, 2, 1]

@@ -1,0 +1,51 @@
+"""Collects what is to go to one place while the last request to it is under way: a request costs far more than a message.
+
+The first item goes at once, so an idle node loses no time. The busier both ends are, the more items share a request.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine, Hashable
+from dataclasses import dataclass
+from typing import Any, Generic, TypeVar
+
+Place = TypeVar("Place", bound=Hashable)
+Item = TypeVar("Item")
+
+Spawn = Callable[[Coroutine[Any, Any, None]], asyncio.Task[None]]
+"""Runs work in a task that its owner cancels at the end."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class BatchPace:
+    """Says how large batches are, and how they follow each other."""
+
+    items_max: int
+    patience_s: float
+    """How long the next batch waits for the last one to be sent. A peer that does not answer delays nothing for longer."""
+    rest_s: float = 0.0
+    """How long it waits in any case."""
+
+
+class Batches(Generic[Place, Item]):
+    """Calls ``send`` with the items of each place, in their order."""
+
+    def __init__(self, send: Callable[[Place, list[Item]], Coroutine[Any, Any, None]], pace: BatchPace, spawn: Spawn) -> None:
+        self._send = send
+        self._pace = pace
+        self._spawn = spawn
+        self._waiting: dict[Place, list[Item]] = {}
+
+    def add(self, place: Place, item: Item) -> None:
+        if place not in self._waiting:
+            self._waiting[place] = []
+            self._spawn(self._drain(place))
+        self._waiting[place].append(item)
+
+    async def _drain(self, place: Place) -> None:
+        most = self._pace.items_max
+        while items := self._waiting[place]:
+            self._waiting[place] = []
+            sending = [self._spawn(self._send(place, items[begin : begin + most])) for begin in range(0, len(items), most)]
+            await asyncio.sleep(self._pace.rest_s)
+            await asyncio.wait(sending, timeout=self._pace.patience_s)
+        del self._waiting[place]

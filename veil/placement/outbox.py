@@ -1,0 +1,71 @@
+"""Sends the one-way messages of rounds, several in one request where they wait for the same node."""
+
+import asyncio
+import logging
+from collections.abc import Callable, Sequence
+
+from veil.errors import LimitExceeded, VeilError
+from veil.mesh.ports import Mesh
+from veil.placement.batches import Batches, BatchPace, Spawn
+from veil.placement.effects import BUNDLED, Send
+from veil.placement.local import Local
+from veil.types import PeerId
+from veil.wire.codec import encode
+from veil.wire.placement.rounds import BUNDLE_MAX, MessageBundle
+from veil.wire.signed import Signed
+
+log = logging.getLogger(__name__)
+
+RESEND_S = 0.3
+"""How long to wait between two attempts to send a message that was not accepted."""
+
+ATTEMPT_S = 2.0
+"""How long one attempt may take."""
+
+PACE = BatchPace(items_max=BUNDLE_MAX, patience_s=0.1)
+"""The patience is a tenth of the shortest time limit of a round's steps."""
+
+
+class Outbox:
+    """Sends each message until it is accepted, or no longer of use. ``receive`` gets those for this node, by protocol."""
+
+    def __init__(self, mesh: Mesh, local: Local, *, receive: Callable[[str, Sequence[Signed]], None], spawn: Spawn) -> None:
+        self._mesh = mesh
+        self._local = local
+        self._receive = receive
+        self._spawn = spawn
+        self._batches: Batches[tuple[PeerId, str], Send] = Batches(self._send_all, PACE, spawn)
+
+    def add(self, send: Send) -> None:
+        self._batches.add((send.peer, send.protocol), send)
+
+    async def _send_all(self, route: tuple[PeerId, str], sends: list[Send]) -> None:
+        """If a bundle fails, as with nodes of earlier versions, each of its messages goes alone."""
+        peer, protocol = route
+        if peer == self._local.peer:
+            self._receive(protocol, [one.message for one in sends])
+        elif len(sends) == 1:
+            await self._send(sends[0])
+        else:
+            try:
+                payload = encode(MessageBundle(messages=tuple(one.message for one in sends)))
+                await self._mesh.request(peer, BUNDLED[protocol], payload, deadline_s=sends[0].deadline_s)
+            except VeilError as error:
+                log.debug("%s to %s: %s", BUNDLED[protocol], peer.hex()[:16], error.message)
+                for one in sends:
+                    self._spawn(self._send(one))
+
+    async def _send(self, send: Send) -> None:
+        try:
+            payload = encode(send.message)
+        except LimitExceeded as error:
+            log.error("a message is not sent: %s", error.message)
+            return
+        deadline_s = self._local.now() + send.deadline_s
+        while (left_s := deadline_s - self._local.now()) > 0:
+            try:
+                await self._mesh.request(send.peer, send.protocol, payload, deadline_s=min(ATTEMPT_S, left_s))
+                return
+            except VeilError as error:
+                log.debug("%s to %s: %s", send.protocol, send.peer.hex()[:16], error.message)
+                await asyncio.sleep(RESEND_S)
