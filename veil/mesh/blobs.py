@@ -1,7 +1,8 @@
 """Contents by their SHA-256, one file each, in a directory that a node and its meshd share.
 
 A content is written under a temporary name, verified, made durable and then renamed: a file under its digest's name is
-whole. It is verified again on every read, because disks lie too. The calls block; callers use a thread.
+whole. It is verified again on every read, because disks lie too. The calls block; callers use a thread for what is large or
+waits for the disk.
 """
 
 import hashlib
@@ -34,6 +35,7 @@ class Receiving:
         self.size_bytes = 0
         self._file = file
         self._hash = hashlib.sha256()
+        self._durable_bytes: int | None = None
 
     def write(self, chunk: bytes) -> None:
         """Raises LimitExceeded past BLOB_MAX_BYTES."""
@@ -53,8 +55,11 @@ class Receiving:
         return Digest(self._hash.digest())
 
     def sync(self) -> None:
-        self._file.flush()
-        os.fsync(self._file.fileno())
+        """Makes what is written durable. A second call costs nothing, so that a caller can make the first in a thread."""
+        if self._durable_bytes != self.size_bytes:
+            self._file.flush()
+            os.fsync(self._file.fileno())
+            self._durable_bytes = self.size_bytes
 
 
 class BlobStore:
@@ -126,6 +131,13 @@ class BlobStore:
 
     def has(self, digest: Digest) -> bool:
         return self.path(digest).exists()
+
+    def size_of(self, digest: Digest) -> int:
+        """Returns the size of the content's file in bytes. Raises NotFound."""
+        try:
+            return self.path(digest).stat().st_size
+        except FileNotFoundError as error:
+            raise NotFound(f"blob {digest.hex()} is not kept here") from error
 
     def drop(self, digest: Digest) -> None:
         self.path(digest).unlink(missing_ok=True)

@@ -49,6 +49,9 @@ logger = logging.getLogger(__name__)
 GRACE_S = 1.0
 """How much later than meshd, which keeps the deadline, this side gives up: then meshd itself is stuck."""
 
+READ_AT_ONCE_MAX_BYTES = 64 * 1024
+"""A content up to this size is read and hashed on the event loop, which takes less time than handing it to a thread."""
+
 _ERRORS: dict[str, type[VeilError]] = {
     kind.__name__: kind
     for kind in (
@@ -187,12 +190,17 @@ class LibP2PMesh:
     async def get(self, digest: Digest, *, sources: Sequence[PeerId] = (), deadline_s: float = 10.0) -> bytes:
         # A file that was changed is removed by the first read, and fetched like one that was never here.
         with contextlib.suppress(NotFound, DigestMismatch):
-            return await asyncio.to_thread(self._store.read, digest)
+            return await self._read(digest)
         alive = [member.peer for member in self._members.values() if member.state is PeerState.ALIVE]
         wanted = [peer for peer in (list(sources) or alive) if peer in self._addresses]
         call = next(self._numbers)
         head = FetchBlob(call=call, digest=digest, sources=tuple(wanted), deadline_ms=_milliseconds(deadline_s))
         await self._call(call, head, b"", deadline_s)
+        return await self._read(digest)
+
+    async def _read(self, digest: Digest) -> bytes:
+        if self._store.size_of(digest) <= READ_AT_ONCE_MAX_BYTES:
+            return self._store.read(digest)
         return await asyncio.to_thread(self._store.read, digest)
 
     async def has(self, digest: Digest) -> bool:

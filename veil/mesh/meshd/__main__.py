@@ -18,6 +18,7 @@ from veil.errors import VeilError, WireInvalid
 from veil.identity import Identity
 from veil.mesh import control
 from veil.mesh.control import Setup, StartFailed
+from veil.mesh.meshd.turns import QuickLock, receive_some, send_all, send_some
 from veil.mesh.meshd.unused import MDNS, UNUSED, left_out, resolve_nothing
 from veil.types import Secret, SystemClock
 from veil.wire.codec import Message
@@ -32,18 +33,19 @@ class ParentGone(Exception):
 class ControlSocket:
     """Messages to and from the parent."""
 
-    def __init__(self, stream: trio.SocketStream) -> None:
-        self._stream = stream
-        self._lock = trio.Lock()
+    def __init__(self, connected: trio.socket.SocketType) -> None:
+        self._socket = connected
+        self._lock = QuickLock()
         self._buffer = bytearray()
 
     async def send(self, head: control.FromMeshd, payload: bytes = b"") -> None:
         """A whole message, also when the caller is being cancelled. Raises ParentGone."""
         try:
             async with self._lock:
-                with trio.CancelScope(shield=True):
-                    await self._stream.send_all(control.pack(head, payload))
-        except (trio.BrokenResourceError, trio.ClosedResourceError) as error:
+                if rest := send_some(self._socket, control.pack(head, payload)):
+                    with trio.CancelScope(shield=True):
+                        await send_all(self._socket, rest)
+        except OSError as error:
             raise ParentGone from error
 
     async def receive(self) -> tuple[Message, bytes]:
@@ -55,8 +57,8 @@ class ControlSocket:
     async def _read(self, count: int) -> bytes:
         while len(self._buffer) < count:
             try:
-                data = await self._stream.receive_some(1024 * 1024)
-            except trio.BrokenResourceError as error:
+                data = await receive_some(self._socket)
+            except OSError as error:
                 raise ParentGone from error
             if not data:
                 raise ParentGone
@@ -68,8 +70,7 @@ class ControlSocket:
 
 async def run(descriptor: int) -> None:
     """Serves one parent to the end."""
-    stream = trio.SocketStream(trio.socket.from_stdlib_socket(socket.socket(fileno=descriptor)))
-    parent = ControlSocket(stream)
+    parent = ControlSocket(trio.socket.from_stdlib_socket(socket.socket(fileno=descriptor)))
     setup, seed = await parent.receive()
     if not isinstance(setup, Setup):
         raise WireInvalid("the first message is not Setup")

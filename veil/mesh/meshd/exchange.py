@@ -98,7 +98,8 @@ class Exchange:
         return went_well
 
     async def _answer(self, wire: Wire, head: RequestHead, reading: trio.CancelScope) -> bool:
-        await trio.sleep(self._received.spend(wire.peer, head.size_bytes))
+        if wait_s := self._received.spend(wire.peer, head.size_bytes):
+            await trio.sleep(wait_s)
         sealed = await wire.read_exactly(head.size_bytes)
         reading.deadline = float("inf")
         answer = PeerReply(ReplyHead(status="failed"), b"")

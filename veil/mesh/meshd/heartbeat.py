@@ -80,7 +80,8 @@ class Heartbeat:
         self._came: dict[PeerId, trio.Event] = {}
         self._served: Counter[PeerId] = Counter()
         self._received: Buckets[PeerId] = Buckets(RECEIVED_BURST_BYTES, RECEIVED_BYTES_PER_S, PEERS_MAX, trio.current_time)
-        self._earlier = trio.Event()
+        self._resting = trio.CancelScope()
+        """Its deadline is the next tick."""
         self._nursery: trio.Nursery | None = None
         host.serve(SWIM_PROTOCOL, self._on_stream)
 
@@ -94,16 +95,18 @@ class Heartbeat:
             for member in self.swim.members():
                 self._on_change(member)
             while True:
-                self._earlier = trio.Event()
-                wake_s = self.swim.wake_s()
-                with trio.move_on_after(max(0.0, (wake_s or self.now_s()) - self.now_s())):
-                    await self._earlier.wait()
+                with trio.CancelScope(deadline=self._next_tick_s()) as self._resting:
+                    await trio.sleep_forever()
                 self._carry(self.swim.tick(self.now_s()))
+
+    def _next_tick_s(self) -> float:
+        """Returns when the machine needs its next tick, by trio's clock."""
+        return trio.current_time() + (self.swim.wake_s() or self.now_s()) - self.now_s()
 
     def carry_out(self, effects: list[Effect]) -> None:
         """Sends the frames, tells the changes; the next tick may be due earlier than before."""
         self._carry(effects)
-        self._earlier.set()
+        self._resting.deadline = self._next_tick_s()
 
     def _carry(self, effects: list[Effect]) -> None:
         for effect in effects:

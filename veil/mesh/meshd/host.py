@@ -43,7 +43,7 @@ from veil.mesh.meshd.circuit import RelayedConnection
 from veil.mesh.meshd.dialling import check_free, first_to_answer, notice_breaks, resolve
 from veil.mesh.meshd.handshake_limit import HandshakeLimit
 from veil.mesh.meshd.muxer import BoundedYamux, check_version
-from veil.mesh.meshd.readahead import BufferedSession, ReadAhead
+from veil.mesh.meshd.readahead import BufferedSession, QuickTcp, ReadAhead
 from veil.mesh.meshd.wire import Wire, libp2p_errors
 from veil.types import PeerId, Secret
 
@@ -82,6 +82,7 @@ class GatedNoise(NoiseTransport):
     async def secure_inbound(self, conn: Any) -> Any:
         if isinstance(conn.stream, TrioTCPStream):
             notice_breaks(conn.stream.stream)
+            conn.stream = QuickTcp(conn.stream.stream)
         reading: Any = ReadAhead(conn)
         secured = await self._gate(await super().secure_inbound(reading))
         remote, peer = conn.get_remote_address(), _peer_of(secured.get_remote_peer())
@@ -316,7 +317,7 @@ class Host:
             places.remove(place)
             try:
                 with libp2p_errors(str(place)):
-                    await self._greet(peer, RawConnection(TrioTCPStream(stream), True))
+                    await self._greet(peer, RawConnection(QuickTcp(stream), True))
                 return
             except MeshUnavailable as error:
                 await trio.aclose_forcefully(stream)
@@ -333,7 +334,7 @@ class Host:
             return ""
         try:
             with trio.fail_after(HANDSHAKE_TIMEOUT_S), libp2p_errors(address):
-                await self._network.upgrader.upgrade_security(RawConnection(TrioTCPStream(stream), True), True, _id_of(peer))
+                await self._network.upgrader.upgrade_security(RawConnection(QuickTcp(stream), True), True, _id_of(peer))
         except (MeshUnavailable, trio.TooSlowError):
             return ""
         finally:

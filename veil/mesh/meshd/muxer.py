@@ -7,6 +7,9 @@ Three settings make a blob twice as fast. A writer whose window is used up sleep
 the first read. A frame of 64 KB does not fit into one Noise message, and the rest of it costs a second one. And credit is
 given when half the window is used, as go-yamux does, not with each read.
 
+A small message on an open stream passes without a turn for other tasks (:mod:`veil.mesh.meshd.turns`). All else, such as a full
+window or a stream's end, is left to libp2p.
+
 Every exchange has a deadline, so streams are given up at any moment. libp2p keeps something of each that is cancelled while it
 opens or resets: its place among the connection's 256, a task that reads for ever, or the peer's end. On a busy node they add up
 until nothing passes any more, and only a restart helps. Here nothing stays.
@@ -19,7 +22,7 @@ and looked at when a host is made, and `make test-interop` shows that others sti
 import logging
 import math
 import struct
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from typing import Any
 
 import trio
@@ -31,6 +34,7 @@ from libp2p.stream_muxer.yamux.yamux import Yamux, YamuxStream
 
 from veil.config import MeshLimits
 from veil.errors import ConfigInvalid, MeshUnavailable
+from veil.mesh.meshd.turns import QuickLock
 from veil.mesh.meshd.wire import libp2p_errors
 
 logger = logging.getLogger(__name__)
@@ -63,10 +67,14 @@ class BoundedYamux(Yamux):
     limits = MeshLimits()
     """Of this process: libp2p makes the instances, and knows nothing of whose host they are."""
 
+    secured_conn: Any
+    streams_lock: Any
+    _write_lock: Any
     _unchecked_bytes = 0
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
+        self.streams_lock, self._write_lock = QuickLock(), QuickLock()
         self._later, self._due = trio.open_memory_channel[tuple[bytes, YamuxStream | None]](math.inf)
         """Frames that nobody waits for, and the stream that ends with each."""
         self._reader: trio.lowlevel.Task | None = None
@@ -121,7 +129,19 @@ class BoundedYamux(Yamux):
         if writing.cancelled_caught:
             await self.secured_conn.close()
             raise ConnectionClosedError(f"a peer read nothing for {WRITE_TIMEOUT_S} s")
-        await trio.lowlevel.checkpoint()
+
+    async def read_stream(self, stream_id: int, n: int = -1) -> bytes:
+        """Up to ``n`` bytes. It needs no lock, because nothing is awaited between a look at the buffer and its change."""
+        stream = self.streams.get(stream_id)
+        while stream is not None and n > 0 and not (stream.closed or stream.recv_closed or stream.reset_received):
+            if buffer := self.stream_buffers[stream_id]:
+                data = bytes(memoryview(buffer)[:n])
+                del buffer[:n]
+                return data
+            if self.stream_events[stream_id].is_set():
+                self.stream_events[stream_id] = trio.Event()
+            await self.stream_events[stream_id].wait()
+        return await super().read_stream(stream_id, n)
 
     async def open_stream(self) -> Any:
         """A new stream, or nothing of it when the caller is cancelled."""
@@ -179,7 +199,7 @@ class BoundedYamux(Yamux):
             if unread_bytes > self.limits.unread_mib * 1024**2:
                 logger.warning("a peer sent %d unrequested bytes; closing its connection", unread_bytes)
                 raise trio.TooSlowError  # what libp2p ends a connection for
-        with trio.fail_after(DATA_TIMEOUT_S):
+        with nullcontext() if self.secured_conn.holds(length) else trio.fail_after(DATA_TIMEOUT_S):
             data: bytes = await self.secured_conn.read(length)
         if len(data) < length:
             raise IncompleteReadError(f"a frame of {length} bytes ends after {len(data)}")
@@ -216,18 +236,31 @@ async def _new_stream(connection: SwarmConn) -> Any:
 async def _credit(stream: YamuxStream, *, bytes_read: int = 0) -> None:
     """Gives the peer back what it may send, once half of the window is used: libp2p's gives it with each read of a small message,
     which costs as much as the message."""
-    async with stream.window_lock:
-        buffered = len(stream.conn.stream_buffers.get(stream.stream_id, b""))
-        missing = stream.target_recv_window - stream.recv_window - buffered
-        if missing < stream.target_recv_window // 2:
-            return
+    buffered = len(stream.conn.stream_buffers.get(stream.stream_id, b""))
+    missing = stream.target_recv_window - stream.recv_window - buffered
+    if missing >= stream.target_recv_window // 2:
         stream.recv_window += missing
-    await stream.send_window_update(missing)
+        await stream.send_window_update(missing)
+
+
+_write_in_frames = YamuxStream.write
+
+
+async def _write(stream: YamuxStream, data: bytes) -> None:
+    """Sends what fits into one frame and the window without libp2p's locks."""
+    if stream.closed or stream.send_closed or not 0 < len(data) <= min(stream.send_window, FRAME_MAX_BYTES - yamux.HEADER_SIZE):
+        await _write_in_frames(stream, data)
+        return
+    stream.send_window -= len(data)
+    await stream.conn._write_frame(
+        struct.pack(yamux.YAMUX_HEADER_FORMAT, 0, yamux.TYPE_DATA, 0, stream.stream_id, len(data)) + data
+    )
 
 
 yamux.MAX_MESSAGE_SIZE = FRAME_MAX_BYTES
 
 setattr(YamuxStream, "_auto_tune_and_send_window_update", _credit)  # noqa: B010 (it is private)
+setattr(YamuxStream, "write", _write)  # noqa: B010 (it is a method)
 setattr(YamuxStream, "reset", _reset)  # noqa: B010 (it is a method)
 setattr(SwarmConn, "new_stream", _new_stream)  # noqa: B010 (it is a method)
 

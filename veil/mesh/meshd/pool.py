@@ -36,7 +36,12 @@ class Pool:
     @asynccontextmanager
     async def borrow(self, peer: PeerId) -> AsyncIterator[Wire]:
         """A stream to ``peer`` for one exchange, connecting first if need be. Raises MeshUnavailable."""
-        async with self._limits[peer]:
+        limit = self._limits[peer]
+        try:
+            limit.acquire_nowait()  # saves a turn (veil.mesh.meshd.turns)
+        except trio.WouldBlock:
+            await limit.acquire()
+        try:
             idle = self._idle[peer]
             while idle and not self._host.is_current(idle[-1]):
                 await idle.pop().reset()
@@ -52,3 +57,5 @@ class Pool:
                 raise
             if self._host.connected(peer):
                 self._idle[peer].append(wire)
+        finally:
+            limit.release()

@@ -6,11 +6,34 @@ five times on its way to the muxer, which takes it in two parts, a header and th
 
 from typing import Any
 
+import trio
 from libp2p.io.exceptions import ConnectionClosedError
+from libp2p.io.trio import TrioTCPStream
 from libp2p.security.secure_session import SecureSession
 
-READ_BYTES = 256 * 1024
-"""Four full Noise messages."""
+from veil.mesh.meshd.turns import READ_BYTES, receive_some, send_all
+
+
+class QuickTcp(TrioTCPStream):
+    """A TCP connection without libp2p's locks: one task reads it, and the muxer lets one task write at a time."""
+
+    async def read(self, n: int | None = None) -> bytes:
+        """Up to ``n`` bytes; none at the end. Raises ConnectionClosedError when it breaks."""
+        try:
+            return await receive_some(self.stream.socket, READ_BYTES if n is None else n)
+        except trio.ClosedResourceError:
+            return b""
+        except OSError as error:
+            raise ConnectionClosedError(f"the connection broke: {error}", transport="tcp") from error
+
+    async def write(self, data: bytes) -> None:
+        """Raises ConnectionClosedError when it breaks. That it was closed here is for its reader to report, as in libp2p."""
+        try:
+            await send_all(self.stream.socket, data)
+        except trio.ClosedResourceError:
+            return
+        except OSError as error:
+            raise ConnectionClosedError(f"the connection broke: {error}", transport="tcp") from error
 
 
 class ReadAhead:
@@ -62,6 +85,10 @@ class BufferedSession(SecureSession):
             parts.append(part)
             missing -= len(part)
         return b"".join(parts)
+
+    def holds(self, n: int) -> bool:
+        """True if ``n`` bytes can be read without waiting."""
+        return len(self._message) - self._given >= n
 
     async def _cut(self, n: int | None) -> bytes:
         """Up to ``n`` bytes of one message."""

@@ -15,7 +15,7 @@ from veil.errors import CopyRefused, DeadlineExceeded, DigestMismatch, LimitExce
 from veil.identity import peer_id_text
 from veil.mesh.blobs import BlobStore, Receiving
 from veil.mesh.budget import Buckets
-from veil.mesh.framing import HEAD_MAX_BYTES
+from veil.mesh.framing import HEAD_MAX_BYTES, pack
 from veil.mesh.meshd.exchange import FRAME_TIMEOUT_S, PEERS_MAX, STREAMS_SERVED_MAX
 from veil.mesh.meshd.fetch import fetch
 from veil.mesh.meshd.host import Host
@@ -121,8 +121,8 @@ class Transfer:
             return
         with file:
             file.seek(get.offset)
-            await wire.write(BlobReply(status="ok", size_bytes=size_bytes))
-            await _send(wire, file, max(0, min(get.size_bytes, size_bytes - get.offset)))
+            piece_bytes = max(0, min(get.size_bytes, size_bytes - get.offset))
+            await _send(wire, file, piece_bytes, head=pack(BlobReply(status="ok", size_bytes=size_bytes)))
 
     async def _keep(self, wire: Wire, put: BlobPut) -> None:
         digest = Digest(put.digest)
@@ -140,7 +140,7 @@ class Transfer:
                     await wire.started()  # raises when the peer gives up; nothing else comes before it is told to send
                     await trio.sleep(wait_s)
                 await wire.write(BlobReply(status="send"))
-            else:
+            elif wait_s:
                 await trio.sleep(wait_s)
             with pace_guard(put.size_bytes), self._store.receive(digest) as receiving:
                 try:
@@ -168,23 +168,28 @@ class Transfer:
 
 async def _offer(wire: Wire, digest: Digest, file: IO[bytes], size_bytes: int) -> str:
     """What became of it, as BlobReply says."""
-    await wire.write(BlobPut(digest=digest, size_bytes=size_bytes))
-    if size_bytes > INLINE_MAX_BYTES:
+    put = BlobPut(digest=digest, size_bytes=size_bytes)
+    if size_bytes <= INLINE_MAX_BYTES:
+        await _send(wire, file, size_bytes, head=pack(put))
+    else:
+        await wire.write(put)
         reply = await wire.read_head(BlobReply)
         if reply.status != "send":
             return reply.status
-    await _send(wire, file, size_bytes)
+        await _send(wire, file, size_bytes)
     return (await wire.read_head(BlobReply)).status
 
 
-async def _send(wire: Wire, file: IO[bytes], size_bytes: int) -> None:
+async def _send(wire: Wire, file: IO[bytes], size_bytes: int, *, head: bytes = b"") -> None:
+    """Sends ``head`` in one write with the file's first bytes, so that a small content wakes its receiver once."""
     left = size_bytes
-    while left and (chunk := file.read(min(left, CHUNK_BYTES))):
+    while head or left:
+        chunk = file.read(min(left, CHUNK_BYTES))
+        if left and not chunk:
+            raise MeshUnavailable("a blob's file became shorter while it was sent")
         with stall_guard():
-            await wire.write_bytes(chunk)
-        left -= len(chunk)
-    if left:
-        raise MeshUnavailable("a blob's file became shorter while it was sent")
+            await wire.write_bytes(head + chunk)
+        head, left = b"", left - len(chunk)
 
 
 async def _receive(wire: Wire, receiving: Receiving, size_bytes: int) -> None:

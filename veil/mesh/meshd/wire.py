@@ -44,6 +44,8 @@ class Wire:
         self.connection = stream.muxed_conn
         self.beside = beside
         self._stream = stream
+        self._muxed = stream.muxed_stream
+        """For reads and writes. ``stream`` would only take a lock to check a state that this one checks as well."""
         self._capture = capture
         self._buffer = bytearray()
         self._reading, self._writing = f"reading from {peer_id_text(peer)}", f"writing to {peer_id_text(peer)}"
@@ -94,7 +96,7 @@ class Wire:
         if self._capture is not None:
             self._capture.record(self.peer, self.protocol, data)
         with libp2p_errors(self._writing):
-            await self._stream.write(data)
+            await self._muxed.write(data)
 
     async def close(self) -> None:
         """Ends it in good order: the other side reads to the end."""
@@ -112,7 +114,7 @@ class Wire:
 
     async def _read(self, count: int) -> bytes:
         with libp2p_errors(self._reading):
-            data: bytes = await self._stream.read(count)
+            data: bytes = await self._muxed.read(count)
         if not data:
             raise MeshUnavailable(f"{peer_id_text(self.peer)} ended the stream")
         return data
