@@ -56,6 +56,22 @@ def test_who_cannot_be_dialled_at_all_is_reached_over_the_neighbour(tmp_path):
     sites.play(scenario)
 
 
+def test_a_peer_whose_address_comes_late_needs_the_neighbour_no_longer(tmp_path):
+    """A new member is registered before it has published where it is."""
+
+    async def scenario():
+        async with neighbours(tmp_path) as (a, b, r):
+            await a.exchange.ask(b.peer, "echo/1", b"x", 20)
+            assert a.host.is_relayed(b.peer)
+            a.register(b, r)
+            await sites.until(lambda: not a.host.is_relayed(b.peer) and not b.host.is_relayed(a.peer))
+            for one, other in ((a, b), (b, a)):
+                assert (await one.exchange.ask(other.peer, "echo/1", b"y", 20)).sealed == b"y"
+                assert not any(wire.is_relayed for wire in one.pools[0]._idle[other.peer])
+
+    sites.play(scenario)
+
+
 def test_a_circuit_goes_over_a_neighbour_with_two_connections(tmp_path):
     """Peers that dial each other at once have two, and each may hold another for the newer one."""
 

@@ -8,9 +8,11 @@ import trio
 from libp2p.stream_muxer.yamux.yamux import YamuxStream
 
 from tests.integration.mesh import sites
+from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.meshd.heartbeat import Heartbeat
 from veil.mesh.meshd.host import Host
+from veil.mesh.meshd.relay import Relay
 from veil.mesh.messages import SwimFrame
 from veil.mesh.ports import PeerState
 from veil.mesh.swim.preset import LOCAL
@@ -79,6 +81,37 @@ def test_two_members_share_one_stream(monkeypatch, shared):
             pairs = MEMBERS * (MEMBERS - 1) // 2
             opened = sum(member.opened for member in members)
             assert (opened == pairs) is shared
+            nursery.cancel_scope.cancel()
+
+    sites.play(scenario)
+
+
+def test_membership_leaves_a_neighbour_once_there_is_a_direct_connection():
+    async def scenario():
+        async with AsyncExitStack() as stack:
+            a, b, between = members = [Member() for _ in range(3)]
+
+            async def no_address(peer):
+                raise MeshUnavailable("no known address")
+
+            def relayed():
+                wires = (a.heartbeat._wires.get(b.peer), b.heartbeat._wires.get(a.peer))
+                return [wire.is_relayed for wire in wires if wire is not None]
+
+            relays = [Relay(member.host, random.Random(1), no_address) for member in members]
+            for member in members:
+                await stack.enter_async_context(member.host.run(sites.LISTEN))
+            nursery = await stack.enter_async_context(trio.open_nursery())
+            for member in members:
+                member.heartbeat.allow({other.peer for other in members})
+                nursery.start_soon(member.heartbeat.run)
+            for member in (b, a):
+                await between.host.dial(member.peer, *member.host.addresses())
+            await sites.until(a.host.neighbours)
+            await relays[0].bring(b.peer)
+            await sites.until(lambda: relayed() == [True, True])
+            await a.host.dial(b.peer, *b.host.addresses())
+            await sites.until(lambda: relayed() == [False, False])
             nursery.cancel_scope.cancel()
 
     sites.play(scenario)

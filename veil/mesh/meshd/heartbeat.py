@@ -149,6 +149,8 @@ class Heartbeat:
 
     async def _send_all(self, peer: PeerId, frames: "trio.MemoryReceiveChannel[SwimFrame]") -> None:
         async for frame in frames:
+            if peer in self._wires and self._wires[peer].is_relayed and not self._host.is_relayed(peer):
+                del self._wires[peer]  # a direct connection has come; what is still on its way over the neighbour is read
             try:
                 with trio.fail_after(WRITE_TIMEOUT_S):
                     await (self._wires.get(peer) or await self._open(peer)).write(frame)

@@ -271,6 +271,10 @@ class Host:
         """Whether nobody is between this node and ``peer``, who is connected."""
         return peer not in self._relayed or any(one.get_connection_type() is ConnectionType.DIRECT for one in self._open(peer))
 
+    def is_relayed(self, peer: PeerId) -> bool:
+        """True if ``peer`` is connected, and new streams to it would pass through a neighbour."""
+        return any(one.get_connection_type() is ConnectionType.RELAYED for one in self._open(peer)[-1:])
+
     def is_current(self, wire: Wire) -> bool:
         """Whether its connection is open, and its peer has made no other since the stream began.
 

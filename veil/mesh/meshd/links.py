@@ -50,8 +50,9 @@ FEW_SHARE = 10.0
 """Then after each dial a pause of so many dials: the busier the machines, the longer both. With eight each, a thousand
 members are in one piece whoever ends, and more than k can accuse."""
 
-DIRECT_AGAIN_S = 300.0
-"""How often a peer that is reached over a neighbour is dialled: what kept it from being dialled may be over."""
+DIRECT_FIRST_S, DIRECT_GROWTH, DIRECT_AGAIN_S = 1.0, 4.0, 300.0
+"""The first pause, its growth and the longest pause between dials of a peer that is reached over a neighbour. Often the peer
+was only starting, and had not yet read the registry or opened its port; behind NAT it stays so."""
 
 PAUSE_S = 30.0
 """After each dial when there are so many: the others are met in time, two each PAUSE_S."""
@@ -223,11 +224,21 @@ class PeerLinks:
 
     async def _until_disconnected(self, peer: PeerId) -> None:
         while self._host.connected(peer):
-            with trio.move_on_after(DIRECT_AGAIN_S) as waiting:
-                await self._until_changed(peer)
-            if waiting.cancelled_caught and not self._host.is_neighbour(peer):
-                with contextlib.suppress(MeshUnavailable):
-                    await self.dial(peer)  # new streams prefer it
+            await (self._go_direct(peer) if self._host.is_relayed(peer) else self._until_changed(peer))
+
+    async def _go_direct(self, peer: PeerId) -> None:
+        """Dials for as long as ``peer`` is reached over a neighbour: after growing pauses, and when it has new addresses."""
+        pause_s, tried = DIRECT_FIRST_S, self.registered(peer)
+        while True:
+            with trio.move_on_after(pause_s * self._rng.uniform(0.5, 1.0)):
+                while self._host.is_relayed(peer) and self.registered(peer) == tried:
+                    await self._until_changed(peer)
+            if not self._host.is_relayed(peer):
+                return
+            pause_s, tried = min(DIRECT_AGAIN_S, pause_s * DIRECT_GROWTH), self.registered(peer)
+            with contextlib.suppress(MeshUnavailable):
+                await self.dial(peer)
+                self._brought.discard(peer)
 
     async def _until_changed(self, peer: PeerId) -> None:
         await self._changed.setdefault(peer, trio.Event()).wait()

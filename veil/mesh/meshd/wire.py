@@ -5,6 +5,7 @@ from contextlib import contextmanager
 from typing import Any, TypeVar
 
 import trio
+from libp2p.connection_types import ConnectionType
 
 from veil.errors import MeshUnavailable, VeilError
 from veil.identity import peer_id_text
@@ -42,6 +43,7 @@ class Wire:
         self.peer = peer
         self.protocol = protocol
         self.connection = stream.muxed_conn
+        self.is_relayed = self.connection.get_connection_type() is ConnectionType.RELAYED
         self.beside = beside
         self._stream = stream
         self._muxed = stream.muxed_stream

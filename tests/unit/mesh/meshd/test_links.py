@@ -1,5 +1,6 @@
 """When connections are made: in virtual time, with a host that connects at once."""
 
+import itertools
 import math
 import random
 from collections.abc import Awaitable, Callable
@@ -10,7 +11,7 @@ import trio.testing
 
 from veil.errors import MeshUnavailable
 from veil.mesh.meshd import links
-from veil.mesh.meshd.links import DIRECT_AGAIN_S, FEW, PAUSE_S, PeerLinks
+from veil.mesh.meshd.links import DIRECT_AGAIN_S, DIRECT_FIRST_S, FEW, PAUSE_S, PeerLinks
 from veil.types import PeerId
 
 ME = PeerId(bytes(32))
@@ -26,6 +27,7 @@ class Dialled:
         self.slow_s: dict[PeerId, float] = {}
         self.dials: list[tuple[float, PeerId]] = []
         self.links: PeerLinks | None = None
+        self.nursery: trio.Nursery | None = None
         self._connected: set[PeerId] = set()
 
     def connected(self, peer: PeerId) -> bool:
@@ -39,10 +41,15 @@ class Dialled:
         await trio.sleep(self.slow_s.get(peer, DIAL_S))
         if peer in self.down:
             raise MeshUnavailable("down")
+        self.brought.discard(peer)
         self.set_connected(peer, True)
 
-    def is_neighbour(self, peer: PeerId) -> bool:
-        return peer not in self.brought
+    def is_relayed(self, peer: PeerId) -> bool:
+        return peer in self.brought
+
+    async def bring(self, peer: PeerId) -> None:
+        self.brought.add(peer)
+        self.set_connected(peer, True)
 
     async def cut_off(self, peer: PeerId) -> None:
         self.set_connected(peer, False)
@@ -65,6 +72,7 @@ def play(count: int, scenario: Callable[[Dialled], Awaitable[None]], down: set[P
     async def main() -> None:
         host.links = PeerLinks(host, ME, random.Random(1))  # type: ignore[arg-type]
         async with trio.open_nursery() as nursery:
+            host.nursery = nursery
             host.links.set_peers({peer(number): ["/ip4/192.0.2.1/tcp/1"] for number in range(1, count + 1)}, nursery)
             await scenario(host)
             nursery.cancel_scope.cancel()
@@ -215,24 +223,45 @@ def test_who_waits_for_a_peer_has_it_as_soon_as_it_connects_itself():
     assert took_s == [pytest.approx(1.0)]
 
 
-def test_who_is_reached_over_a_neighbour_is_dialled_again_now_and_then():
-    dials = []
-
+def test_a_peer_behind_nat_is_dialled_again_ever_more_rarely():
     async def scenario(host):
-        async def bring(one):
-            host.brought.add(one)
-            host.set_connected(one, True)
+        host.links.bring = host.bring
+        await trio.sleep(10 * DIRECT_AGAIN_S)
 
-        host.links.bring = bring
-        for _ in range(3):
-            await trio.sleep(DIRECT_AGAIN_S)
-            dials.append(len(host.dials))
-        host.brought.clear()
+    times_s = [time_s for time_s, _ in play(1, scenario, {peer(1)}).dials]
+    pauses_s = [later - earlier - DIAL_S for earlier, later in itertools.pairwise(times_s)]
+    assert pauses_s[:5] == sorted(pauses_s[:5])
+    assert len(pauses_s) > 10
+    assert all(DIRECT_AGAIN_S / 2 <= pause_s <= DIRECT_AGAIN_S for pause_s in pauses_s[5:])
+
+
+def test_a_peer_that_was_only_starting_is_soon_connected_directly_and_then_left_alone():
+    async def scenario(host):
+        host.links.bring = host.bring
+        await trio.sleep(2 * DIAL_S)
+        assert host.is_relayed(peer(1))
+        host.down.clear()
+        await trio.sleep(DIRECT_FIRST_S)
+        assert not host.is_relayed(peer(1))
         await trio.sleep(3 * DIRECT_AGAIN_S)
-        dials.append(len(host.dials))
+        assert len(host.dials) == 2
+        host.set_connected(peer(1), False)
+        await trio.sleep(0.4)
+        assert len(host.dials) == 3, "it is dialled before a neighbour is asked"
 
     play(1, scenario, {peer(1)})
-    assert dials == [1, 2, 3, 3]
+
+
+def test_a_relayed_peer_is_dialled_as_soon_as_it_has_new_addresses():
+    async def scenario(host):
+        host.links.bring = host.bring
+        await trio.sleep(2 * DIRECT_AGAIN_S)
+        host.down.clear()
+        host.links.set_peers({peer(1): ["/ip4/192.0.2.2/tcp/1"]}, host.nursery)
+        await trio.sleep(2 * DIAL_S)
+        assert not host.is_relayed(peer(1))
+
+    play(1, scenario, {peer(1)})
 
 
 @pytest.mark.parametrize("under_way", [True, False], ids=["the last dial is under way", "the last dial is over"])
