@@ -22,6 +22,8 @@ UNUSED = (
     "dns",
     # Stores for what is known of peers. The registry says it all.
     "libp2p.peer.persistent",
+    # libp2p's relays, which import its DHT and its exchange of blocks. Veil has its own relays and contents.
+    *(f"libp2p.relay.circuit_v2.{name}" for name in ("dcutr", "discovery", "protocol", "resources", "transport")),
     # RSA keys, and the ciphers of secio. Peers that are registered have Ed25519 keys, and Noise is all that is offered.
     "Crypto",
     # Metrics for a server of its own, which nobody starts.

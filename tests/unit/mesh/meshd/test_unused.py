@@ -60,14 +60,14 @@ def test_mdns_is_no_part_of_what_is_always_left_out() -> None:
     assert MDNS not in UNUSED
 
 
-def test_the_daemon_is_imported_without_name_servers_and_certificates() -> None:
+def test_the_daemon_is_imported_without_what_is_left_out() -> None:
     code = """
 import sys, trio
 from veil.mesh.meshd.__main__ import MDNS, UNUSED, left_out, resolve_nothing
 with left_out((*UNUSED, MDNS)):
     resolve_nothing()
     import veil.mesh.meshd.daemon
-print(sorted({"dns", "aioquic", "OpenSSL", "cryptography.x509"} & sys.modules.keys()))
+print(sorted({"dns", "aioquic", "OpenSSL", "cryptography.x509", "libp2p.kad_dht", "libp2p.pubsub.gossipsub"} & sys.modules.keys()))
 from multiaddr import Multiaddr
 try:
     trio.run(Multiaddr("/dns4/node.invalid/tcp/1").resolve)
