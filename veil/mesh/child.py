@@ -10,7 +10,8 @@ import contextlib
 import logging
 import socket
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
+from typing import SupportsIndex
 
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
@@ -39,6 +40,26 @@ OnMessage = Callable[[Message, bytes], None]
 
 class _EndedEarly(Exception):
     """The child did not live for SETTLED_S."""
+
+
+class _Messages(asyncio.StreamReader):
+    """Passes each message on as it arrives. A task that read them would wait for another pass of the node's busy event loop.
+
+    ``read`` returns at the end of the socket, or raises what a message caused.
+    """
+
+    def __init__(self, on_message: OnMessage) -> None:
+        super().__init__()
+        self._on_message = on_message
+        self._unpacker = control.Unpacker()
+
+    def feed_data(self, data: Iterable[SupportsIndex]) -> None:
+        self._unpacker.feed(bytes(data))
+        try:
+            while self.exception() is None and (message := self._unpacker.next()) is not None:
+                self._on_message(*message)
+        except Exception as error:  # noqa: BLE001 (read raises it)
+            self.set_exception(error)
 
 
 class Child:
@@ -151,7 +172,9 @@ class Child:
                     start_new_session=True,
                     limit=LOG_LINE_MAX_BYTES,
                 )
-            reader, self._writer = await asyncio.open_connection(sock=ours)
+            reader = _Messages(self._take)
+            transport, protocol = await loop.create_connection(lambda: asyncio.StreamReaderProtocol(reader), sock=ours)
+            self._writer = asyncio.StreamWriter(transport, protocol, None, loop)
         except BaseException:
             ours.close()
             raise
@@ -159,8 +182,8 @@ class Child:
         try:
             self.send(self._setup(), self._seed.reveal())
             self._on_start()
-            await self._read_all(reader)
-        except (asyncio.IncompleteReadError, ConnectionError):
+            with contextlib.suppress(ConnectionError):
+                await reader.read()
             if not self._stopping:
                 logger.warning("meshd (pid %d) ended and will be started again", self._process.pid)
         except WireInvalid as error:
@@ -170,18 +193,14 @@ class Child:
         if loop.time() - began_s < SETTLED_S:
             raise _EndedEarly
 
-    async def _read_all(self, reader: asyncio.StreamReader) -> None:
-        while True:
-            head_bytes, payload_bytes = control.unpack_lengths(await reader.readexactly(control.LENGTHS_BYTES))
-            head = control.unpack_head(await reader.readexactly(head_bytes))
-            payload = await reader.readexactly(payload_bytes)
-            if isinstance(head, Ready):
-                self.addresses = list(head.addresses)
-                self._settle(None)
-            elif isinstance(head, StartFailed):
-                self._settle(MeshUnavailable(head.message, hint=head.hint))
-            else:
-                self._on_message(head, payload)
+    def _take(self, head: Message, payload: bytes) -> None:
+        if isinstance(head, Ready):
+            self.addresses = list(head.addresses)
+            self._settle(None)
+        elif isinstance(head, StartFailed):
+            self._settle(MeshUnavailable(head.message, hint=head.hint))
+        else:
+            self._on_message(head, payload)
 
     def _supervisor_ended(self, task: "asyncio.Task[None]") -> None:
         """Cancelled by :meth:`stop`, or failed in a way that no restart mends (no interpreter, no file descriptors)."""

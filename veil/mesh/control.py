@@ -4,17 +4,17 @@ Each message is a head and a payload, either of which may be empty but not absen
 repeats. Blobs do not pass here: both sides share the directory they are kept in.
 """
 
-import io
 import struct
 from typing import Annotated, Any, Literal, get_args
 
 import cbor2
+import msgspec
 from msgspec import Meta
 
 from veil.errors import WireInvalid
 from veil.mesh.messages import SEALED_MAX_BYTES, ProtocolName
 from veil.mesh.ports import METADATA_MAX_BYTES
-from veil.wire.codec import Message, decode, encode
+from veil.wire.codec import Message, encode
 from veil.wire.scalars import Bytes32, UInt
 
 HEAD_MAX_BYTES = 4 * 1024 * 1024
@@ -23,7 +23,6 @@ HEAD_MAX_BYTES = 4 * 1024 * 1024
 PAYLOAD_MAX_BYTES = SEALED_MAX_BYTES
 
 _LENGTHS = struct.Struct(">II")
-LENGTHS_BYTES = _LENGTHS.size
 
 Metadata = Annotated[bytes, Meta(max_length=METADATA_MAX_BYTES)]
 
@@ -182,19 +181,35 @@ def pack(head: Message, payload: bytes = b"") -> bytes:
     return _LENGTHS.pack(len(data), len(payload)) + data + payload
 
 
-def unpack_lengths(data: bytes) -> tuple[int, int]:
-    """Of head and payload. Raises WireInvalid for more than either may have."""
-    head_bytes, payload_bytes = _LENGTHS.unpack(data)
-    if head_bytes > HEAD_MAX_BYTES or payload_bytes > PAYLOAD_MAX_BYTES:
-        raise WireInvalid(f"a control message of {head_bytes} and {payload_bytes} bytes")
-    return head_bytes, payload_bytes
+class Unpacker:
+    """Turns the bytes of one direction into messages, however the socket has cut them."""
+
+    def __init__(self) -> None:
+        self._buffer = bytearray()
+
+    def feed(self, data: bytes) -> None:
+        self._buffer += data
+
+    def next(self) -> tuple[Message, bytes] | None:
+        """Returns the next head and payload, or None until they are whole. Raises WireInvalid."""
+        if len(self._buffer) < _LENGTHS.size:
+            return None
+        head_bytes, payload_bytes = _LENGTHS.unpack_from(self._buffer)
+        if head_bytes > HEAD_MAX_BYTES or payload_bytes > PAYLOAD_MAX_BYTES:
+            raise WireInvalid(f"a control message of {head_bytes} and {payload_bytes} bytes")
+        middle = _LENGTHS.size + head_bytes
+        end = middle + payload_bytes
+        if len(self._buffer) < end:
+            return None
+        head, payload = bytes(self._buffer[_LENGTHS.size : middle]), bytes(self._buffer[middle:end])
+        del self._buffer[:end]
+        return _decode(head), payload
 
 
-def unpack_head(data: bytes) -> Message:
-    """Any message of this module. Raises WireInvalid."""
+def _decode(data: bytes) -> Message:
+    """Checks types and bounds, but not that the bytes are canonical: no control message is signed, hashed or passed on."""
     try:
-        fields: Any = cbor2.load(io.BytesIO(data))
-        kind = _KINDS[fields[0]]
-    except (cbor2.CBORError, ValueError, TypeError, KeyError, IndexError) as error:
+        fields: Any = cbor2.loads(data)
+        return msgspec.convert(fields, _KINDS[fields[0]], builtin_types=(bytes,), strict=True)
+    except (msgspec.ValidationError, cbor2.CBORError, ValueError, TypeError, KeyError, IndexError) as error:
         raise WireInvalid(f"not a control message: {error}") from error
-    return decode(data, kind)

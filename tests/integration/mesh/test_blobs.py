@@ -33,7 +33,7 @@ def spoil(site: sites.Site, digest: Digest, at: int = 5 * PIECE_MAX_BYTES) -> No
 
 
 def count_pieces(servers: Sequence[sites.Site], stop_after: int | None = None) -> Counter[sites.Site]:
-    """Counts what each server is asked for; after ``stop_after`` of them, it resets the stream instead."""
+    """Counts what each server is asked for; after ``stop_after`` of them, it ends the stream instead."""
     asked: Counter[sites.Site] = Counter()
     for server in servers:
         give = server.transfer._give
@@ -41,8 +41,8 @@ def count_pieces(servers: Sequence[sites.Site], stop_after: int | None = None) -
         async def counted(wire: Wire, get: BlobGet, server: sites.Site = server, give=give) -> None:
             asked[server] += 1
             if stop_after is not None and asked[server] > stop_after:
-                await wire.reset()
-                return
+                await wire.close()  # a reset could overtake the last piece
+                await wire.read_exactly(PIECE_MAX_BYTES)  # raises once the reader has given up the stream
             await give(wire, get)
 
         server.transfer._give = counted

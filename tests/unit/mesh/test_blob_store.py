@@ -88,3 +88,15 @@ def test_a_beginning_is_not_kept_for_ever(store, tmp_path, monkeypatch):
     monkeypatch.setattr(blobs, "BEGUN_KEPT_S", -1)
     store.sweep()
     assert list((tmp_path / "blobs").iterdir()) == []
+
+
+@pytest.mark.parametrize("parts", [[b""], [b"content"], [b"con", b"tent"]])
+def test_what_was_written_is_synced_once(store, monkeypatch, parts):
+    synced = []
+    monkeypatch.setattr(blobs.os, "fsync", synced.append)
+    with store.receive(sha256(b"".join(parts))) as receiving:
+        receiving.write(parts[0])
+        receiving.sync()
+        for part in parts[1:]:
+            receiving.write(part)
+    assert len(synced) == len(parts)

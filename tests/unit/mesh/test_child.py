@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
-from veil.errors import MeshUnavailable
-from veil.mesh.child import Child
+from veil.errors import MeshUnavailable, WireInvalid
+from veil.mesh.child import Child, _Messages
+from veil.mesh.control import Linked, pack
 from veil.types import Secret
 
 pytestmark = pytest.mark.looptime
@@ -46,3 +47,15 @@ async def test_a_first_start_that_cannot_be_made_is_told(child: Child, monkeypat
     monkeypatch.setattr(child, "_live_once", live)
     with pytest.raises(MeshUnavailable, match="no interpreter"):
         await child.start()
+
+
+async def test_messages_are_passed_on_as_they_arrive_until_one_is_invalid() -> None:
+    taken = []
+    reader = _Messages(lambda head, payload: taken.append(head))
+    reader.feed_data(pack(Linked(members=1)) + pack(Linked(members=2)))
+    assert taken == [Linked(members=1), Linked(members=2)]
+    reader.feed_data(bytes(8))
+    reader.feed_data(pack(Linked(members=3)))
+    with pytest.raises(WireInvalid):
+        await reader.read()
+    assert len(taken) == 2

@@ -36,7 +36,7 @@ class ControlSocket:
     def __init__(self, connected: trio.socket.SocketType) -> None:
         self._socket = connected
         self._lock = QuickLock()
-        self._buffer = bytearray()
+        self._unpacker = control.Unpacker()
 
     async def send(self, head: control.FromMeshd, payload: bytes = b"") -> None:
         """A whole message, also when the caller is being cancelled. Raises ParentGone."""
@@ -50,22 +50,15 @@ class ControlSocket:
 
     async def receive(self) -> tuple[Message, bytes]:
         """Raises ParentGone or WireInvalid."""
-        head_bytes, payload_bytes = control.unpack_lengths(await self._read(control.LENGTHS_BYTES))
-        head = control.unpack_head(await self._read(head_bytes))
-        return head, await self._read(payload_bytes)
-
-    async def _read(self, count: int) -> bytes:
-        while len(self._buffer) < count:
+        while (message := self._unpacker.next()) is None:
             try:
                 data = await receive_some(self._socket)
             except OSError as error:
                 raise ParentGone from error
             if not data:
                 raise ParentGone
-            self._buffer += data
-        data = bytes(self._buffer[:count])
-        del self._buffer[:count]
-        return data
+            self._unpacker.feed(data)
+        return message
 
 
 async def run(descriptor: int) -> None:

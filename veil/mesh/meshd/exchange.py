@@ -60,14 +60,12 @@ class Exchange:
     async def ask(self, peer: PeerId, protocol: str, sealed: bytes, deadline_s: float) -> PeerReply:
         """One request, one answer. Raises MeshUnavailable, DeadlineExceeded, WireInvalid."""
         head = RequestHead(protocol=protocol, size_bytes=len(sealed), deadline_ms=int(deadline_s * 1000))
-        try:
-            with trio.fail_after(deadline_s):
-                async with self._pool.borrow(peer) as wire:
-                    await wire.write(head, sealed)
-                    reply = await wire.read_head(ReplyHead)
-                    return PeerReply(reply, await wire.read_exactly(reply.size_bytes))
-        except trio.TooSlowError as error:
-            raise DeadlineExceeded(f"{peer_id_text(peer)}, {protocol}: no answer within {deadline_s} s") from error
+        with trio.move_on_after(deadline_s):
+            async with self._pool.borrow(peer) as wire:
+                await wire.write(head, sealed)
+                reply = await wire.read_head(ReplyHead)
+                return PeerReply(reply, await wire.read_exactly(reply.size_bytes))
+        raise DeadlineExceeded(f"{peer_id_text(peer)}, {protocol}: no answer within {deadline_s} s")
 
     async def _on_stream(self, wire: Wire) -> None:
         if self._served[wire.peer] >= STREAMS_SERVED_MAX:
@@ -86,25 +84,25 @@ class Exchange:
     async def _serve_one(self, wire: Wire) -> bool:
         """Whether the stream can be used again."""
         await wire.started()
-        went_well = False
-        with trio.move_on_after(FRAME_TIMEOUT_S) as reading:
+        with trio.move_on_after(FRAME_TIMEOUT_S) as patience:
             head = await wire.read_head(RequestHead)
             if self._held[wire.peer] + head.size_bytes <= HELD_MAX_BYTES:
                 self._held[wire.peer] += head.size_bytes
                 try:
-                    went_well = await self._answer(wire, head, reading)
+                    await self._answer(wire, head, patience)
+                    return True
                 finally:
                     self._held[wire.peer] -= head.size_bytes
-        return went_well
+        return False
 
-    async def _answer(self, wire: Wire, head: RequestHead, reading: trio.CancelScope) -> bool:
+    async def _answer(self, wire: Wire, head: RequestHead, patience: trio.CancelScope) -> None:
+        """``patience`` bounds the reading, and later the writing."""
         if wait_s := self._received.spend(wire.peer, head.size_bytes):
             await trio.sleep(wait_s)
         sealed = await wire.read_exactly(head.size_bytes)
-        reading.deadline = float("inf")
+        patience.deadline = float("inf")
         answer = PeerReply(ReplyHead(status="failed"), b"")
         with trio.move_on_after(min(DEADLINE_MAX_S, head.deadline_ms / 1000)):
             answer = await self._serve(wire.peer, head, sealed)
-        with trio.move_on_after(FRAME_TIMEOUT_S) as writing:
-            await wire.write(answer.head, answer.sealed)
-        return not writing.cancelled_caught
+        patience.deadline = trio.current_time() + FRAME_TIMEOUT_S
+        await wire.write(answer.head, answer.sealed)

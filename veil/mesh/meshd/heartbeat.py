@@ -5,6 +5,7 @@ peer and no dialling here: what cannot be sent at once is lost, which SWIM is ma
 """
 
 import logging
+import math
 import random
 from collections import Counter
 from collections.abc import Callable
@@ -96,7 +97,7 @@ class Heartbeat:
                 self._on_change(member)
             while True:
                 with trio.CancelScope(deadline=self._next_tick_s()) as self._resting:
-                    await trio.sleep_forever()
+                    await trio.sleep(math.inf)
                 self._carry(self.swim.tick(self.now_s()))
 
     def _next_tick_s(self) -> float:

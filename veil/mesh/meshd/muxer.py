@@ -34,6 +34,7 @@ from libp2p.stream_muxer.yamux.yamux import Yamux, YamuxStream
 
 from veil.config import MeshLimits
 from veil.errors import ConfigInvalid, MeshUnavailable
+from veil.mesh.meshd.readahead import BufferedSession
 from veil.mesh.meshd.turns import QuickLock
 from veil.mesh.meshd.wire import libp2p_errors
 
@@ -67,7 +68,6 @@ class BoundedYamux(Yamux):
     limits = MeshLimits()
     """Of this process: libp2p makes the instances, and knows nothing of whose host they are."""
 
-    secured_conn: Any
     streams_lock: Any
     _write_lock: Any
     _unchecked_bytes = 0
@@ -129,6 +129,7 @@ class BoundedYamux(Yamux):
         if writing.cancelled_caught:
             await self.secured_conn.close()
             raise ConnectionClosedError(f"a peer read nothing for {WRITE_TIMEOUT_S} s")
+        await trio.lowlevel.checkpoint_if_cancelled()
 
     async def read_stream(self, stream_id: int, n: int = -1) -> bytes:
         """Up to ``n`` bytes. It needs no lock, because nothing is awaited between a look at the buffer and its change."""
@@ -199,7 +200,8 @@ class BoundedYamux(Yamux):
             if unread_bytes > self.limits.unread_mib * 1024**2:
                 logger.warning("a peer sent %d unrequested bytes; closing its connection", unread_bytes)
                 raise trio.TooSlowError  # what libp2p ends a connection for
-        with nullcontext() if self.secured_conn.holds(length) else trio.fail_after(DATA_TIMEOUT_S):
+        has_come = isinstance(self.secured_conn, BufferedSession) and self.secured_conn.holds(length)
+        with nullcontext() if has_come else trio.fail_after(DATA_TIMEOUT_S):
             data: bytes = await self.secured_conn.read(length)
         if len(data) < length:
             raise IncompleteReadError(f"a frame of {length} bytes ends after {len(data)}")

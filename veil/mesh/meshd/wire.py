@@ -50,7 +50,6 @@ class Wire:
         """For reads and writes. ``stream`` would only take a lock to check a state that this one checks as well."""
         self._capture = capture
         self._buffer = bytearray()
-        self._reading, self._writing = f"reading from {peer_id_text(peer)}", f"writing to {peer_id_text(peer)}"
 
     async def started(self) -> None:
         """Returns when there is something to read: how long a stream may rest is not how long a message may take."""
@@ -97,8 +96,11 @@ class Wire:
     async def write_bytes(self, data: bytes) -> None:
         if self._capture is not None:
             self._capture.record(self.peer, self.protocol, data)
-        with libp2p_errors(self._writing):
+        try:
             await self._muxed.write(data)
+        except Exception:
+            with libp2p_errors(f"writing to {peer_id_text(self.peer)}"):
+                raise
 
     async def close(self) -> None:
         """Ends it in good order: the other side reads to the end."""
@@ -115,8 +117,11 @@ class Wire:
                 return
 
     async def _read(self, count: int) -> bytes:
-        with libp2p_errors(self._reading):
+        try:
             data: bytes = await self._muxed.read(count)
+        except Exception:
+            with libp2p_errors(f"reading from {peer_id_text(self.peer)}"):
+                raise
         if not data:
             raise MeshUnavailable(f"{peer_id_text(self.peer)} ended the stream")
         return data

@@ -1,0 +1,24 @@
+"""The node's side of the mesh, without a meshd."""
+
+import threading
+
+import pytest
+
+from veil.identity import Identity
+from veil.mesh.blobs import BlobStore
+from veil.mesh.client import READ_AT_ONCE_MAX_BYTES, LibP2PMesh
+from veil.types import ClusterId
+
+
+@pytest.mark.parametrize(("size_bytes", "on_the_loop"), [(READ_AT_ONCE_MAX_BYTES, True), (READ_AT_ONCE_MAX_BYTES + 1, False)])
+async def test_only_a_large_content_is_read_in_a_thread(tmp_path, monkeypatch, size_bytes, on_the_loop):
+    mesh = LibP2PMesh(Identity.generate(), ClusterId(bytes(32)), blobs=tmp_path)
+    digest, read, threads = await mesh.put(bytes(size_bytes)), BlobStore.read, []
+
+    def noted(store, digest):
+        threads.append(threading.current_thread())
+        return read(store, digest)
+
+    monkeypatch.setattr(BlobStore, "read", noted)
+    assert await mesh.get(digest) == bytes(size_bytes)
+    assert [thread is threading.current_thread() for thread in threads] == [on_the_loop]
