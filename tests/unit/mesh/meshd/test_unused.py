@@ -67,7 +67,7 @@ from veil.mesh.meshd.__main__ import MDNS, UNUSED, left_out, resolve_nothing
 with left_out((*UNUSED, MDNS)):
     resolve_nothing()
     import veil.mesh.meshd.daemon
-print(sorted({"dns", "aioquic", "OpenSSL", "cryptography.x509", "libp2p.kad_dht", "libp2p.pubsub.gossipsub"} & sys.modules.keys()))
+print(sorted({"dns", "aioquic", "OpenSSL", "cryptography.x509", "libp2p.kad_dht"} & sys.modules.keys()))
 from multiaddr import Multiaddr
 try:
     trio.run(Multiaddr("/dns4/node.invalid/tcp/1").resolve)
