@@ -38,7 +38,7 @@ def test_who_can_dial_does_and_nothing_goes_over_the_neighbour(tmp_path):
         async with neighbours(tmp_path, b_knows=True) as (a, b, _):
             await a.links.connect(b.peer)
             assert b.peer in a.host.neighbours()
-            assert a.peer in b.host.neighbours()
+            await sites.until(lambda: a.peer in b.host.neighbours())
 
     sites.play(scenario)
 
