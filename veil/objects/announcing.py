@@ -1,7 +1,8 @@
 """Tells other members that something is about to be written, so that they look at the chain in time.
 
-A node that expects nothing looks at the chain twice a second. A node that is told looks often for some seconds, and so sees the
-object as soon as it is there. A word that gets lost, or a member that does not know it, costs half a second.
+A node that expects nothing looks at the chain twice a second. A node that is told looks at once, and often for some seconds. The
+nodes that act on the object are told again when its block is there. A word that gets lost, or a member that does not know it,
+costs half a second.
 """
 
 import asyncio
@@ -42,21 +43,39 @@ class Announcing:
         self._clock = clock or SystemClock()
         self._told_s: dict[PeerId, float] = {}
         self._telling: set[asyncio.Task[None]] = set()
+        self._due: set[PeerId] = set()
+        """The members whose message of a block has not left yet."""
         mesh.serve(SOON, self._hear)
 
     def tell(self, where: ObjectId) -> None:
         """Announces that object ``where`` is about to change. Returns at once."""
         now = self._clock.monotonic_s()
-        others = [one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE and one.peer != self._mesh.peer_id]
+        others = self._others()
         first = [peer for peer in self._concerned(where) if peer in others]
         for peer in list(dict.fromkeys([*first, *others]))[:TOLD_MAX]:
             if now - self._told_s.get(peer, float("-inf")) >= TOLD_EVERY_S:
                 self._told_s[peer] = now
-                task = asyncio.create_task(self._tell(peer), name="announce a write")
-                self._telling.add(task)
-                task.add_done_callback(self._telling.discard)
+                self._begin(peer)
+
+    def written(self, where: ObjectId) -> None:
+        """Tells the members that act on object ``where`` that its block is there, so that they look at once. Returns at once.
+
+        The objects of one transaction share one message to each.
+        """
+        for peer in set(self._concerned(where)).intersection(self._others()) - self._due:
+            self._due.add(peer)
+            self._begin(peer)
+
+    def _others(self) -> list[PeerId]:
+        return [one.peer for one in self._mesh.members() if one.state is PeerState.ALIVE and one.peer != self._mesh.peer_id]
+
+    def _begin(self, peer: PeerId) -> None:
+        task = asyncio.create_task(self._tell(peer), name="announce a write")
+        self._telling.add(task)
+        task.add_done_callback(self._telling.discard)
 
     async def _tell(self, peer: PeerId) -> None:
+        self._due.discard(peer)
         try:
             await self._mesh.request(peer, SOON, b"", deadline_s=DEADLINE_S)
         except VeilError:

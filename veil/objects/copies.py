@@ -68,7 +68,7 @@ class Copies:
         Returns their digests. Raises MeshUnavailable when there are others and none took them, though it was tried for
         TRIED_FOR_S.
         """
-        digests = [await self._mesh.put(content) for content in contents]
+        digests = await asyncio.gather(*map(self._mesh.put, contents))
         now = asyncio.get_running_loop().time
         until_s = now() + TRIED_FOR_S
         async for attempt in AsyncRetrying(

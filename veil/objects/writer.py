@@ -141,6 +141,7 @@ class ChainWriter:
         with named(parts.namespace, parts.name):
             with sent(what):
                 generation, demanded = await self._anchor(kind, parts.object_id, expected, data, sealed, finalizers)
+            self._announcing.written(parts.object_id)
             if parts.kind == "Namespace":
                 with sent(f"the list of home nodes and rights of {what}"):
                     await self._namespaces.anchor(parts.name, spec, (live or {}).get("spec") or {})

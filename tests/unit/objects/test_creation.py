@@ -11,7 +11,7 @@ from tests.unit.objects.world import EPOCH, HELLO, cluster, envelope_of, valid
 from veil.errors import ChainUnavailable, Conflict, Forbidden, VeilError
 from veil.objects import announcing as module
 from veil.objects.announcing import Announcing
-from veil.types import Digest, Generation, ObjectId
+from veil.types import Digest, Generation, ObjectId, PeerId
 from veil.wire.codec import decode
 from veil.wire.objects import KINDS, DemandEnvelope, demand_id, encode_envelope, object_id
 
@@ -142,6 +142,54 @@ async def test_in_a_large_cluster_those_who_act_are_told(world: Any, monkeypatch
     announcing.tell(HELLO)
     await asyncio.sleep(0.05)
     assert [len(node.chain.expected) for node in world.nodes] == [0, 0, 1]
+
+
+def _words(world: Any, monkeypatch: pytest.MonkeyPatch) -> list[tuple[int, bool]]:
+    """Fills with each announcement's receiver, and whether the chain had the workload when it left."""
+    words: list[tuple[int, bool]] = []
+    request, peers = world.first.mesh.request, [node.identity.peer_id for node in world.nodes]
+
+    async def noting(peer: PeerId, protocol: str, *rest: Any, **more: Any) -> Any:
+        if protocol == module.SOON:
+            words.append((peers.index(peer), (await world.first.chain.object_state(WORKLOAD, HELLO)).exists))
+        return await request(peer, protocol, *rest, **more)
+
+    monkeypatch.setattr(world.first.mesh, "request", noting)
+    return words
+
+
+async def test_those_who_act_are_told_again_when_the_block_is_there(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    words, announcing = _words(world, monkeypatch), world.first.writer._announcing
+    monkeypatch.setattr(announcing, "tell", lambda where: None)
+    monkeypatch.setattr(announcing, "_concerned", lambda where: [world.first.identity.peer_id, world.nodes[2].identity.peer_id])
+    await world.first.writer.apply(valid(a_workload()), None)
+    await asyncio.gather(*announcing._telling)
+    assert words == [(2, True)]
+
+
+async def test_the_objects_of_one_block_are_one_word(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    words = _words(world, monkeypatch)
+    announcing = Announcing(world.first.mesh, world.first.chain, concerned=lambda where: [world.nodes[1].identity.peer_id])
+    for blocks in (1, 2):
+        for name in "abc":
+            announcing.written(object_id("default", name))
+        await asyncio.gather(*announcing._telling)
+        assert len(words) == blocks
+
+
+async def test_the_contents_of_a_workload_are_written_together(world: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Each waits for the disk."""
+    put, steps = world.first.mesh.put, []
+
+    async def noting(content: bytes) -> Any:
+        steps.append("begun")
+        await asyncio.sleep(0)
+        steps.append("ended")
+        return await put(content)
+
+    monkeypatch.setattr(world.first.mesh, "put", noting)
+    await world.first.writer.copies.keep([b"one", b"two"], ())
+    assert steps == ["begun", "begun", "ended", "ended"]
 
 
 def _envelope_for(of: ObjectId) -> bytes:
