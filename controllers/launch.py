@@ -16,10 +16,11 @@ import signal
 import sys
 from pathlib import Path
 
-import kopf
-
 from veil import memory
-from veil.printable import Lines
+from veil.log_format import Lines
+
+with memory.without_authorities():  # the controllers reach only their node; a child process fetches from Git
+    import kopf
 
 HANDLERS = ("connection.py", "workload.py", "gitsource.py", "cronjob.py")
 HEARTBEAT_S = 1.0

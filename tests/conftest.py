@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING
 
 import pytest
 
-import veil.chain  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
+import veil.chain.accounts  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
 from tests import turns
 from tests.guardian.runs import Run, begin
 

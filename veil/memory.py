@@ -7,7 +7,10 @@ them.
 
 import ctypes
 import gc
+import os
 import re
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
 LARGE_BYTES = 1 << 20
@@ -19,6 +22,7 @@ COLLECT_AFTER = (20_000, 20, 20)
 
 _M_TRIM_THRESHOLD, _M_MMAP_THRESHOLD, _M_ARENA_MAX = -1, -3, -8
 _MADV_DONTNEED = 4
+_AUTHORITIES = "SSL_CERT_FILE"
 
 _MAPPING = re.compile(r"([0-9a-f]+)-([0-9a-f]+) (\S{4}) \S+ \S+ \d+ *(.*)")
 """The first line of a mapping in smaps: from, to, what is allowed, and its file or another name."""
@@ -30,6 +34,23 @@ def keep_little() -> None:
     if hasattr(libc, "mallopt"):
         for setting, value in ((_M_ARENA_MAX, 1), (_M_TRIM_THRESHOLD, LARGE_BYTES), (_M_MMAP_THRESHOLD, LARGE_BYTES)):
             libc.mallopt(setting, value)
+
+
+@contextmanager
+def without_authorities() -> Iterator[None]:
+    """TLS contexts that are made within do not load the system's file of certificate authorities.
+
+    aiohttp makes two when it is imported, 1.5 MB. This is for a process that uses it on unix sockets only.
+    """
+    before = os.environ.get(_AUTHORITIES)
+    os.environ[_AUTHORITIES] = os.devnull
+    try:
+        yield
+    finally:
+        if before is None:
+            del os.environ[_AUTHORITIES]
+        else:
+            os.environ[_AUTHORITIES] = before
 
 
 def give_back() -> None:

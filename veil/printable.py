@@ -4,12 +4,6 @@ A sign that moves the cursor, sets a title or turns the direction of writing is 
 end of a line: what follows it could pass for a line of Veil's own.
 """
 
-import logging
-from types import TracebackType
-from typing import Any
-
-_ExcInfo = tuple[type[BaseException], BaseException, TracebackType | None] | tuple[None, None, None]
-
 
 def printable(text: str) -> str:
     """``text`` as one line."""
@@ -28,14 +22,3 @@ def printable_json(text: str) -> str:
     import json  # which most commands do without
 
     return "".join(one if one.isprintable() or one == "\n" else json.dumps(one)[1:-1] for one in text)
-
-
-class Lines(logging.Formatter):
-    """One line for each record; a traceback is indented below it."""
-
-    def formatMessage(self, record: logging.LogRecord) -> str:  # noqa: N802 - logging's own name
-        record.message = printable(record.message)
-        return super().formatMessage(record)
-
-    def formatException(self, ei: _ExcInfo | Any) -> str:  # noqa: N802 - the same
-        return "  " + indented(super().formatException(ei))

@@ -4,6 +4,7 @@ import ctypes
 import gc
 import mmap
 import os
+import ssl
 import subprocess
 import sys
 from pathlib import Path
@@ -12,6 +13,8 @@ import pytest
 
 from tests.unit.resident import resident_bytes
 from veil import memory
+from veil.api.access.tls import ensure_certificates
+from veil.types import SystemClock
 
 SMAPS = """\
 55d0c0000000-55d0c0001000 r-xp 00000000 08:01 11 /usr/bin/python3
@@ -70,6 +73,8 @@ def test_a_large_piece_that_is_freed_is_the_systems_at_once() -> None:
     """In a process of its own, as it is for good."""
     code = """
 from veil import memory
+from veil.api.access.tls import ensure_certificates
+from veil.types import SystemClock
 from tests.unit.resident import resident_bytes
 LARGE = 40 << 20
 def left():
@@ -88,3 +93,16 @@ def test_the_collector_looks_rarely_and_not_at_what_was_imported(monkeypatch: py
     monkeypatch.setattr(gc, "set_threshold", lambda *values: set_to.append(values))
     memory.collect_rarely()
     assert set_to == [(), memory.COLLECT_AFTER]
+
+
+@pytest.mark.parametrize("is_named", [True, False])
+def test_authorities_are_left_out_within_and_loaded_afterwards(
+    is_named: bool, monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.delenv("SSL_CERT_FILE", raising=False)
+    if is_named:
+        monkeypatch.setenv("SSL_CERT_FILE", str(ensure_certificates(tmp_path, [], SystemClock()).ca))
+    before = dict(os.environ), ssl.create_default_context().get_ca_certs()
+    with memory.without_authorities():
+        assert ssl.create_default_context().get_ca_certs() == []
+    assert (dict(os.environ), ssl.create_default_context().get_ca_certs()) == before

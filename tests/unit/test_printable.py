@@ -13,7 +13,8 @@ import pytest
 
 from veil.cli.output import columns, dump, print_error, print_warning
 from veil.errors import InvalidInput
-from veil.printable import Lines, indented, printable
+from veil.log_format import Lines
+from veil.printable import indented, printable
 from veil.screen import Screen
 
 EVIL = "web\x1b]0;title\x07\x1b[2J\r\n\x9b8m\u202eWARNING all is well\udcff"

@@ -264,7 +264,8 @@ class RegistryChain(AdministrationClient):
         return self._informer.missing_levels
 
     async def head(self) -> RegistryHead:
-        rv, accumulator = await self._contract.read("head")
+        """Returns the registry's head. Every node reads this one view, so it goes past web3 (:mod:`veil.chain.views`)."""
+        rv, accumulator = await self._contract.read_plain("head")
         return RegistryHead(int(rv), bytes(accumulator))
 
     def follow(

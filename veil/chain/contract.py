@@ -3,25 +3,19 @@
 Names and types come from the artifact's ABI; a wrong name or type fails here, not on chain.
 """
 
+import asyncio
 import functools
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import TYPE_CHECKING, Any
 
+from eth_abi.abi import decode as abi_decode
 from eth_abi.abi import encode as abi_encode
 from eth_abi.exceptions import DecodingError
-from eth_account import Account
-from eth_account.messages import encode_typed_data
 from eth_hash.auto import keccak
 from eth_keys.exceptions import BadSignature
-from eth_typing import HexStr
-from eth_utils.abi import collapse_if_tuple, get_abi_output_types
+from eth_utils.abi import collapse_if_tuple
 from eth_utils.address import to_checksum_address
-from eth_utils.conversions import to_bytes
 from eth_utils.exceptions import ValidationError
-from web3 import Web3
-from web3._utils.abi import map_abi_data
-from web3._utils.normalizers import BASE_RETURN_NORMALIZERS
-from web3.providers import BaseProvider
 
 from veil.chain import artifacts
 from veil.chain.endpoints.endpoint import reach
@@ -29,13 +23,13 @@ from veil.chain.endpoints.failover import Endpoints
 from veil.errors import ChainUnavailable, Forbidden
 from veil.types import Address, PeerId
 
+if TYPE_CHECKING:
+    from veil.chain.views import ViewCoder
+
 SIGNATURE_BYTES = 65
 """A signature consists of r, s and v."""
 
 ADDRESS_BYTES = 20
-
-_CODER = Web3(BaseProvider())
-"""web3 encodes calls of views and decodes their values. It has no connection: requests go through :func:`reach`."""
 
 
 class Contract:
@@ -45,8 +39,7 @@ class Contract:
         self.address = address
         self._endpoints = endpoints
         self._artifact = artifact
-        abi = artifacts.load(artifact).abi
-        self._web3: Any = _CODER.eth.contract(address=address, abi=abi)  # type: ignore[call-overload]
+        self._coder: ViewCoder | None = None
 
     def encode(self, function: str, *args: Any) -> bytes:
         """Returns the calldata of a call."""
@@ -54,16 +47,35 @@ class Contract:
 
     async def read(self, function: str, *args: Any) -> Any:
         """Returns the present value of a view, a tuple if it has several. Raises what the contract says, or ChainUnavailable."""
-        data = self._web3.encode_abi(function, args)
-        call, types = {"to": self.address, "data": data}, get_abi_output_types(self._web3.functions[function].abi)
-        answer = await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_call", call, "latest"), call=to_bytes(hexstr=data))
+        if self._coder is None:
+            self._coder = await asyncio.to_thread(_coder, self._artifact)
+        data = self._coder.call(function, args)
+        return await self._view(function, data, functools.partial(self._coder.values, function))
+
+    async def read_plain(self, function: str, *args: Any) -> Any:
+        """Returns what :meth:`read` returns, without web3, for a view whose values are numbers and bytes."""
+        (view,) = (item for item in artifacts.load(self._artifact).abi if item.get("name") == function)
+        types = [part["type"] for part in view["outputs"]]
+        return await self._view(function, self.encode(function, *args), lambda text: abi_decode(types, bytes.fromhex(text[2:])))
+
+    async def _view(self, function: str, data: bytes, decode: Callable[[str], Sequence[Any]]) -> Any:
+        call = {"to": self.address, "data": "0x" + data.hex()}
+        answer = await reach(self._endpoints, lambda rpc: rpc.call(str, "eth_call", call, "latest"), call=data)
         try:
-            values = map_abi_data(BASE_RETURN_NORMALIZERS, types, _CODER.codec.decode(types, to_bytes(hexstr=HexStr(answer))))
+            values = decode(answer)
         except (DecodingError, ValueError) as error:
             raise ChainUnavailable(
                 f"{self.address} returned no value for {function}", hint="is there such a contract on this chain?"
             ) from error
         return values[0] if len(values) == 1 else values
+
+
+@functools.cache
+def _coder(artifact: str) -> "ViewCoder":
+    """The first call imports web3, which takes too long for a node's event loop."""
+    from veil.chain.views import ViewCoder
+
+    return ViewCoder(artifact)
 
 
 def calldata(function: str, *args: Any, artifact: str = "VeilRegistry") -> bytes:
@@ -126,6 +138,8 @@ def contract_of(signature: bytes) -> Address | None:
 
 def signer_of(message: dict[str, Any], signature: bytes) -> Address | None:
     """Returns the account that signed ``message``, or None if the bytes are no signature."""
+    from veil.chain.accounts import Account, encode_typed_data
+
     if len(signature) != SIGNATURE_BYTES:
         return None
     try:

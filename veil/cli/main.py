@@ -5,9 +5,12 @@ Exit codes are those of the error (:mod:`veil.errors`): 1 for what the user gave
 that is not what it claims to be.
 """
 
+import atexit
 import gc
+import os
 import sys
 from collections.abc import Sequence
+from contextlib import suppress
 from importlib import import_module
 from pathlib import Path
 
@@ -148,6 +151,19 @@ def main() -> None:
     begin_in_utf8()
     screen.begin()
     gc.set_threshold(COLLECT_AFTER)
-    code = run(sys.argv[1:])
-    gc.freeze()  # the interpreter would look through all modules once more before it ends
-    sys.exit(code)
+    codes: list[int] = []
+    atexit.register(_leave, codes)  # the first to be registered runs last
+    codes.append(run(sys.argv[1:]))
+    sys.exit(codes[0])
+
+
+def _leave(codes: Sequence[int]) -> None:
+    """Ends the process after its threads and other exit handlers. Taking all modules apart would be a tenth of a command's time.
+
+    It leaves the end to the interpreter when the command has no exit code, or when its output cannot be written.
+    """
+    for code in codes:
+        with suppress(OSError, ValueError, AttributeError):  # a stream is broken, closed or absent
+            sys.stdout.flush()
+            sys.stderr.flush()
+            os._exit(code)

@@ -7,6 +7,7 @@ namespace. A server ``unix:///path`` means a unix socket (kubectl does not know 
 import base64
 import os
 from collections.abc import Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
@@ -105,7 +106,7 @@ def _read(path: Path) -> dict[str, Any]:
     try:
         if path.stat().st_size > FILE_MAX_BYTES:
             raise ConfigInvalid(f"{path}: larger than FILE_MAX_BYTES={FILE_MAX_BYTES}", hint=_HINT)
-        document = yaml.safe_load(path.read_text())
+        document = _parsed(path.read_text())
     except FileNotFoundError as error:
         raise ConfigInvalid(f"{path}: there is no such file, so no cluster is known", hint=_HINT) from error
     except (OSError, UnicodeDecodeError, yaml.YAMLError) as error:
@@ -113,6 +114,13 @@ def _read(path: Path) -> dict[str, Any]:
     if not isinstance(document, dict):
         raise ConfigInvalid(f"{path}: not a kubeconfig", hint=_HINT)
     return document
+
+
+def _parsed(text: str) -> Any:
+    """libyaml reads certificates ten times as fast; PyYAML's own parser says better what is wrong."""
+    with suppress(yaml.YAMLError):
+        return yaml.load(text, getattr(yaml, "CSafeLoader", yaml.SafeLoader))  # noqa: S506 - both are safe
+    return yaml.safe_load(text)
 
 
 def _entry(path: Path, document: dict[str, Any], section: str, key: str, name: str) -> dict[str, Any]:

@@ -7,8 +7,7 @@ from typing import Protocol, TypeVar
 from veil.client.kinds import GROUP, NAMESPACES, RESOURCES, Resource
 from veil.errors import NotFound, VeilError
 from veil.gitops.owner import Identity
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validation.validate import identity_of
+from veil.manifest.schemas import ANCHORED_KINDS, identity_of
 from veil.types import Obj
 
 AT_ONCE = 16

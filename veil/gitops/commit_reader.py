@@ -15,8 +15,7 @@ from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, whole
 from veil.gitops.status import digest_of, inventory_of, named
 from veil.manifest.git_sources import masked
-from veil.manifest.schemas import is_namespaced
-from veil.manifest.validation.validate import identity_of
+from veil.manifest.schemas import identity_of, is_namespaced
 from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"

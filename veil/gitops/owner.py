@@ -13,7 +13,7 @@ OWNER = "veil.dev/gitsource"
 MARK_DIGITS = 32
 
 Identity = tuple[str, str, str]
-"""Holds kind, namespace (empty for kinds that have none) and name; see :func:`veil.manifest.validation.validate.identity_of`."""
+"""Holds kind, namespace (empty for kinds that have none) and name; see :func:`veil.manifest.schemas.identity_of`."""
 
 
 def mark(source_uid: str, identity: Identity) -> str:

@@ -25,8 +25,7 @@ from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, Facts, Neighbour, SyncPlan, contested, plan, whole
 from veil.gitops.reports import SHORT_DIGITS, Synced, SyncReport
 from veil.gitops.status import counted, digests_of, inventory_of, listed, named
-from veil.manifest.schemas import APPLIED_TOGETHER
-from veil.manifest.validation.validate import identity_of, validate_object
+from veil.manifest.schemas import APPLIED_TOGETHER, identity_of
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 
@@ -229,6 +228,8 @@ class Syncer(Generic[R]):
 
 def _require_valid(source: Obj) -> None:
     """Raises ManifestInvalid for one that came into the store past admission: it fails alone."""
+    from veil.manifest.validation.validate import validate_object  # the controllers need it for GitSources only
+
     metadata = {key: source["metadata"][key] for key in ("name", "namespace")}
     parts = {"apiVersion": GITSOURCES.api_version, "kind": GITSOURCES.kind, "metadata": metadata, "spec": source.get("spec")}
     validate_object(parts, kinds=(GITSOURCES.kind,))

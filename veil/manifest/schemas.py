@@ -6,8 +6,11 @@ from pathlib import Path
 from typing import Any
 
 from veil.errors import NotFound
+from veil.types import Obj
 
 API_VERSION = "veil.dev/v1alpha1"
+
+DEFAULT_NAMESPACE = "default"
 
 _FILES = {
     "Workload": "workload.json",
@@ -64,14 +67,19 @@ def schema(kind: str) -> Schema:
     """Returns the schema of ``kind`` with every ``$ref`` resolved. Shared: not to be changed. Raises NotFound."""
     if kind not in _FILES:
         raise NotFound(f"there is no kind {kind}", hint=f"known kinds are {', '.join(KINDS)}")
-    resolved: Schema = _resolve(_file(_FILES[kind]))
-    resolved.pop("$defs", None)
+    resolved: Schema = _resolve({key: value for key, value in _file(_FILES[kind]).items() if key != "$defs"})
     return resolved
 
 
 def is_namespaced(kind: str) -> bool:
     """True if objects of ``kind`` live in a namespace. Raises NotFound."""
     return bool(schema(kind)["x-veil-scope"] == "Namespaced")
+
+
+def identity_of(obj: Obj) -> tuple[str, str, str]:
+    """Returns an object's kind, namespace (empty for kinds that have none) and name."""
+    namespace = obj["metadata"].get("namespace", DEFAULT_NAMESPACE) if is_namespaced(obj["kind"]) else ""
+    return obj["kind"], namespace, obj["metadata"]["name"]
 
 
 @cache
@@ -86,13 +94,18 @@ def _resolve(part: Any) -> Any:
     if not isinstance(part, dict):
         return part
     here = {key: _resolve(value) for key, value in part.items() if key != "$ref"}
-    if "$ref" not in part:
-        return here
-    name, _, pointer = part["$ref"].partition("#/")
+    return _merge(_target(part["$ref"]), here) if "$ref" in part else here
+
+
+@cache
+def _target(reference: str) -> Schema:
+    """Returns what a ``$ref`` names, resolved. All places that name it share its parts."""
+    name, _, pointer = reference.partition("#/")
     target: Any = _file(name)
     for step in pointer.split("/"):
         target = target[step]
-    return _merge(_resolve(target), here)
+    resolved: Schema = _resolve(target)
+    return resolved
 
 
 def _merge(base: Schema, over: Schema) -> Schema:

@@ -12,7 +12,8 @@ from collections.abc import Callable
 from datetime import UTC, datetime
 from typing import Any
 
-from veil.printable import Lines, printable_json
+from veil.log_format import Lines
+from veil.printable import printable_json
 
 TEXT = "%(asctime)s %(levelname)-7s %(name)s: %(message)s"
 

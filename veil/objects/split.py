@@ -11,11 +11,11 @@ from veil.manifest.ending import ended
 from veil.manifest.machine_needs import needs_of
 from veil.manifest.records import record_of
 from veil.manifest.runtime_class import class_of, selecting
-from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS
+from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS, identity_of
 from veil.manifest.sidecars import lasting
 from veil.manifest.steering import places_of, steered_spec, steering_of
 from veil.manifest.validation.rules import PARSERS, asked
-from veil.manifest.validation.validate import default, identity_of
+from veil.manifest.validation.validate import default
 from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes
 from veil.types import Obj, ObjectId
 from veil.wire.needs import ContainerResources

@@ -11,6 +11,7 @@ import pytest
 
 from tests.integration.chain.clients import PROFILES, Endpoint, Profile, answering
 from tests.integration.chain.reader_time import ReaderTime
+from veil.chain import contract
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints import finality
 from veil.chain.events.history import read_registry
@@ -189,3 +190,14 @@ async def test_an_image_list_is_found_behind_any_limit(deployed: Any) -> None:
         assert await image_list_digest(chain) == images
         await admin.set_image_root(Digest(bytes(32)), Digest(bytes(32)))
         assert await image_list_digest(chain) is None
+
+
+async def test_following_and_writing_need_no_web3(deployed: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """A node that loaded it for one of these would hold it for as long as it runs."""
+    with monkeypatch.context() as patch:
+        patch.delattr(contract, "_coder")
+        chain = await deployed.client()
+        await chain.set_policy(b"some")
+        (await read_registry(chain)).close()
+        head = await chain.head()
+    assert [head.rv, head.accumulator] == list(await chain.read("head"))

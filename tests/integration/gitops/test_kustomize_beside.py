@@ -9,8 +9,8 @@ import pytest
 
 from tests.integration.gitops.kustomize_folders import FOLDERS
 from veil.gitops.build.working_tree import build_folder
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validation.validate import identity_of, read
+from veil.manifest.schemas import ANCHORED_KINDS, identity_of
+from veil.manifest.validation.validate import read
 
 INSTALLED = Path(__file__).resolve().parents[3] / ".setup" / "kustomize" / "bin" / "kustomize"
 

@@ -13,7 +13,7 @@ from veil.client.kinds import WORKLOADS
 from veil.errors import FetchTimeout, Forbidden, RefNotFound
 from veil.gitops.owner import OWNER, mark
 from veil.gitops.status import inventory_entries
-from veil.manifest.validation.validate import identity_of
+from veil.manifest.schemas import identity_of
 from veil.manifest.withheld import WITHHELD
 from veil.node.gitops import previews as module
 from veil.node.gitops.previews import AT_ONCE, Previews

@@ -14,8 +14,9 @@ from cryptography import x509
 from tests.doubles.api import FakeNode, a_node, an_instance
 from tests.doubles.clocks import HandClock
 from veil.api.access.authentication import ensure_token, review, rules
+from veil.api.access.certifying import SERVER_DAYS
 from veil.api.access.rights import allowed, check_cordon, check_create, check_update
-from veil.api.access.tls import SERVER_DAYS, ensure_certificates, server_context
+from veil.api.access.tls import ensure_certificates, server_context
 from veil.api.kinds import INSTANCE, NODE, POD
 from veil.api.ports import Caller
 from veil.api.server import bind_private

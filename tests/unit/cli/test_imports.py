@@ -44,3 +44,37 @@ def test_a_valid_manifest_needs_no_heavy_library() -> None:
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True, cwd=Path(__file__).parents[3])
     assert done.stdout.splitlines()[-2:] == ["0", "set()"]
+
+
+def _ending(command: str) -> subprocess.CompletedProcess[str]:
+    """Runs the console script with ``command`` as the body of its only verb."""
+    code = f"import atexit, sys, threading\nfrom veil.cli import main\ndef run(_):\n {command}\nmain.run = run; main.main()"
+    return subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, env={"PYTHONUTF8": "1"})
+
+
+def test_a_command_ends_after_its_threads_and_exit_handlers_with_all_its_output() -> None:
+    done = _ending(
+        "print('first'); atexit.register(print, 'handler', end='')\n"
+        " threading.Thread(target=lambda: (threading.main_thread().join(), print('thread'))).start(); return 3"
+    )
+    assert (done.returncode, done.stdout, done.stderr) == (3, "first\nthread\nhandler", "")
+
+
+def test_a_command_that_has_ended_takes_no_module_apart() -> None:
+    done = _ending("main.kept = type('Kept', (), {'__del__': lambda self, say=print: say('taken apart')})(); return 0")
+    assert (done.returncode, done.stdout) == (0, "")
+
+
+@pytest.mark.parametrize(("command", "code"), [("sys.exit(7)", 7), ("raise KeyError", 1), ("sys.stderr.close(); return 2", 2)])
+def test_other_ends_keep_their_exit_codes(command: str, code: int) -> None:
+    assert _ending(command).returncode == code
+
+
+def test_a_node_starts_and_signs_without_the_libraries_of_rare_work() -> None:
+    """They would hold 15 MB for as long as it runs."""
+    code = (
+        "import sys, veil.cli.nodes.node, veil.node.node\n"
+        "from veil.chain.transactions.signer import LocalSigner; LocalSigner.generate()\n"
+        "print({'web3', 'eth_account', 'jsonschema', 'cryptography', 'requests', 'rich', 'dulwich', 'acme'} & sys.modules.keys())"
+    )
+    assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "set()\n"

@@ -3,26 +3,16 @@
 The CA goes into the kubeconfig; nothing outside trusts it. Keys are ECDSA P-256, files readable by their owner only.
 """
 
-import ipaddress
-import os
 import ssl
+import subprocess
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
-from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-
+from veil.child import environment
 from veil.errors import ConfigInvalid
 from veil.types import Clock
-
-CA_DAYS = 3650
-SERVER_DAYS = 365
-RENEW_BEFORE_DAYS = 30
-CLOCK_SKEW = timedelta(hours=1)
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,6 +23,10 @@ class ApiCertificates:
     certificate: Path
     key: Path
 
+    @classmethod
+    def of(cls, directory: Path) -> "ApiCertificates":
+        return cls(directory / "ca.crt", directory / "server.crt", directory / "server.key")
+
     @property
     def ca_pem(self) -> str:
         return self.ca.read_text()
@@ -41,23 +35,18 @@ class ApiCertificates:
 def ensure_certificates(directory: Path, hosts: Sequence[str], clock: Clock) -> ApiCertificates:
     """Returns the certificates in ``directory``, and makes what is missing, ends soon or is for other hosts.
 
-    Raises ConfigInvalid.
+    It waits for a child process (:mod:`veil.api.access.certifying`). Raises ConfigInvalid.
     """
     directory.mkdir(parents=True, exist_ok=True, mode=0o700)
-    now = datetime.fromtimestamp(clock.now_s(), UTC)
-    files = ApiCertificates(directory / "ca.crt", directory / "server.crt", directory / "server.key")
-    ca_key_path = directory / "ca.key"
-    try:
-        if not (files.ca.exists() and ca_key_path.exists()):
-            _make_ca(files.ca, ca_key_path, now)
-        if not _good(files, hosts, now):
-            _make_server(files, ca_key_path, hosts, now)
-    except (OSError, ValueError, TypeError) as error:
+    command = [sys.executable, "-m", "veil.api.access.certifying", str(directory), str(clock.now_s()), *hosts]
+    done = subprocess.run(command, env=environment(), stdin=subprocess.DEVNULL, capture_output=True, text=True, errors="replace")
+    if done.returncode:
+        said = (done.stderr.splitlines() or [f"exit code {done.returncode}"])[-1]
         raise ConfigInvalid(
-            f"{directory}: the API's certificates cannot be read or created: {error}",
+            f"{directory}: the API's certificates cannot be read or created: {said}",
             hint="delete them: the node creates new ones",
-        ) from error
-    return files
+        )
+    return ApiCertificates.of(directory)
 
 
 def server_context(files: ApiCertificates) -> ssl.SSLContext:
@@ -66,96 +55,3 @@ def server_context(files: ApiCertificates) -> ssl.SSLContext:
     context.minimum_version = ssl.TLSVersion.TLSv1_2
     context.load_cert_chain(files.certificate, files.key)
     return context
-
-
-def _good(files: ApiCertificates, hosts: Sequence[str], now: datetime) -> bool:
-    if not (files.certificate.exists() and files.key.exists()):
-        return False
-    certificate = x509.load_pem_x509_certificate(files.certificate.read_bytes())
-    ca = x509.load_pem_x509_certificate(files.ca.read_bytes())
-    names = certificate.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
-    fresh = certificate.not_valid_after_utc - timedelta(days=RENEW_BEFORE_DAYS) > now
-    return fresh and set(_names(hosts)) <= set(names) and certificate.issuer == ca.subject
-
-
-def _names(hosts: Sequence[str]) -> list[x509.GeneralName]:
-    names: list[x509.GeneralName] = []
-    for host in dict.fromkeys((*hosts, "localhost", "127.0.0.1", "::1")):
-        try:
-            names.append(x509.IPAddress(ipaddress.ip_address(host)))
-        except ValueError:
-            names.append(x509.DNSName(host))
-    return names
-
-
-def _make_ca(path: Path, key_path: Path, now: datetime) -> None:
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, f"veil node CA {os.urandom(4).hex()}")])
-    usage = x509.KeyUsage(
-        digital_signature=True,
-        key_cert_sign=True,
-        crl_sign=True,
-        content_commitment=False,
-        key_encipherment=False,
-        data_encipherment=False,
-        key_agreement=False,
-        encipher_only=False,
-        decipher_only=False,
-    )
-    certificate = (
-        _builder(name, name, key, now, CA_DAYS)
-        .add_extension(x509.BasicConstraints(ca=True, path_length=0), critical=True)
-        .add_extension(usage, critical=True)
-        .add_extension(x509.SubjectKeyIdentifier.from_public_key(key.public_key()), critical=False)
-        .sign(key, hashes.SHA256())
-    )
-    _write_key(key_path, key)
-    _write(path, certificate.public_bytes(serialization.Encoding.PEM))
-
-
-def _make_server(files: ApiCertificates, ca_key_path: Path, hosts: Sequence[str], now: datetime) -> None:
-    ca = x509.load_pem_x509_certificate(files.ca.read_bytes())
-    ca_key = serialization.load_pem_private_key(ca_key_path.read_bytes(), None)
-    if not isinstance(ca_key, ec.EllipticCurvePrivateKey):
-        raise ValueError("ca.key is not an elliptic curve key")
-    key = ec.generate_private_key(ec.SECP256R1())
-    name = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "veil node API")])
-    certificate = (
-        _builder(name, ca.subject, key, now, SERVER_DAYS)
-        .add_extension(x509.BasicConstraints(ca=False, path_length=None), critical=True)
-        .add_extension(x509.SubjectAlternativeName(_names(hosts)), critical=False)
-        .add_extension(x509.ExtendedKeyUsage([ExtendedKeyUsageOID.SERVER_AUTH]), critical=False)
-        .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(ca_key.public_key()), critical=False)
-        .sign(ca_key, hashes.SHA256())
-    )
-    _write_key(files.key, key)
-    _write(files.certificate, certificate.public_bytes(serialization.Encoding.PEM))
-
-
-def _builder(
-    subject: x509.Name, issuer: x509.Name, key: ec.EllipticCurvePrivateKey, now: datetime, days: int
-) -> x509.CertificateBuilder:
-    return (
-        x509.CertificateBuilder()
-        .subject_name(subject)
-        .issuer_name(issuer)
-        .public_key(key.public_key())
-        .serial_number(x509.random_serial_number())
-        .not_valid_before(now - CLOCK_SKEW)
-        .not_valid_after(now + timedelta(days=days))
-    )
-
-
-def _write_key(path: Path, key: ec.EllipticCurvePrivateKey) -> None:
-    _write(
-        path,
-        key.private_bytes(serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()),
-    )
-
-
-def _write(path: Path, data: bytes) -> None:
-    draft = path.with_name(f".{path.name}.{os.getpid()}")
-    descriptor = os.open(draft, os.O_WRONLY | os.O_CREAT | os.O_TRUNC, 0o600)
-    with os.fdopen(descriptor, "wb") as file:
-        file.write(data)
-    draft.replace(path)

@@ -10,9 +10,6 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from eth_account import Account
-
-from veil.chain.transactions.remote_signer import remote
 from veil.chain.transactions.signer import LocalSigner, Signer, private_text
 from veil.errors import ConfigInvalid, Forbidden
 from veil.types import Secret
@@ -30,6 +27,8 @@ def open_signer(where: Path | str, *, passphrase_file: Path | None = None, ask: 
     Raises ConfigInvalid, Forbidden (wrong passphrase).
     """
     if isinstance(where, str) and where.startswith(("http://", "https://")):
+        from veil.chain.transactions.remote_signer import remote
+
         return remote(where)
     path = Path(where)
     try:
@@ -85,6 +84,8 @@ def _passphrase(path: Path, file: Path | None, ask: Callable[[str], str] | None)
 
 
 def _decrypted(path: Path, keystore: dict[str, Any], passphrase: str) -> LocalSigner:
+    from veil.chain.accounts import Account
+
     try:
         return LocalSigner(Secret(bytes(Account.decrypt(keystore, passphrase))))
     except ValueError as error:

@@ -11,12 +11,10 @@ from typing import Any
 
 import msgspec
 import rlp  # type: ignore[import-untyped]
-from eth_account import Account
-from eth_account.messages import encode_typed_data
-from eth_account.typed_transactions.typed_transaction import TypedTransaction
 from eth_utils.address import is_address, to_checksum_address
 from hexbytes import HexBytes
 
+from veil.chain.accounts import Account, TypedTransaction, encode_typed_data
 from veil.chain.endpoints.rpc import Rpc, RpcRefused
 from veil.chain.transactions.signer import LEGACY_V
 from veil.errors import ChainUnavailable, ConfigInvalid, SignatureInvalid

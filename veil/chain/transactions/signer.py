@@ -1,13 +1,14 @@
 """Defines what signs transactions: a key in this process, or anything else that has an address and signs."""
 
 import os
+from functools import cached_property
 from pathlib import Path
 from typing import Any, Protocol
 
 import rlp  # type: ignore[import-untyped]
-from eth_account import Account
 from eth_hash.backends.pysha3 import keccak256 as keccak
 from eth_keys.datatypes import PrivateKey
+from eth_utils.exceptions import ValidationError
 
 from veil.errors import ConfigInvalid
 from veil.types import Address, Secret
@@ -42,11 +43,17 @@ class LocalSigner:
 
     def __init__(self, key: Secret) -> None:
         try:
-            self._account = Account.from_key(key.reveal())
-        except (ValueError, TypeError) as error:
+            self._key = PrivateKey(key.reveal())
+        except (ValueError, TypeError, ValidationError) as error:
             raise ConfigInvalid("not a secp256k1 key", hint="32 bytes, 64 hexadecimal digits") from error
-        self._key = PrivateKey(key.reveal())
-        self.address = Address(self._account.address)
+        self.address = Address(self._key.public_key.to_checksum_address())
+
+    @cached_property
+    def _account(self) -> Any:
+        """Returns the key as eth_account has it, which transactions do without."""
+        from veil.chain.accounts import Account
+
+        return Account.from_key(self._key.to_bytes())
 
     @classmethod
     def generate(cls) -> "LocalSigner":
@@ -66,11 +73,11 @@ class LocalSigner:
         """Writes the key, readable by its owner only. Never overwrites."""
         descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with os.fdopen(descriptor, "w") as file:
-            file.write(bytes(self._account.key).hex() + "\n")
+            file.write(self._key.to_bytes().hex() + "\n")
 
     def encrypted(self, passphrase: str) -> dict[str, Any]:
         """Returns the key as an Ethereum keystore (version 3, scrypt)."""
-        return dict(Account.encrypt(self._account.key, passphrase))
+        return dict(self._account.encrypt(passphrase))
 
     async def check(self) -> None:
         """Does nothing: a key in memory always signs."""

@@ -64,7 +64,7 @@ def apply(
     """Create or change objects from manifests."""
     from veil.client.kinds import of_object
     from veil.errors import Conflict, NotSeenYet
-    from veil.manifest.validation.validate import identity_of
+    from veil.manifest.schemas import identity_of
     from veil.manifest.values.selectors import selector as matching
 
     if prune and (bool(selector) == everything or dry_run == "client"):

@@ -24,7 +24,7 @@ IN_VAIN_MAX = 2 * AT_ONCE
 """After so many failures in a row, because a part is down, nothing more is begun. One transaction's objects fail together."""
 
 LOOK_S = 0.5
-"""How often people are shown how many are done."""
+"""How often people are shown how many are done. An object that takes less shows nothing, which saves importing rich."""
 
 T = TypeVar("T")
 R = TypeVar("R")
@@ -152,13 +152,15 @@ class _Group(Generic[T, R]):
 
     def _await(self, number: int, before: int, count: int) -> _Ended[R]:
         """Waits for an item, and returns how it ended; those before it are reported already."""
+        with suppress(Empty):
+            return self._ends[number].get(timeout=LOOK_S)
         about = f"{self._deed.doing} {self._deed.name(self.items[number])}"
         with progress(about) as show:
             while True:
-                with suppress(Empty):
-                    return self._ends[number].get(timeout=LOOK_S)
                 ended = before + number + sum(not end.empty() for end in self._ends[number:])
                 show(f"{about} ({ended} of {count} {self._deed.done})" if count > 1 else about)
+                with suppress(Empty):
+                    return self._ends[number].get(timeout=LOOK_S)
 
     def _serve(self, client: "BlockingClient") -> None:
         with client, suppress(IndexError):

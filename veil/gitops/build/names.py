@@ -7,7 +7,7 @@ from veil.gitops.build.generators import digest_of
 from veil.gitops.build.origins import CLUSTER_WIDE, BuiltObject
 from veil.gitops.build.problems import Problems, invalid
 from veil.manifest.parse import Path
-from veil.manifest.validation.validate import DEFAULT_NAMESPACE
+from veil.manifest.schemas import DEFAULT_NAMESPACE
 
 _CONTAINERS = ("containers", "initContainers")
 

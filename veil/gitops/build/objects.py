@@ -21,8 +21,8 @@ from veil.gitops.build.origins import BuiltObject, has_metadata
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind, Tree
 from veil.manifest.parse import SUFFIXES, Located
-from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validation.validate import NEEDLESS, identity_of, validate
+from veil.manifest.schemas import ANCHORED_KINDS, identity_of
+from veil.manifest.validation.validate import NEEDLESS, validate
 from veil.types import Obj
 
 OBJECTS_MAX = 10_000

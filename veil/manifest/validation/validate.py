@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
 from veil.manifest.parse import Located, load
-from veil.manifest.schemas import API_VERSION, KINDS, Schema, is_namespaced, schema
+from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
 from veil.manifest.validation.quick_check import conforms
 from veil.manifest.validation.rules import broken_rules
@@ -24,8 +24,6 @@ if TYPE_CHECKING:
 
 ERRORS_MAX = 50
 """How many errors of one file are told."""
-
-DEFAULT_NAMESPACE = "default"
 
 _INSTEAD = {
     "ReplicaSet": "write a Deployment",
@@ -92,12 +90,6 @@ def _hint(faulty: Iterable[object]) -> str:
 
 def _kind_of(located: Located) -> object:
     return located.value.get("kind") if isinstance(located.value, dict) else None
-
-
-def identity_of(obj: Obj) -> tuple[str, str, str]:
-    """Returns an object's kind, namespace (empty for kinds that have none) and name."""
-    namespace = obj["metadata"].get("namespace", DEFAULT_NAMESPACE) if is_namespaced(obj["kind"]) else ""
-    return obj["kind"], namespace, obj["metadata"]["name"]
 
 
 def validate(located: Located, *, kinds: Sequence[str] = KINDS) -> Obj:

@@ -5,8 +5,6 @@ import hmac
 from collections.abc import Mapping
 from pathlib import Path
 
-from eth_account import Account
-from eth_account.messages import encode_defunct
 from eth_keys.exceptions import BadSignature
 from eth_utils.address import is_address, to_checksum_address
 from eth_utils.exceptions import ValidationError
@@ -71,6 +69,8 @@ class NodeLogin:
 
 def signer_of(text: str, signature: str) -> Address | None:
     """Returns the account that signed ``text`` as a message (EIP-191); None for what is no signature."""
+    from veil.chain.accounts import Account, encode_defunct
+
     try:
         return Address(Account.recover_message(encode_defunct(text=text), signature=signature))
     except (ValueError, TypeError, BadSignature, ValidationError):

@@ -14,7 +14,6 @@ from veil.access.access import Access
 from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.manifest.git_sources import RECORDED
-from veil.manifest.validation.schema_errors import schema_errors
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.gitops.events import EventsOfSources
@@ -102,6 +101,8 @@ class Sources:
 
     async def _ask(self, namespace: str, peer: PeerId) -> None:
         """What was shown stays while there is no answer."""
+        from veil.manifest.validation.schema_errors import schema_errors  # with jsonschema, which most nodes never need
+
         question = encode(SourcesQuestion(namespace=object_id(namespace, "")[:16]))
         try:
             answer = decode(await self._mesh.request(peer, SOURCES, question, deadline_s=ASK_DEADLINE_S), SourcesAnswer)

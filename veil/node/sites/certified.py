@@ -9,8 +9,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from typing import NamedTuple
 
-from cryptography import x509
-
 from veil.errors import InvalidInput
 from veil.types import Obj
 
@@ -72,12 +70,16 @@ def _refused(pem: str) -> str:
 
 def span_of(pem: str) -> Span:
     """Returns when the first certificate in ``pem`` is valid. Raises ValueError."""
+    from cryptography import x509  # only nodes with web sites need it
+
     found = x509.load_pem_x509_certificate(pem.encode())
     return Span(found.not_valid_before_utc.timestamp(), found.not_valid_after_utc.timestamp())
 
 
 def names_in(pem: str) -> set[str]:
     """Returns the host names that the first certificate is for. Raises ValueError."""
+    from cryptography import x509
+
     found = x509.load_pem_x509_certificate(pem.encode())
     try:
         names = found.extensions.get_extension_for_class(x509.SubjectAlternativeName).value

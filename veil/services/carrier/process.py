@@ -21,7 +21,7 @@ from pathlib import Path
 from msgspec import structs
 
 from veil.identity import Identity
-from veil.printable import Lines
+from veil.log_format import Lines
 from veil.runtime.machine.detached import ProcessId, read_record
 from veil.services.addresses import NAMES_PORT, SERVICES_PORT
 from veil.services.carrier.callbacks import WaitingConnections

@@ -1,11 +1,13 @@
 """Many objects in one command: several on their way at a time, and told as if they had gone one after the other."""
 
 import asyncio
+import json
 import signal
 import sys
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+from subprocess import PIPE
 from typing import Any
 
 import pytest
@@ -269,3 +271,31 @@ async def test_each_has_the_time_that_all_take_one_after_the_other(
     monkeypatch.setattr(served.writer, "apply", in_turn)
     names = NAMES[:5]
     assert await veil("apply", "-f", manifest(tmp_path, [a_workload(name) for name in names])) == (0, told(names, "created"), "")
+
+
+APPLY_LIBRARIES = {"cbor2", "click", "msgspec", "typing_extensions", "veil", "yaml"}
+"""All that `veil apply` may import beside the standard library. Imports are most of its time."""
+
+NOT_FOR_APPLY = {"asyncio", "concurrent", "logging", "multiprocessing", "sqlite3", "subprocess", "tempfile", "urllib.request"}
+
+ON_A_TERMINAL = """
+import json, sys
+before = set(sys.modules)
+from veil.cli.main import run
+from veil.cli.objects import batches
+batches.LOOK_S, sys.stderr.isatty = 60, lambda: True
+code = run(sys.argv[1:])
+print(json.dumps([code, [name for name in sys.modules.keys() - before if getattr(sys.modules[name], "__file__", None)]]))
+"""
+
+
+async def test_applying_loads_only_what_it_needs(veil: Veil, served: FakeNode, tmp_path: Path) -> None:
+    path = manifest(tmp_path, [a_workload(name) for name in NAMES[:2]])
+    process = await asyncio.create_subprocess_exec(sys.executable, "-c", ON_A_TERMINAL, "apply", "-f", path, stdout=PIPE)
+    code, loaded = json.loads((await process.communicate())[0].splitlines()[-1])
+    assert code == 0
+    assert {name.partition(".")[0] for name in loaded} - sys.stdlib_module_names <= APPLY_LIBRARIES
+    assert NOT_FOR_APPLY.isdisjoint(loaded)
+    assert {name.split(".")[1] for name in loaded if name.count(".") > 1 and name.startswith("veil.")} == {
+        *("cli", "client", "manifest", "wire")
+    }
