@@ -8,15 +8,19 @@ from dataclasses import replace
 from typing import Any
 
 import pytest
+from aiohttp import web
+from aiohttp.test_utils import TestServer
 
 from tests.integration.chain.clients import PROFILES, Endpoint, Profile, answering
 from tests.integration.chain.reader_time import ReaderTime
 from veil.chain import contract
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints import finality
+from veil.chain.events import new_heads
 from veil.chain.events.history import read_registry
+from veil.chain.events.pace import PollPace
 from veil.chain.images import image_list_digest
-from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized
+from veil.chain.ports import EMPTY_HEAD, BlockEvents, Finality, Finalized, ObjectApplied
 from veil.types import Digest, Generation
 from veil.wire.objects import object_id
 
@@ -103,11 +107,31 @@ async def test_an_idle_reader_looks_once_for_each_block(deployed: Any) -> None:
 
 
 async def test_a_local_chain_is_seen_within_half_a_second(deployed: Any) -> None:
-    """One that makes blocks when it likes."""
-    async with reading_in_time(deployed, deployed.chain.rpc_url, itertools.cycle((1, 7, 2, 40, 3))) as (time, late):
+    """One that makes blocks when it likes, and announces none."""
+    async with (
+        answering(PROFILES[0], deployed.chain.rpc_url) as endpoint,
+        reading_in_time(deployed, endpoint.url, itertools.cycle((1, 7, 2, 40, 3))) as (time, late),
+    ):
         await time.pass_by(10)
         assert len(late) == 10
         assert max(late) <= 0.5
+
+
+async def test_a_block_that_the_endpoint_announces_is_read_without_polling(
+    deployed: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    chain, writer = await deployed.client(), await deployed.client()
+    monkeypatch.setattr(PollPace, "pause_s", 3600.0)
+    async with reading(chain) as items:
+        await until(lambda: chain._pace._is_told)
+        for count, name in enumerate(("one", "two", "three"), start=1):
+            await writer.apply_object(1, object_id(name, ""), Generation(0), b"space")
+            await until(lambda count=count: sum(isinstance(event, ObjectApplied) for event in events_in(items)) == count)
+    assert not chain._pace._is_told, "the subscription ends with the reader"
+
+
+def events_in(items: list[Any]) -> list[Any]:
+    return [event for item in items if isinstance(item, BlockEvents) for event in item.events]
 
 
 @pytest.mark.parametrize("profile", PROFILES, ids=lambda profile: profile.name)
@@ -201,3 +225,51 @@ async def test_following_and_writing_need_no_web3(deployed: Any, monkeypatch: py
         (await read_registry(chain)).close()
         head = await chain.head()
     assert [head.rv, head.accumulator] == list(await chain.read("head"))
+
+
+AGREED = {"id": 0, "result": "0x1"}
+
+
+def head(number: Any) -> dict[str, Any]:
+    return {"method": "eth_subscription", "params": {"subscription": "0x1", "result": {"number": number}}}
+
+
+@pytest.mark.parametrize(
+    ("messages", "announced"),
+    [
+        (None, []),
+        ([{"id": 0, "error": {"code": -32601, "message": "no such method"}}, head("0x7")], []),
+        ([AGREED, head("0x7"), head("0x8")], [7, 8]),
+        ([AGREED, head("seven"), head("0x8")], []),
+        ([AGREED, head("0x7"), head(None), head("0x8")], [7]),
+    ],
+)
+async def test_a_subscription_that_is_refused_ends_or_says_nonsense_is_given_up_and_tried_again(
+    messages: list[Any] | None, announced: list[int], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    pace, heard, attempts, again = PollPace(), list[int](), list[web.Request](), asyncio.Event()
+    monkeypatch.setattr(pace, "announce", heard.append)
+    monkeypatch.setattr(new_heads, "AGAIN_FIRST_S", 0.001)
+
+    async def serve(request: web.Request) -> web.StreamResponse:
+        attempts.append(request)
+        if len(attempts) > 1:
+            again.set()
+        if messages is None or again.is_set():
+            return web.Response(status=405)
+        socket = web.WebSocketResponse()
+        await socket.prepare(request)
+        assert await socket.receive_json() == new_heads.SUBSCRIBE
+        for message in messages:
+            await socket.send_json(message)
+        await socket.close()
+        return socket
+
+    application = web.Application()
+    application.router.add_get("/", serve)
+    async with TestServer(application) as server, asyncio.timeout(20):
+        hearing = asyncio.create_task(new_heads.hear_new_heads(str(server.make_url("/")), pace))
+        await again.wait()
+        hearing.cancel()
+        await asyncio.gather(hearing, return_exceptions=True)
+    assert (heard, pace._subscriptions) == (announced, 0)

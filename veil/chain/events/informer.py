@@ -28,6 +28,7 @@ from veil.chain.events import logs
 from veil.chain.events.cursor import LogCursor, SeenBlock
 from veil.chain.events.first_block import check_first_block
 from veil.chain.events.logs import RawLog
+from veil.chain.events.new_heads import hear_new_heads
 from veil.chain.events.pace import PollPace
 from veil.chain.events.ranges import head_call, head_of
 from veil.chain.events.unproven import Unproven
@@ -112,6 +113,7 @@ class Informer:
         kept = Unproven(self._unproven, self._registry)
         cursor = LogCursor(self._endpoints.current(), self._registry, max(from_block, self._start), from_head, known, kept)
         away = 0
+        hearing: list[asyncio.Task[None]] = []
         try:
             while True:
                 cursor.ask(self._endpoints.trusted())
@@ -136,9 +138,20 @@ class Informer:
                 for item in items:
                     yield item
                 if cursor.fetched >= cursor.newest:
+                    hearing = hearing or self._hear_new_heads()
                     await (asyncio.sleep(HURRY_S) if 0 < cursor.unproven <= HURRIES else self._pace.pause())
         finally:
             cursor.ranges.forget()
+            for task in hearing:
+                task.cancel()
+            await asyncio.gather(*hearing, return_exceptions=True)
+
+    def _hear_new_heads(self) -> list[asyncio.Task[None]]:
+        """Subscribes where there is one endpoint: of several, the one that announces need not be the one that is read."""
+        urls = self._endpoints.urls
+        if len(urls) > 1 or not self._pace.wants_announcements:
+            return []
+        return [asyncio.create_task(hear_new_heads(urls[0], self._pace), name="hear of new blocks")]
 
     async def _step(self, cursor: LogCursor) -> list[Item]:
         """Polls the chain once, and returns a rollback, the next blocks, or nothing."""

@@ -6,14 +6,16 @@ one look is too early. A caller that is about to write, has just written, or has
 :meth:`PollPace.expect`.
 
 A chain whose blocks come within SHORT_S, or when they like, is looked at with even pauses instead: short ones on this machine,
-where no provider counts looks.
+where no provider counts looks. An endpoint that announces its blocks (:mod:`veil.chain.events.new_heads`) is looked at when it
+does, and seldom besides.
 """
 
 import asyncio
 import logging
 import statistics
 from collections import deque
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from dataclasses import dataclass
 
 from veil.types import Clock, SystemClock
@@ -25,6 +27,10 @@ POLL_S = 0.05
 
 IDLE_POLLS = 8
 """How many times longer the pause is while nothing is expected: an unannounced block is seen within half a second."""
+
+ANNOUNCED_IDLE_S = 1.5
+"""How long the pause is at least while the endpoint announces its blocks and nothing is expected. No endpoint announces that it
+has gone back."""
 
 FAR_POLL_S = 0.25
 FAR_IDLE_S = 3.0
@@ -90,16 +96,51 @@ class PollPace:
         self._gaps_s: deque[float] = deque(maxlen=GAPS_KEPT)
         self._delay_s: float | None = None
         """How long after its timestamp, which is of another clock, a block can be seen; None while that is not known."""
+        self._subscriptions = 0
+        self._announced: int | None = None
+        """The block that was announced last, until a poll has seen it."""
         self.looked_s = self._clock.monotonic_s()
         """When the chain was last seen, with a new block or without."""
 
     def expect(self, reason: str) -> None:
-        """Polls at once, and often for a while: something is about to be on the chain, or is there already."""
+        """Polls at once, and often for a while: something is about to be on the chain, or is there already.
+
+        An endpoint that announces its blocks is waited for instead.
+        """
         now = self._clock.monotonic_s()
         if now >= self._until_s:
             logger.debug("polling the chain more often: %s", reason)
         self._until_s = now + max(EXPECTED_S, 2 * self._block_time_s)
+        if not self._is_told:
+            self._said.set()
+
+    @property
+    def wants_announcements(self) -> bool:
+        """True unless looks are counted: by a provider, or by an operator who has set their pause."""
+        return not self._far and not self._idle_s
+
+    @contextmanager
+    def announcements(self) -> Iterator[None]:
+        """Within it the endpoint announces its blocks. One poll at either end finds what came in between."""
+        self._subscriptions += 1
         self._said.set()
+        try:
+            yield
+        finally:
+            self._subscriptions -= 1
+            self._announced = None
+            self._said.set()
+
+    def announce(self, number: int) -> None:
+        """Polls at once for block ``number``, unless the last poll has seen it."""
+        if self._newest is None or number != self._newest[0]:
+            self._announced = number
+            self._said.set()
+
+    @property
+    def _is_told(self) -> bool:
+        """True if there is no block to look for, as far as the endpoint has announced."""
+        return bool(self._subscriptions) and self._announced is None
 
     @property
     def expecting(self) -> bool:
@@ -109,6 +150,8 @@ class PollPace:
         """Notes the newest block, be it new or not."""
         now, before_s = self._clock.monotonic_s(), self.looked_s
         self.looked_s = now
+        if self._announced is not None and number >= self._announced:
+            self._announced = None
         if self._newest is None or number < self._newest[0]:
             self._newest = (number, timestamp_s)
         if number == self._newest[0]:
@@ -146,7 +189,12 @@ class PollPace:
 
     @property
     def pause_s(self) -> float:
-        """Returns the time until the next poll, unless :meth:`expect` is called before."""
+        """Returns the time until the next poll, unless :meth:`expect` or :meth:`announce` is called before."""
+        least_s = (self._even_s if self.expecting else ANNOUNCED_IDLE_S) if self._is_told else 0.0
+        return max(least_s, self._unannounced_pause_s)
+
+    @property
+    def _unannounced_pause_s(self) -> float:
         block_s = self._block_time_s
         if self.expecting:
             often_s = max(self._poll_s, block_s / LOOKS_A_BLOCK)

@@ -7,7 +7,16 @@ from collections.abc import Callable
 import pytest
 
 from tests.doubles.clocks import LoopClock
-from veil.chain.events.pace import BLOCK_TIME_MAX_S, EXPECTED_S, FAR_IDLE_S, GAPS_KEPT, IDLE_POLLS, POLL_S, PollPace
+from veil.chain.events.pace import (
+    ANNOUNCED_IDLE_S,
+    BLOCK_TIME_MAX_S,
+    EXPECTED_S,
+    FAR_IDLE_S,
+    GAPS_KEPT,
+    IDLE_POLLS,
+    POLL_S,
+    PollPace,
+)
 
 pytestmark = [pytest.mark.unit, pytest.mark.looptime]
 
@@ -149,3 +158,30 @@ async def test_a_silent_chain_is_looked_at_all_the_same() -> None:
     for number in range(5):
         pace.saw(number, number * 86_400)
     assert pace.pause_s <= BLOCK_TIME_MAX_S
+
+
+async def test_an_endpoint_that_announces_its_blocks_is_polled_for_them_and_seldom_besides() -> None:
+    pace, loop = PollPace(clock=LoopClock(0.0)), asyncio.get_running_loop()
+
+    async def paused_s() -> float:
+        began_s = loop.time()
+        await pace.pause()
+        return round(loop.time() - began_s, 3)
+
+    pace.saw(5, EPOCH_S)
+    with pace.announcements():
+        assert [await paused_s(), await paused_s()] == [0, ANNOUNCED_IDLE_S]
+        pace.expect("a test")
+        pace.announce(5)
+        assert await paused_s() == IDLE_S, "neither is a reason to look at once"
+        pace.announce(6)
+        assert await paused_s() == 0
+        pace.saw(5, EPOCH_S)
+        assert await paused_s() == POLL_S, "its answers lag behind what it announces"
+        pace.saw(6, EPOCH_S)
+        assert await paused_s() == IDLE_S
+    assert [await paused_s(), await paused_s()] == [0, POLL_S]
+
+
+def test_announcements_are_not_asked_for_where_looks_are_counted() -> None:
+    assert [pace.wants_announcements for pace in (PollPace(), PollPace(far=True), PollPace(idle_s=5))] == [True, False, False]
