@@ -18,6 +18,7 @@ import kopf
 from veil.client.api import ApiClient
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import ConfigInvalid
+from veil.rollout.instance import PLAN_HEADER
 
 SOCKET_VARIABLE = "VEIL_CONTROLLERS_SOCKET"
 EVERYBODY_VARIABLE = "VEIL_EVERYBODY_SOCKET"
@@ -37,9 +38,9 @@ def config(variable: str = SOCKET_VARIABLE) -> KubeConfig:
 
 @kopf.on.login()
 async def login(**_: Any) -> kopf.AiohttpSession:
-    """kopf watches over the same socket."""
+    """kopf watches over the same socket. Each event costs it a millisecond, so it is sent none that handlers ignore."""
     connector = aiohttp.UnixConnector(str(config().socket), limit=0)
-    session = aiohttp.ClientSession(connector=connector)
+    session = aiohttp.ClientSession(connector=connector, headers={PLAN_HEADER: "true"})
     return kopf.AiohttpSession(server="http://localhost", aiohttp_session=session, default_namespace="default")
 
 

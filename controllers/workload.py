@@ -21,7 +21,8 @@ from veil.client.kinds import GROUP, INSTANCES, VERSION, WORKLOADS, Obj, Resourc
 from veil.errors import AlreadyExists, Conflict, NotFound
 from veil.rollout.instance import desired_of, new_instance, observed_of, seen, settles_s
 from veil.rollout.names import LABEL_WORKLOAD
-from veil.rollout.plan import next_step
+from veil.rollout.plan import is_steady, next_step
+from veil.rollout.state import TERMINATING
 from veil.work_queue import RetryPauses, WorkQueue
 
 log = logging.getLogger(__name__)
@@ -76,6 +77,8 @@ class WorkloadController:
         self._facts: dict[tuple[str, WorkloadName], object] = {}
         self._deleted: set[WorkloadName] = set()
         self._missing_s: dict[WorkloadName, float] = {}
+        self._steady: dict[WorkloadName, set[str]] = {}
+        """The uids of the Instances of each Workload that was steady at its last look. Any reason to look again ends that."""
 
     def workload_changed(self, obj: Obj, *, gone: bool) -> None:
         """Takes an event of a Workload."""
@@ -90,8 +93,10 @@ class WorkloadController:
 
     def instance_changed(self, obj: Obj, *, gone: bool) -> None:
         """Takes an event of an Instance."""
-        if self._is_news("Instance", obj, (obj["metadata"].get("uid"), observed_of(obj)), gone):
-            self.queue.add(_owner_of(obj))
+        key, uid, observed = _owner_of(obj), obj["metadata"].get("uid"), observed_of(obj)
+        stays_steady = not gone and observed.phase != TERMINATING and uid in self._steady.get(key, ())
+        if self._is_news("Instance", obj, (uid, observed), gone) and not stays_steady:
+            self.queue.add(key)
 
     def _is_news(self, kind: str, obj: Obj, facts: object, gone: bool) -> bool:
         """True if the event can change the plan: renewals change a status every few seconds and the plan hardly ever."""
@@ -118,6 +123,7 @@ class WorkloadController:
         if key is None:
             await self.sweep()
             return SWEEP_S
+        self._steady.pop(key, None)
         workload = await self._api.find(WORKLOADS, key.name, key.namespace)
         found = await self._api.list(INSTANCES, key.namespace, labels=f"{LABEL_WORKLOAD}={key.name}")
         instances: list[Obj] = found["items"]
@@ -126,8 +132,11 @@ class WorkloadController:
             return None
         self._missing_s.pop(key, None)
         planned_s = self._wall_s()
-        step = next_step(*seen(workload, instances, planned_s))
+        desired, observed = seen(workload, instances, planned_s)
+        step = next_step(desired, observed)
         uids = {obj["metadata"]["name"]: str(obj["metadata"].get("uid", "")) for obj in instances}
+        if is_steady(desired, observed):
+            self._steady[key] = set(uids.values())
         for name in step.remove:
             await self._remove(key, name, uids[name])
         await self._create(key, [new_instance(workload, generation, replica) for generation, replica in step.create])

@@ -3,11 +3,14 @@
 A watch ends when its time is over, when the server closes, and, for the controllers, when this node is put in charge of
 other objects: then objects that are no longer theirs are reported as deleted and the watch ends with 410, so that they list
 again. Bookmarks carry the version of a moment at least BOOKMARK_PERIOD_S ago: nothing up to it can be still under way.
+
+The controllers ask with PLAN_HEADER to be spared the changes that no plan depends on, which are most changes of a status.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Callable, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any, Literal
 
 import msgspec
@@ -19,6 +22,7 @@ from veil.api.streams.websockets import PatientSocket
 from veil.api.targets import is_true
 from veil.errors import InvalidInput, VeilError
 from veil.manifest.values.selectors import Match
+from veil.rollout.instance import PLAN_HEADER, can_change_plan
 from veil.store.objects import Gone, ObjectStore, WatchEvent
 from veil.types import Obj
 
@@ -30,6 +34,8 @@ HEARD_MAX_BYTES = 1 << 12
 
 Type = Literal["ADDED", "MODIFIED", "DELETED"]
 Show = Callable[[Obj], Obj]
+IsNews = Callable[[Obj, Obj], bool]
+"""True if a client that has the first object is to be sent the second."""
 
 
 class Signal:
@@ -76,7 +82,7 @@ class Watch:
         self._renamed: dict[tuple[str, str], tuple[str, Obj]] = {}
         """Of what is sent under another name than it is stored: that name, and what was sent last."""
 
-    async def lines(self, closing: asyncio.Event, reset: asyncio.Event) -> AsyncIterator[bytes]:
+    async def lines(self, closing: asyncio.Event, reset: asyncio.Event, is_news: IsNews | None = None) -> AsyncIterator[bytes]:
         """Yields the lines, in batches. Ends with ``closing``, after ``timeout_s``, or with an ERROR line."""
         try:
             since = self._store.resource_version if not self._since else self._since
@@ -84,7 +90,7 @@ class Watch:
             events = self._store.watch(self._kind.stored, since)
             if first:
                 yield first
-            async for line in self._follow(events, closing, reset, since):
+            async for line in self._follow(partial(self._next_line, events, is_news), closing, reset, since):
                 yield line
         except VeilError as error:
             yield _line("ERROR", status_of(error))
@@ -105,11 +111,11 @@ class Watch:
         return b"".join(chunks)
 
     async def _follow(
-        self, events: AsyncIterator[WatchEvent], closing: asyncio.Event, reset: asyncio.Event, since: int
+        self, next_line: Callable[[], Awaitable[bytes]], closing: asyncio.Event, reset: asyncio.Event, since: int
     ) -> AsyncIterator[bytes]:
         deadline = asyncio.get_running_loop().time() + self.timeout_s
         ends = [asyncio.ensure_future(event.wait()) for event in (closing, reset)]
-        following = asyncio.ensure_future(_next(events))
+        following = asyncio.ensure_future(next_line())
         quiet_since = since
         try:
             while (left_s := deadline - asyncio.get_running_loop().time()) > 0:
@@ -117,10 +123,9 @@ class Watch:
                 if closing.is_set():
                     return
                 if following.done():
-                    event = following.result()
-                    following = asyncio.ensure_future(_next(events))
-                    if line := self._event(event):
-                        yield line
+                    line = following.result()
+                    following = asyncio.ensure_future(next_line())
+                    yield line
                 elif not reset.is_set() and self._bookmarks:
                     yield self._bookmark(quiet_since, {})
                 if reset.is_set() and not following.done():
@@ -132,7 +137,12 @@ class Watch:
                 task.cancel()
             await asyncio.gather(*ends, following, return_exceptions=True)
 
-    def _event(self, event: WatchEvent) -> bytes:
+    async def _next_line(self, events: AsyncIterator[WatchEvent], is_news: IsNews | None) -> bytes:
+        while not (line := self._event(await anext(events), is_news)):
+            pass
+        return line
+
+    def _event(self, event: WatchEvent, is_news: IsNews | None) -> bytes:
         """The line of an event; an object that stopped to match is reported as deleted, one that began to, as added."""
         key, obj = _key(event.object), event.object
         if key not in self._seen and not self._concerned(obj):
@@ -148,6 +158,8 @@ class Watch:
         if before is not None and self._identity(before) != self._identity(obj):
             last = {**before, "metadata": {**before["metadata"], "resourceVersion": str(event.rv)}}
             return _line("DELETED", self._show(last)) + _line("ADDED", self._shown(obj))
+        if before is not None and is_news is not None and not is_news(before, obj):
+            return b""
         return _line("MODIFIED" if before is not None else "ADDED", self._shown(obj))
 
     def _shown(self, obj: Obj) -> Obj:
@@ -180,12 +192,12 @@ class Watch:
 
 async def respond(request: web.Request, watch: Watch, closing: asyncio.Event, reset: asyncio.Event) -> web.StreamResponse:
     """Sends a watch's lines until it ends or the client goes away."""
+    lines = watch.lines(closing, reset, can_change_plan if PLAN_HEADER in request.headers else None)
     if request.headers.get("Upgrade", "").lower() == "websocket":
-        return await _respond_by_socket(request, watch.lines(closing, reset))
+        return await _respond_by_socket(request, lines)
     response = web.StreamResponse(headers={"Content-Type": "application/json"})
     response.enable_chunked_encoding()
     await response.prepare(request)
-    lines = watch.lines(closing, reset)
     try:
         async for line in lines:
             await response.write(line)
@@ -227,10 +239,6 @@ async def _until_gone(socket: web.WebSocketResponse) -> None:
     """A client that watches has nothing to say."""
     async for _ in socket:
         pass
-
-
-async def _next(events: AsyncIterator[WatchEvent]) -> WatchEvent:
-    return await anext(events)
 
 
 def _key(obj: Obj) -> tuple[str, str]:

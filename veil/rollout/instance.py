@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from datetime import datetime
 
-from veil.manifest.ending import ended, is_to_end
+from veil.manifest.ending import RECORD, ended, is_to_end
 from veil.rollout.names import TEMPLATE_GENERATION, instance_labels, instance_name
 from veil.rollout.state import TERMINATING, Desired, Observed
 from veil.rollout.strategy import StrategyType, strategy_of
@@ -17,6 +17,21 @@ API_VERSION = "veil.dev/v1alpha1"
 
 STOPPED = "veil.dev/stopped"
 """This finalizer keeps an Instance's object until nothing of it runs, where its successor waits for that."""
+
+PLAN_HEADER = "Veil-Plan-Only"
+"""A watch with this header is sent only the changes for which :func:`can_change_plan` is true."""
+
+
+def can_change_plan(before: Obj, after: Obj) -> bool:
+    """False if a Workload or an Instance has changed only in parts of its status that no plan reads."""
+    if after["kind"] == "Instance":
+        return before["metadata"].get("uid") != after["metadata"].get("uid") or observed_of(before) != observed_of(after)
+    return after["kind"] != "Workload" or _asked_in(before) != _asked_in(after)
+
+
+def _asked_in(workload: Obj) -> tuple[object, ...]:
+    """Returns all that :func:`desired_of` reads, unparsed: whatever a writer has put there, this raises nothing."""
+    return workload["metadata"] | {"resourceVersion": ""}, workload.get("spec"), (workload.get("status") or {}).get(RECORD)
 
 
 def desired_of(workload: Obj) -> Desired:

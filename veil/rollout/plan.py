@@ -23,6 +23,14 @@ def next_step(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     return ordered_plan(desired, observed) if desired.ordered and not desired.ends else plan(desired, observed)
 
 
+def is_steady(desired: Desired, observed: Collection[Observed]) -> bool:
+    """True if there is no next step, however these Instances fare: they are exactly the replicas, and are not to end."""
+    wanted = [(desired.generation, replica) for replica in range(desired.replicas)]
+    there = sorted((one.generation, one.replica) for one in _alive(observed))
+    is_work = desired.ends or desired.is_over or desired.parallelism is not None
+    return not is_work and there == wanted and len(observed) == len(wanted)
+
+
 def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     """Returns the next step from ``observed`` towards ``desired``; an empty one when there is nothing to do now."""
     current = [one for one in observed if one.generation == desired.generation]

@@ -5,6 +5,7 @@ import time
 from collections.abc import AsyncIterator, Mapping
 from typing import Any
 
+import aiohttp
 import msgspec
 import pytest
 
@@ -13,10 +14,12 @@ from veil.api import watches
 from veil.api.kinds import INSTANCE
 from veil.api.watches import Watch
 from veil.client.answers import Change
-from veil.client.kinds import DEPLOYMENTS, INSTANCES, STATEFULSETS, WORKLOADS
+from veil.client.kinds import DEPLOYMENTS, INSTANCES, STATEFULSETS, WORKLOADS, Obj, Resource
 from veil.client.requests import Call
 from veil.errors import Conflict, InvalidInput
+from veil.manifest.ending import RECORD
 from veil.manifest.values.selectors import lasting, selector
+from veil.rollout.instance import PLAN_HEADER
 
 
 class Listener:
@@ -257,3 +260,25 @@ async def test_a_watch_from_the_last_page_hears_what_changed_since_the_first(ser
         since = last["metadata"]["resourceVersion"]
         assert since == first["metadata"]["resourceVersion"]
         assert await changes(client.watch(INSTANCES, "default", since=since), 1) == [("DELETED", "a-1-0")]
+
+
+@pytest.mark.parametrize(
+    ("resource", "obj", "idle", "news"),
+    [
+        (INSTANCES, an_instance(), {"status": an_instance(reason="Probing")["status"]}, {"status": {"phase": "Failed"}}),
+        (WORKLOADS, a_workload(), {"status": {"readyReplicas": 1}}, {"status": {RECORD: {"generation": 1}}}),
+        (WORKLOADS, a_workload(), {"status": {"readyReplicas": 1}}, {"spec": {"replicas": "of any form"}}),
+    ],
+)
+@pytest.mark.parametrize("plan_only", [False, True])
+async def test_only_a_watch_that_asks_for_it_is_spared_what_no_plan_reads(
+    served: FakeNode, resource: Resource, obj: Obj, idle: Obj, news: Obj, plan_only: bool
+) -> None:
+    since, *versions = (served.store.put(obj | change)["metadata"]["resourceVersion"] for change in ({}, idle, news))
+    url = f"http://localhost{resource.path('default')}?watch=true&resourceVersion={since}"
+    async with (
+        aiohttp.ClientSession(connector=aiohttp.UnixConnector(str(served.controllers_socket))) as session,
+        session.get(url, headers={PLAN_HEADER: "true"} if plan_only else {}) as response,
+    ):
+        first = msgspec.json.decode(await response.content.readline())
+    assert (first["type"], first["object"]["metadata"]["resourceVersion"]) == ("MODIFIED", versions[plan_only])

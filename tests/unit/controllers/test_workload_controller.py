@@ -11,6 +11,7 @@ import pytest
 from controllers.workload import CREATED_AT_ONCE, ORPHAN_GRACE_S, SWEEP_S, WorkloadController, WorkloadName
 from veil.client.kinds import Resource
 from veil.errors import AlreadyExists, Conflict, NodeUnavailable, NotFound
+from veil.rollout.instance import new_instance
 from veil.types import Obj, rfc3339
 
 pytestmark = pytest.mark.looptime
@@ -322,6 +323,9 @@ async def test_only_changes_that_matter_are_a_reason_to_look(api: MemoryApi, con
     assert api.calls == []
     controller.instance_changed({**made, "status": {"phase": "Running", "ready": True}}, gone=False)
     await rest(controller)
+    assert api.calls == [], "with exactly its replicas there, it does not matter how they fare"
+    controller.instance_changed({**made, "status": {"phase": "Terminating"}}, gone=False)
+    await rest(controller)
     assert api.calls.count("find") == 1
     del api.objects["Instance", "shop", "web-1-0"]
     controller.instance_changed(made, gone=True)
@@ -331,6 +335,32 @@ async def test_only_changes_that_matter_are_a_reason_to_look(api: MemoryApi, con
     controller.workload_changed(workload, gone=True)
     await rest(controller)
     assert api.instances() == set()
+
+
+async def test_a_rollout_goes_on_by_events_after_the_workload_was_steady(api: MemoryApi, controller: WorkloadController) -> None:
+    async def tell() -> None:
+        for (kind, _, _), obj in list(api.objects.items()):
+            (controller.workload_changed if kind == "Workload" else controller.instance_changed)(deepcopy(obj), gone=False)
+        await rest(controller)
+
+    api.workload(1)
+    await tell()
+    await tell()
+    api.workload(1, 2)
+    await tell()
+    await tell()
+    assert api.instances() == {"web-1-0", "web-2-0"}
+    api.calls.clear()
+    api.objects["Instance", "shop", "web-1-0"]["status"] = {"phase": "Running", "ready": True}
+    await tell()
+    assert "find" in api.calls
+    api.ready()
+    await tell()
+    assert api.instances() == {"web-2-0"}
+    await look(controller)
+    api.put("Instance", new_instance(api.objects["Workload", "shop", "web"], 2, 2))
+    await tell()
+    assert api.instances() == {"web-2-0"}, "one that a winner reports is seen though the Workload was steady"
 
 
 @pytest.mark.parametrize("seed", range(5))

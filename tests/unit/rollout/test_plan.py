@@ -12,7 +12,7 @@ from tests.doubles.api import an_instance
 from tests.unit.rollout.observed import OBSERVED, seen
 from veil.agent.status import PORT_TAKEN
 from veil.rollout.instance import observed_of
-from veil.rollout.plan import plan
+from veil.rollout.plan import is_steady, next_step, plan
 from veil.rollout.state import Desired, Observed, RolloutStep
 from veil.rollout.strategy import Strategy, StrategyType, strategy_of
 
@@ -214,3 +214,23 @@ def test_an_old_instance_makes_room_for_a_new_one_that_waits_for_its_port() -> N
     assert plan(desired, [*old, new]).remove == ("w-1-1",)
     elsewhere = observed_of(an_instance("w-2-0", "Creating", node="node-2", reason=PORT_TAKEN))
     assert not plan(desired, [*old, elsewhere]).remove, "another workload's instance has the port there"
+
+
+@given(DESIRED, st.data())
+def test_a_steady_workload_has_no_next_step_however_its_instances_fare(desired: Desired, data: st.DataObject) -> None:
+    flags = {name: data.draw(st.booleans()) for name in ("ends", "paused", "ordered", "parallel", "is_over")}
+    desired = replace(desired, **flags, parallelism=data.draw(st.none() | st.integers(0, 3)))
+    exact = [seen(desired.generation, replica) for replica in range(desired.replicas)]
+    observed = exact[data.draw(st.integers(0, 1)) :] + data.draw(OBSERVED)[:1]
+    if is_steady(desired, observed):
+        phases = st.sampled_from(["", "Pending", "Running", "Succeeded", "Failed"])
+        later = [replace(one, phase=data.draw(phases), ready=data.draw(st.booleans())) for one in observed]
+        assert not next_step(desired, later)
+
+
+def test_a_workload_is_steady_with_exactly_its_replicas_unless_it_ends() -> None:
+    desired, exact = Desired(generation=2, replicas=2), [seen(2, 0), seen(2, 1, ready=False)]
+    assert is_steady(desired, exact)
+    assert not any(is_steady(replace(desired, **work), exact) for work in ({"ends": True}, {"is_over": True}, {"parallelism": 1}))
+    assert not is_steady(desired, exact[:1])
+    assert not is_steady(desired, [*exact, seen(1, 0, phase="Terminating")])
