@@ -17,7 +17,13 @@ from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.gitops.sources import SOURCES_S
 from veil.node.hours import is_within
-from veil.node.instances.replicas import desired_instances, drop_foreign_instances, ending_replicas, wanted_replicas
+from veil.node.instances.replicas import (
+    BoundTemplates,
+    desired_instances,
+    drop_foreign_instances,
+    ending_replicas,
+    wanted_replicas,
+)
 from veil.node.loop import LevelLoop
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.circles import Duty
@@ -36,12 +42,17 @@ from veil.wire.steering import place_of
 log = logging.getLogger(__name__)
 
 RESYNC_S = 10.0
+GLANCE_S = 2.0
+"""For loops that also follow what wakes nobody: what SWIM says of members, a process that has ended, a content that has come."""
 HEALTH_S = 1.0
 PRUNE_S = 600.0
 DEMAND_S = 15.0
 COPIES_S = 15.0
 """The writer makes demands and copies; their loops only complete what it could not, so they are in no hurry."""
 SOON_S = 0.5
+
+REST_S: dict[str, float] = {Duty.STATUS: 0.1, Duty.SERVICES: 0.2, Duty.APPENDS: 0.25}
+"""These loops are woken many times while replicas start, and no start waits for them."""
 
 Work = Callable[[], Awaitable[None]]
 
@@ -54,6 +65,7 @@ class Duties:
         self._own_use = OwnUse(daemon_socket(parts.base.settings))
         self._left_room = (0, 0)
         """What containers were last told to leave to the node, and what had been promised to them."""
+        self._templates = BoundTemplates()
         self.server = ""
         """The API's URL, once it listens."""
 
@@ -62,10 +74,11 @@ class Duties:
         parts, caught_up = self._parts, self._once_caught_up
         protocols, upkeep = parts.protocols, parts.upkeep
         table: list[tuple[str, Work, float]] = [
-            (Duty.OBJECTS, parts.state.reader.sync, RESYNC_S),
-            (Duty.MEMBERSHIP, upkeep.membership.sync, RESYNC_S),
-            (Duty.KEY_EPOCH, self._sync_epochs, RESYNC_S),
-            (Duty.AGENT, self._sync_agent, RESYNC_S),
+            (Duty.OBJECTS, parts.state.reader.sync, GLANCE_S),
+            (Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S),
+            (Duty.MEMBERSHIP, upkeep.membership.sync, GLANCE_S),
+            (Duty.KEY_EPOCH, self._sync_epochs, GLANCE_S),
+            (Duty.AGENT, self._sync_agent, GLANCE_S),
             (Duty.PLACEMENT, self._sync_placement, RESYNC_S),
             (Duty.STATUS, self._sync_status, RESYNC_S),
             (Duty.DEMANDS, caught_up(self._complete_demands), DEMAND_S),
@@ -93,7 +106,7 @@ class Duties:
         ]
         if parts.work.services is not None:
             table.append(("services' process", parts.work.services.sync, SERVICES_S))
-        return {name: LevelLoop(str(name), work, period_s=period_s) for name, work, period_s in table}
+        return {name: LevelLoop(str(name), work, period_s=period_s, rest_s=REST_S.get(name, 0)) for name, work, period_s in table}
 
     def _once_caught_up(self, work: Work) -> Work:
         """Holds ``work`` back until the chain has been read: before that, absence from the projection means nothing."""
@@ -152,6 +165,7 @@ class Duties:
             permit=placement.permit,
             owns=state.viewpoint.owns,
             here=place_of(peer),
+            templates=self._templates,
         )
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
         grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)

@@ -1,33 +1,60 @@
 """A loop of the node is a work queue with one key: it runs after every change, never twice at once, and again when it failed."""
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 
 from veil.loops import RETRY_FIRST_S, RETRY_MAX_S
 from veil.work_queue import RetryPauses, WorkQueue
 
 RETRY = RetryPauses(RETRY_FIRST_S, RETRY_MAX_S, firm=True)
-"""The pauses are firm because every change anywhere pokes a loop, and hardly one of them mends what it fails at."""
+"""The pauses are firm because many changes poke a loop, and hardly one of them mends what it fails at."""
+
+REST_FACTOR = 10
+REST_MAX_S = 1.0
+"""A loop that rests does so for REST_FACTOR times as long as its pass took, up to this: passes get longer with the number of
+objects, and on a machine that has more urgent work."""
 
 
 class LevelLoop:
-    """Calls ``work`` at the start, after :meth:`poke`, and every ``period_s`` without one."""
+    """Calls ``work`` at the start, after :meth:`poke`, and every ``period_s`` without one.
 
-    def __init__(self, name: str, work: Callable[[], Awaitable[None]], *, period_s: float = 30.0) -> None:
-        async def look(_: str) -> float:
-            await work()
-            return period_s
+    With ``rest_s`` the loop rests at least so long after each pass, and all pokes meanwhile make one pass. That is for loops that
+    no replica's start waits for. The first poke after a quiet time is followed at once.
+    """
 
+    def __init__(self, name: str, work: Callable[[], Awaitable[None]], *, period_s: float = 30.0, rest_s: float = 0.0) -> None:
         self.name = name
-        self._queue = WorkQueue("loop", look, retry=RETRY)
+        self._work = work
+        self._period_s = period_s
+        self._rest_s = rest_s
+        self._rested_s = -math.inf
+        """When the rest after the last pass ends, by the event loop's clock."""
+        self._is_due = False
+        """True while a pass waits for the end of the rest."""
+        self._queue = WorkQueue("loop", self._look, retry=RETRY)
 
     def poke(self) -> None:
         """Reports that something has changed."""
-        self._queue.add(self.name)
+        if not self._is_due:
+            self._queue.add(self.name)
+
+    async def _look(self, _: str) -> float:
+        clock = asyncio.get_running_loop()
+        began_s = clock.time()
+        if began_s < self._rested_s and not self._is_due:
+            self._is_due = True
+            return self._rested_s - began_s
+        self._is_due = False
+        await self._work()
+        if self._rest_s:
+            ended_s = clock.time()
+            self._rested_s = ended_s + max(self._rest_s, min(REST_FACTOR * (ended_s - began_s), REST_MAX_S))
+        return self._period_s
 
     async def run(self) -> None:
         """Runs until it is cancelled."""
-        self.poke()
+        self._queue.add(self.name)
         self._queue.start()
         try:
             await asyncio.Event().wait()

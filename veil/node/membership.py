@@ -106,6 +106,8 @@ class Membership:
         self._abstains = introduction.abstains
         self._allowed: dict[PeerId, tuple[str, ...]] | None = None
         self._presence = b""
+        self._up_to_date: tuple[NodeInfo | None, NodeInfo, bytes] | None = None
+        """What the registry said, what it should say, and the policy, when the first two were last found to agree."""
         self._published: tuple[NodeInfo | None, float] = (None, -math.inf)
 
     async def sync(self) -> None:
@@ -135,8 +137,12 @@ class Membership:
         row = self._projection.node(self._identity.peer_id)
         if row is None or row.status not in MEMBER_STATUSES or not self._claims.readable:
             return
-        info = decode(encode(self._form(self._info(row.info.sequence if row.info else 0))), NodeInfo)
+        wanted = self._info(row.info.sequence if row.info else 0)
+        if (compared := (row.info, wanted, self._projection.policy())) == self._up_to_date:
+            return
+        info = decode(encode(self._form(wanted)), NodeInfo)
         if row.info is not None and _content(row.info) == _content(info):
+            self._up_to_date = compared
             return
         last, at_s = self._published
         now_s = asyncio.get_running_loop().time()

@@ -1,6 +1,7 @@
-"""A node runs here: this module says in which order things begin and end, and which change wakes which loop.
+"""A node runs here: this module says in which order things begin and end.
 
-:mod:`veil.node.parts` makes the parts, and :mod:`veil.node.duties` has the loops. Nothing is decided here.
+:mod:`veil.node.parts` makes the parts, :mod:`veil.node.duties` has the loops, and :mod:`veil.node.waking` wakes them. Nothing is
+decided here.
 """
 
 import asyncio
@@ -23,21 +24,11 @@ from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation
 from veil.node.startup import until_available
-from veil.store.objects import Gone
+from veil.node.waking import WOKEN_BY_BINDINGS, WOKEN_BY_MESH, wake_on_changes
 from veil.types import Obj
 
 log = logging.getLogger(__name__)
 
-WOKEN_BY_CHAIN = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.KEY_EPOCH, Duty.AGENT, Duty.IMAGES)
-WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.COPIES, Duty.SOURCES)
-WOKEN_BY_KIND = {
-    "Instance": (Duty.PLACEMENT, Duty.STATUS, Duty.DATA),
-    "Workload": (Duty.STATUS, Duty.ENDINGS, Duty.EVERYWHERE, Duty.DATA),
-    "Namespace": (Duty.STATUS,),
-    "Service": (Duty.SERVICES,),
-    "Ingress": (Duty.SERVICES,),
-    "Secret": (Duty.SERVICES,),
-}
 UNHURRIED = (Duty.DEMANDS, Duty.COPIES)
 """Catching up with the chain wakes all loops but these, which would be in the writer's way."""
 
@@ -124,17 +115,14 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     """Subscribes to changes, then starts placement and the agent. A node outside its hours makes no offer at any time."""
     placement, channel, wake = parts.work.placement, parts.upkeep.channel, parts.circles.wake
 
-    def chain_changed() -> None:
-        channel.look()
-        wake(*WOKEN_BY_CHAIN)
-
     def coordination_changed() -> None:
         parts.listeners.api.reset_watches()
         wake(Duty.PLACEMENT)
 
-    parts.state.projection.subscribe(chain_changed)
+    parts.state.projection.subscribe(channel.look)
+    wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, wake)
     channel.look()
-    placement.subscribe_bindings(partial(wake, Duty.AGENT))
+    placement.subscribe_bindings(partial(wake, *WOKEN_BY_BINDINGS))
     placement.subscribe_coordination(coordination_changed)
     await duties.sync_draining()
     await placement.start()
@@ -149,7 +137,6 @@ def _tasks(parts: NodeParts) -> list[tuple[str, Work]]:
         ("catch up", partial(_catch_up, parts)),
         ("controllers", parts.upkeep.controllers.run),
         ("mesh changes", partial(_hear_mesh, parts)),
-        *((f"watch {kind}", partial(_watch, parts, kind)) for kind in WOKEN_BY_KIND),
     ]
 
 
@@ -164,15 +151,3 @@ async def _hear_mesh(parts: NodeParts) -> None:
     async for member in parts.state.mesh.changes():
         log.info("%s is %s", peer_id_text(member.peer)[-8:], member.state.value)
         parts.circles.wake(*WOKEN_BY_MESH)
-
-
-async def _watch(parts: NodeParts, kind: str) -> None:
-    """Wakes loops at every change of ``kind``. After falling behind it has them look at the whole once, and goes on."""
-    store = parts.state.store
-    while True:
-        parts.circles.wake(*WOKEN_BY_KIND[kind])
-        try:
-            async for _ in store.watch(kind, store.resource_version):
-                parts.circles.wake(*WOKEN_BY_KIND[kind])
-        except Gone:
-            log.info("changes of kind %s came faster than they were read", kind)

@@ -64,7 +64,11 @@ class _Parts(NamedTuple):
 
 
 class ChainReader:
-    """Keeps the object store's chain-held kinds equal to the projection. :meth:`sync` is level-triggered."""
+    """Keeps the object store's chain-held kinds equal to the projection.
+
+    :meth:`sync` and :meth:`sync_placements` are level-triggered. They are apart because controllers wait for objects, and nothing
+    waits for Placements.
+    """
 
     def __init__(
         self, store: ObjectStore, projection: Projection, contents: Contents, mesh: Mesh, clock: Clock | None = None
@@ -77,6 +81,7 @@ class ChainReader:
         self._done: dict[ObjectId, tuple[Version, bool]] = {}
         self._placements: dict[Append, bool] = {}
         """The appends shown, and whether with their leaves."""
+        self._log_revision = -1
         self._nodes: dict[str, tuple[NodeRow, Member | None]] = {}
         """The registry rows and mesh members from which the shown Nodes were made."""
         self._agreed: tuple[object, ...] = ()
@@ -87,19 +92,19 @@ class ChainReader:
         """How many objects lack a part that could not be fetched yet."""
 
     async def sync(self) -> None:
-        """Makes every served object what the chain says. Raises MeshUnavailable, at the end, while parts are missing.
+        """Makes every served object but Placements what the chain says. Raises MeshUnavailable, at the end, while parts are
+        missing.
 
-        Most blocks have no event, and change nothing but what SWIM says of nodes.
+        While the registry stays as it is, nothing changes but what SWIM says of nodes.
         """
         now_s = asyncio.get_running_loop().time()
-        as_of = (self._projection.head(), self._projection.changes_ahead, self._contents.lendings)
+        as_of = (self._projection.revision, self._contents.lendings)
         changed = (as_of, self._shown()) != self._as_of or bool(self.incomplete) or now_s >= self._look_again_s
         with self._store.batch():
             if changed:
                 self._nodes.clear()
                 self._remove_foreign()
             self._sync_nodes()
-        await self._sync_placements(changed=changed)
         if changed:
             await self._sync_agreed()
             await self._sync_objects()
@@ -270,15 +275,16 @@ class ChainReader:
 
     # placements
 
-    async def _sync_placements(self, *, changed: bool) -> None:
+    async def sync_placements(self) -> None:
         """Shows the newest appends of each shard; their leaves once this node keeps the batch (as coordinator or winner)."""
+        revision = self._projection.log_revision
         rows = [row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN)]
-        if not changed and not any([await self._mesh.has(row.data) for row in rows if not self._placements.get(_append(row))]):
+        batches = [(row, await self._kept(row.data, LeafBatch)) for row in rows if not self._placements.get(_append(row))]
+        if revision == self._log_revision and all(batch is None for _, batch in batches):
             return
         keys = {_append(row) for row in rows}
         self._placements = {key: known for key, known in self._placements.items() if key in keys}
-        batches = [(row, await self._kept(row.data, LeafBatch)) for row in rows if not self._placements.get(_append(row))]
-        with self._store.batch():
+        with self._store.batch(hurried=False):
             for row, batch in batches:
                 self._show_append(row, batch)
             for obj in self._store.list("Placement"):
@@ -286,6 +292,7 @@ class ChainReader:
                 key = (spec["shard"], spec["sequence"], Digest(bytes.fromhex(spec["root"])))
                 if key not in keys or ("leaf" not in spec and self._placements.get(key)):
                     self._store.delete("Placement", "", obj["metadata"]["name"])
+        self._log_revision = revision
 
     def _show_append(self, row: LogRow, batch: LeafBatch | None) -> None:
         if batch is None and _append(row) in self._placements:

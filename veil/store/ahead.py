@@ -24,8 +24,6 @@ class Ahead:
         self._rows: dict[Key, ObjectRow] = {}
         self.shown: dict[Key, ObjectRow | None] = {}
         """In place of what the chain says; None for an object that is deleted here."""
-        self.changes = 0
-        """How often these rows have changed."""
 
     def __bool__(self) -> bool:
         """Whether there is anything to look at: also after the last row went."""
@@ -33,7 +31,6 @@ class Ahead:
 
     def put(self, rows: Iterable[ObjectRow], gone: Iterable[Key]) -> None:
         """Newer rows, one without an envelope for an object that is deleted; forget those ``gone``."""
-        self.changes += 1
         for key in gone:
             self._rows.pop(key, None)
         self._rows |= {(row.kind, row.object_id): row for row in rows}

@@ -31,6 +31,9 @@ WATCH_WINDOW_EVENTS = 4096
 RV_BLOCK = 1000
 """How many resourceVersions are reserved in the journal at once."""
 
+UNHURRIED_S = 1.0
+"""How long a write that is in no hurry waits for others to share a transaction with."""
+
 Key = tuple[str, str, str]
 
 logger = logging.getLogger(__name__)
@@ -97,7 +100,9 @@ class ObjectStore:
         self._database = open_cache(path, STORE_SCHEMA, STORE_VERSION)
         self._objects: dict[str, dict[tuple[str, str], Obj]] = {}
         self._windows: dict[str, _Window] = {}
+        self._subscribers: dict[str, builtins.list[Callable[[WatchEvent], None]]] = {}
         self._dirty: set[Key] = set()
+        self._later: asyncio.TimerHandle | None = None
         self._batches = 0
         self._behind = False
         self._load()
@@ -109,6 +114,8 @@ class ObjectStore:
             self._objects.setdefault(kind, {})[namespace, name] = msgspec.json.decode(data)
 
     def close(self) -> None:
+        if self._later is not None:
+            self._later.cancel()
         self._flush()
         self._database.close()
 
@@ -159,9 +166,13 @@ class ObjectStore:
                 f"resourceVersion {since_rv} is outside of what this node knows ({self._opened_rv} to {self._rv})",
                 hint="list again, then watch from there",
             )
-        window = self._windows.setdefault(kind, _Window())
+        window = self._window(kind)
         window.after(since_rv)
         return self._watch(window, since_rv)
+
+    def subscribe(self, kind: str, callback: Callable[[WatchEvent], None]) -> None:
+        """Has ``callback`` (quick, raises nothing, writes nothing) called with every change of ``kind``."""
+        self._subscribers.setdefault(kind, []).append(callback)
 
     async def _watch(self, window: _Window, rv: int) -> AsyncIterator[WatchEvent]:
         while True:
@@ -208,19 +219,38 @@ class ObjectStore:
         return last
 
     @contextmanager
-    def batch(self) -> Iterator[None]:
-        """Writes inside go to disk together at the end. Readers and watchers see each of them at once."""
+    def batch(self, *, hurried: bool = True) -> Iterator[None]:
+        """Writes inside go to disk together at the end. Readers and watchers see each of them at once.
+
+        Unless ``hurried`` they go with the next write that is, or after UNHURRIED_S. That is for what the node makes again after
+        a crash, such as statuses, and never for what a client is told was written.
+        """
+        began_rv = self._rv
         self._batches += 1
         try:
             yield
         finally:
             self._batches -= 1
-            self._flush()
+            if hurried and (self._rv != began_rv or self._behind):
+                self._flush()
+            elif not hurried and self._dirty and self._later is None:
+                self._later = asyncio.get_running_loop().call_later(UNHURRIED_S, self._flush_late)
 
     def _changed(self, key: Key, event: WatchEvent) -> None:
         self._dirty.add(key)
         self._flush()
-        self._windows.setdefault(key[0], _Window()).add(event)
+        self._window(key[0]).add(event)
+        for callback in self._subscribers.get(key[0], ()):
+            callback(event)
+
+    def _window(self, kind: str) -> _Window:
+        if kind not in self._windows:
+            self._windows[kind] = _Window()
+        return self._windows[kind]
+
+    def _flush_late(self) -> None:
+        self._later = None
+        self._flush()
 
     def _flush(self) -> None:
         if self._batches or not self._dirty:

@@ -7,6 +7,7 @@ besides, and so is what was read of another table until that changes: everything
 
 import asyncio
 import logging
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -55,6 +56,9 @@ EMPTY_ACCUMULATOR = bytes(24)
 EVERY_NAMESPACE = bytes(16)
 """The key of the default decision limit, for namespaces that have none of their own."""
 
+_PASSING = {BLOCKS.name, TERMS.name, "finality"}
+"""These tables change as time passes, without an event."""
+
 logger = logging.getLogger(__name__)
 
 T = TypeVar("T")
@@ -77,8 +81,12 @@ class Projection:
         self.annexes: dict[bytes, Annex] = {}
         """The annexes that envelopes name, by digest, as far as :class:`veil.objects.reader.ChainReader` has fetched them."""
         self._tip: BlockRow | None = None
-        self._known: dict[str, dict[Any, Any]] = {}
+        self._known: defaultdict[str, dict[Any, Any]] = defaultdict(dict)
         """What was read of each table since it last changed."""
+        self.revision = 0
+        """Rises when anything changes but blocks, finality, terms and the placement log. Most blocks leave it as it is."""
+        self.log_revision = 0
+        """Rises when the placement log changes."""
         self._claim()
         self._load()
 
@@ -111,11 +119,13 @@ class Projection:
         newest = self._tables.scan(BLOCKS, "number = (SELECT max(number) FROM blocks)")
         self._tip = block_from(newest[0]) if newest else None
         self._known.clear()
+        self.revision += 1
+        self.log_revision += 1
         self._look_ahead()
 
     def _once(self, table: str, what: Any, read: Callable[[], T]) -> T:
         """What ``read`` gives, read again only after ``table`` has changed. ``what`` names it among all that is read there."""
-        known = self._known.setdefault(table, {})
+        known = self._known[table]
         if what not in known:
             known[what] = read()
         found: T = known[what]
@@ -141,6 +151,8 @@ class Projection:
             self._load()
             raise
         self._tip = writer.tip
+        self.revision += bool(writer.changed - _PASSING - {LOG.name})
+        self.log_revision += LOG.name in writer.changed
         for name in writer.changed:
             self._known.pop(name, None)
         if ORGANISATIONS.name in writer.changed:
@@ -217,6 +229,7 @@ class Projection:
     def put_ahead(self, rows: Iterable[ObjectRow], gone: Iterable[Key] = ()) -> None:
         """Objects that count though the chain has older ones, or none (:mod:`veil.store.ahead`). Subscribers are called."""
         self._ahead.put(rows, gone)
+        self.revision += 1
         self._look_ahead()
         for callback in tuple(self._subscribers):
             callback()
@@ -228,11 +241,6 @@ class Projection:
 
     def _ended(self) -> dict[Key, int]:
         return {(kind, object_id): generation for kind, object_id, generation in self._tables.scan(ENDED)}
-
-    @property
-    def changes_ahead(self) -> int:
-        """How often that has changed."""
-        return self._ahead.changes
 
     def objects_ahead(self) -> list[ObjectRow]:
         """Those that the chain has in an older generation, or not at all."""
@@ -367,9 +375,7 @@ class Projection:
 
         Empty when that block is not reached yet, or was before the first event.
         """
-        row = self._term(term)
-        members: bytes = row[2] if row else b""
-        return tuple(PeerId(members[i : i + 32]) for i in range(0, len(members), 32))
+        return self._term(term)[1]
 
     def terms_since(self, term: Term) -> int:
         """How many have begun after ``term``, however they are counted and however long the chain stood still; fewer where this
@@ -378,15 +384,16 @@ class Projection:
 
     def term_seed(self, term: int) -> bytes:
         """The registry's hash chain at the last block before ``term``: the same for every reader. Empty as for members."""
-        row = self._term(term)
-        return row[1] if row else b""
+        return self._term(term)[0]
 
-    def _term(self, term: int) -> Row | None:
-        if term > self.term():
-            return None
-        newest = "term = (SELECT max(term) FROM terms WHERE term <= ?)"
-        rows = self._once(TERMS.name, term, lambda: self._tables.scan(TERMS, newest, term))
-        return rows[0] if rows else None
+    def _term(self, term: int) -> tuple[bytes, tuple[PeerId, ...]]:
+        """Returns the seed and the members of ``term``."""
+        return (b"", ()) if term > self.term() else self._once(TERMS.name, term, lambda: self._read_term(term))
+
+    def _read_term(self, term: int) -> tuple[bytes, tuple[PeerId, ...]]:
+        rows = self._tables.scan(TERMS, "term = (SELECT max(term) FROM terms WHERE term <= ?)", term)
+        _, seed, members = rows[0] if rows else (term, b"", b"")
+        return seed, tuple(PeerId(members[i : i + 32]) for i in range(0, len(members), 32))
 
     # the placement log
 
@@ -395,7 +402,10 @@ class Projection:
         return [_log_from(row) for row in self._tables.scan(LOG, "shard = ?", shard)]
 
     def log_at(self, shard: int, sequence: int) -> LogRow | None:
-        row = self._once(LOG.name, (shard, sequence), lambda: self._tables.read(LOG, shard, sequence))
+        return self._once(LOG.name, (shard, sequence), lambda: self._read_append(shard, sequence))
+
+    def _read_append(self, shard: int, sequence: int) -> LogRow | None:
+        row = self._tables.read(LOG, shard, sequence)
         return _log_from(row) if row else None
 
     def newest_appends(self, shard: int, count: int) -> list[LogRow]:

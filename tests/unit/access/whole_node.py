@@ -153,6 +153,7 @@ class Whole:
         )
         world.anchor("Workload", HELLO, encode(envelope))
         await node.state.reader.sync()
+        await node.state.reader.sync_placements()
         self._report()
         self._store()
 

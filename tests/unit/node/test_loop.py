@@ -9,15 +9,15 @@ import pytest
 
 from veil.errors import MeshUnavailable
 from veil.loops import RETRY_MAX_S
-from veil.node.loop import LevelLoop
+from veil.node.loop import REST_FACTOR, REST_MAX_S, LevelLoop
 
 pytestmark = pytest.mark.looptime
 
 
 async def running(
-    work: Callable[[], Awaitable[None]], drive: Callable[[LevelLoop], Awaitable[None]], period_s: float = 1e6
+    work: Callable[[], Awaitable[None]], drive: Callable[[LevelLoop], Awaitable[None]], period_s: float = 1e6, rest_s: float = 0
 ) -> None:
-    loop = LevelLoop("test", work, period_s=period_s)
+    loop = LevelLoop("test", work, period_s=period_s, rest_s=rest_s)
     task = asyncio.create_task(loop.run())
     await drive(loop)
     task.cancel()
@@ -122,3 +122,25 @@ async def test_pokes_do_not_shorten_the_pauses_after_a_failure() -> None:
 
     await running(work, drive)
     assert 12 < len(starts) < 25
+
+
+@pytest.mark.parametrize(("pass_s", "rested_s"), [(0, 0.25), (0.05, REST_FACTOR * 0.05), (3, REST_MAX_S)])
+async def test_pokes_during_a_rest_make_one_pass_after_it_and_a_later_poke_is_followed_at_once(
+    pass_s: float, rested_s: float
+) -> None:
+    starts: list[float] = []
+
+    async def work() -> None:
+        starts.append(now())
+        await asyncio.sleep(pass_s)
+
+    async def drive(loop: LevelLoop) -> None:
+        for _ in range(10):
+            await asyncio.sleep(0.02)
+            loop.poke()
+        await asyncio.sleep(20 - now())
+        loop.poke()
+        await asyncio.sleep(20)
+
+    await running(work, drive, rest_s=0.25)
+    assert starts == pytest.approx([0, pass_s + rested_s, 20])

@@ -3,6 +3,7 @@
 import asyncio
 from contextlib import suppress
 from pathlib import Path
+from unittest.mock import Mock
 
 import cbor2
 import pytest
@@ -308,3 +309,18 @@ async def test_sixteen_labels_wait_for_the_least_version_and_the_node_says_so(wo
 async def test_a_node_with_seventeen_labels_does_not_start(world: World, tmp_path: Path) -> None:
     with pytest.raises(ConfigInvalid, match="LABELS_MAX is 16"):
         membership(world, tmp_path, labels=SIXTEEN | {"q": "x"})
+
+
+async def test_what_agrees_with_the_registry_is_not_encoded_again_until_either_changes(
+    world: World, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    made, chain, addresses = membership(world, tmp_path)
+    world.register(world.identity, name="node-1")
+    forms = Mock(wraps=made._form)
+    monkeypatch.setattr(made, "_form", forms)
+    for _ in range(3):
+        await made.sync()
+    assert (forms.call_count, chain.infos) == (1, [])
+    addresses.append("/ip4/10.0.0.2/tcp/1")
+    await made.sync()
+    assert len(chain.infos) == 1

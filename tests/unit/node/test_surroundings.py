@@ -127,6 +127,17 @@ class Part:
         return self.problem
 
 
+async def test_conditions_are_written_again_only_when_they_or_the_node_have_changed(monkeypatch: pytest.MonkeyPatch) -> None:
+    world, bare = World(), {"kind": "Node", "metadata": {"name": "node-1"}}
+    health = NodeHealth(world.store, lambda: "node-1", [Condition("Ready", "Fine", "Broken", Part().check)], lambda: "t1")
+    for _ in range(2):
+        world.store.put(bare)
+        await health.sync()
+        assert world.store.get("Node", "", "node-1")["status"]["conditions"]
+    monkeypatch.setattr(world.store, "put", lambda obj: pytest.fail("nothing has changed"))
+    await health.sync()
+
+
 async def test_conditions_say_what_is_wrong_and_since_when() -> None:
     world, part, now, name = await World().start(), Part(), ["t1"], [""]
     health = NodeHealth(world.store, lambda: name[0], [Condition("Ready", "Fine", "Broken", part.check)], lambda: now[0])

@@ -265,14 +265,14 @@ async def test_a_node_is_shown_with_what_it_says_of_itself(world: World) -> None
 async def test_leaves_are_shown_once_their_batch_is_here_and_go_with_a_reorg(world: World) -> None:
     batch = encode(LeafBatch(shard=3, sequence=1, leaves=(b"l" * 32,)))
     world.append(3, 1, sha256(batch))
-    await world.reader.sync()
+    await world.reader.sync_placements()
     assert [obj["metadata"]["name"] for obj in world.store.list("Placement")] == ["3-1"]
     await world.mesh.put(batch)
-    await world.reader.sync()
+    await world.reader.sync_placements()
     assert [obj["metadata"]["name"] for obj in world.store.list("Placement")] == ["3-1-0"]
     with world.projection.batch() as writer:
         writer.rollback(0)
-    await world.reader.sync()
+    await world.reader.sync_placements()
     assert world.store.list("Placement") == []
 
 
@@ -280,8 +280,17 @@ async def test_an_append_that_names_something_else_as_its_batch_stops_nothing(wo
     world.append(3, 1, await world.mesh.put(b"not a batch"))
     await world.workload()
     await world.reader.sync()
+    await world.reader.sync_placements()
     assert hello(world)
     assert [obj["metadata"]["name"] for obj in world.store.list("Placement")] == ["3-1"]
+
+
+async def test_an_append_is_no_reason_to_look_at_objects(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
+    await world.workload()
+    await world.reader.sync()
+    monkeypatch.setattr(world.projection, "objects", lambda kind: pytest.fail("the objects were read again"))
+    world.append(3, 1, sha256(b"a batch"))
+    await world.reader.sync()
 
 
 # contents

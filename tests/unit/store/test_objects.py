@@ -3,6 +3,7 @@
 import asyncio
 import random
 import sqlite3
+from contextlib import closing
 from itertools import count
 from pathlib import Path
 from typing import Any
@@ -10,7 +11,7 @@ from typing import Any
 import pytest
 
 from veil.errors import NotFound
-from veil.store.objects import RV_BLOCK, WATCH_WINDOW_EVENTS, Gone, ObjectStore, WatchEvent
+from veil.store.objects import RV_BLOCK, UNHURRIED_S, WATCH_WINDOW_EVENTS, Gone, ObjectStore, WatchEvent
 
 
 class Reserver:
@@ -300,3 +301,31 @@ def test_its_files_are_the_owner_s_alone(tmp_path: Path) -> None:
     assert modes == dict.fromkeys(("store.db", "store.db-wal", "store.db-shm"), "0o600")
     for store in (old, new):
         store.close()
+
+
+@pytest.mark.looptime
+async def test_unhurried_writes_share_a_later_transaction_and_no_other_write_waits(tmp_path: Path) -> None:
+    store = ObjectStore(tmp_path / "store.db", reserve_rv=Reserver())
+
+    def unhurried(name: str) -> None:
+        with store.batch(hurried=False):
+            store.put(obj(name))
+
+    def on_disk() -> str:
+        with closing(sqlite3.connect(tmp_path / "store.db")) as database:
+            return "".join(name for (name,) in database.execute("SELECT name FROM api_objects ORDER BY name"))
+
+    for name in "ab":
+        before = on_disk()
+        unhurried(name)
+        with store.batch():
+            store.put(obj(name))  # no change, and so no hurry
+        assert (store.count("Workload"), on_disk()) == (len(before) + 1, before)
+        await asyncio.sleep(1.1 * UNHURRIED_S)
+        assert on_disk() == before + name
+    unhurried("c")
+    store.put(obj("d"))
+    assert on_disk() == "abcd"
+    unhurried("e")
+    store.close()
+    assert on_disk() == "abcde"

@@ -133,6 +133,7 @@ async def _world() -> World:
     batch = LeafBatch(shard=3, sequence=7, leaves=(bytes(32),))
     world.append(3, 7, await world.mesh.put(encode(batch)))
     await world.reader.sync()
+    await world.reader.sync_placements()
     for replica, status in enumerate(STATUSES):
         world.reports.report(HELLO, Generation(1), replica, status, None if status.phase == "Pending" else _bound(world))
     world.reports.refresh_workloads()

@@ -66,6 +66,8 @@ class NodeHealth:
         self._conditions = conditions
         self._now = now
         self._facts = facts
+        self._written: tuple[Obj, dict[str, ConditionVerdict], Obj] | None = None
+        """The Node as it was stored last, with the verdicts and facts in it."""
         self.found: dict[str, ConditionVerdict] = {}
         """What each check found last, by condition; empty until all were made once."""
 
@@ -89,8 +91,8 @@ class NodeHealth:
         """Runs all checks, and writes what they found once the registry has this node under its name."""
         verdicts = [(condition, await condition.verdict()) for condition in self._conditions]
         self.found = {condition.kind: verdict for condition, verdict in verdicts}
-        node = self._store.find("Node", "", self._name())
-        if node is None:
+        node, facts = self._store.find("Node", "", self._name()), self._facts()
+        if node is None or (node, self.found, facts) == self._written:
             return
         status = dict(node.get("status", {}))
         old = {entry["type"]: entry for entry in status.get("conditions", [])}
@@ -102,4 +104,4 @@ class NodeHealth:
             since = before.get("lastTransitionTime") if before.get("status") == value else self._now()
             entry = {"type": condition.kind, "status": value, "reason": reason, "message": message, "lastTransitionTime": since}
             shown.append(entry)
-        self._store.put({**node, "status": {**status, **self._facts(), "conditions": shown}})
+        self._written = (self._store.put({**node, "status": {**status, **facts, "conditions": shown}}), self.found, facts)

@@ -75,6 +75,28 @@ def drop_foreign_instances(store: ObjectStore, coordinates: Coordinates, is_home
 log = logging.getLogger(__name__)
 
 
+class BoundTemplates:
+    """Reads the template and the resources of each binding once.
+
+    What was read is secret. It is kept for the bindings of the last call alone, of which the agent holds the same objects.
+    """
+
+    def __init__(self) -> None:
+        self._read: dict[tuple[bytes, bytes, str, int], tuple[dict[str, Any], Resources]] = {}
+        """By all that reading depends on."""
+
+    def of(self, bindings: Iterable[Binding]) -> list[tuple[dict[str, Any], Resources]]:
+        """Returns the template and the resources of each binding, and forgets those of all others."""
+        body_in = cache(partial(decode, kind=Body, max_bytes=BODY_MAX_BYTES))  # the replicas of a workload have the same bytes
+        resources_in = cache(partial(decode, kind=Resources))
+        before, self._read, found = self._read, {}, []
+        for binding in bindings:
+            key = (binding.template, binding.resources, binding.workload, binding.replica)
+            self._read[key] = before.get(key) or (_template(binding, body_in), resources_in(binding.resources))
+            found.append(self._read[key])
+        return found
+
+
 def desired_instances(
     bindings: Iterable[Binding],
     projection: Projection,
@@ -83,40 +105,40 @@ def desired_instances(
     permit: Callable[[ReplicaKey], Permit] = lambda key: "start",
     owns: Callable[[ObjectId], bool] = lambda object_id: False,
     here: str = "",
+    templates: BoundTemplates | None = None,
 ) -> dict[ReplicaKey, DesiredInstance]:
     """Returns the replicas that are bound or promised here and whose workload exists, as the agent wants them.
 
     ``permit``: what is allowed with those that are bound. ``owns``: whether a workload's namespace is this node's operator's.
-    ``here``: what the chain says of claims that are on this node.
+    ``here``: what the chain says of claims that are on this node. ``templates``: what the last call has read.
     """
     desired: dict[ReplicaKey, DesiredInstance] = {}
-    # The replicas of a workload have the same bytes. What was read of them is secret, so it is not kept beyond this call.
-    body_in = cache(partial(decode, kind=Body, max_bytes=BODY_MAX_BYTES))
-    resources_in = cache(partial(decode, kind=Resources))
-    for binding in bindings:
-        reserved = binding.state == "reserved"
-        if binding.state == "superseded" or (reserved and not binding.template):
-            continue
-        row = projection.object(KINDS["Workload"], binding.object_id)
-        if caught_up and (row is None or row.deleting):
-            continue
+    to_run = [binding for binding in bindings if _is_to_run(binding, projection, caught_up=caught_up)]
+    for binding, (template, resources) in zip(to_run, (templates or BoundTemplates()).of(to_run), strict=True):
+        key, row = binding.key, projection.object(KINDS["Workload"], binding.object_id)
         envelope = envelope_of(row) if row is not None and row.envelope else None
-        key, template = binding.key, _template(binding, body_in)
         desired[key] = DesiredInstance(
             key=key,
             namespace=binding.namespace,
             workload=binding.workload,
             spec=template,
-            resources=resources_in(binding.resources),
+            resources=resources,
             uid=envelope.uid.hex() if envelope else "",
             public=bool(envelope and envelope.body),
             own=owns(binding.object_id),
-            reserved=reserved,
+            reserved=binding.state == "reserved",
             starts=permit(key) == "start" and (envelope is not None or not has_data({"template": template})),
             has_claims=all(_is_at(here, claim, binding.namespace, projection) for claim in _named_claims(template)),
             runs=permit(key) != "end",
         )
     return desired
+
+
+def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> bool:
+    if binding.state == "superseded" or (binding.state == "reserved" and not binding.template):
+        return False
+    row = projection.object(KINDS["Workload"], binding.object_id)
+    return not caught_up or (row is not None and not row.deleting)
 
 
 def _named_claims(template: dict[str, Any]) -> list[dict[str, Any]]:

@@ -65,6 +65,8 @@ class InstanceReports:
         self._computed: dict[tuple[str, str], list[str]] = {}
         """Holds the versions of each workload and its Instances when its status was last computed, whether they are shown, and
         how many had been ready for long enough."""
+        self.is_writing_status = False
+        """True while a workload's status is stored: that change is no reason to compute it again."""
         self.events = InstanceEvents(store, clock)
 
     def report(
@@ -87,8 +89,9 @@ class InstanceReports:
         if bound is not None and (changes := heard(known, bound.leaf.peer.hex()[-SHORT_PLACE_CHARS:], status)):
             live = {**live, "metadata": {**live["metadata"], "annotations": changed(known, changes)}}
         in_full = self._in_full(_replica(of, (spec["generation"], spec["replica"])), status)
-        shown = self._store.put({**live, "status": self._status(in_full, bound, before)})
-        self.events.changed(shown, before, shown["status"])
+        with self._store.batch(hurried=False):
+            shown = self._store.put({**live, "status": self._status(in_full, bound, before)})
+            self.events.changed(shown, before, shown["status"])
         self._said.setdefault(of, {})[spec["generation"], spec["replica"]] = (status, bound)
 
     def said_of(self, wanted: ObjectId) -> dict[tuple[int, int], tuple[InstanceStatus, AnyBound | None]]:
@@ -195,13 +198,19 @@ class InstanceReports:
             key = (workload["metadata"]["namespace"], workload["metadata"]["name"])
             mine, shown = instances.get(key, []), self._shows(object_id(*key))
             settled = sum(settles_s(workload, obj) <= self._clock.now_s() for obj in mine)
-            versions = (obj["metadata"]["resourceVersion"] for obj in (workload, *mine))
-            self._computed[key] = [str(shown), str(settled), *versions]
-            if self._computed[key] == before.get(key):
-                continue
-            status = workload_status(workload, mine, now) if shown else withheld_status(workload, now)
-            if status != workload.get("status"):
-                self._store.put({**workload, "status": status})
+            made_of, version = [str(shown), str(settled), *map(_version, mine)], _version(workload)
+            if before.get(key) != [version, *made_of]:
+                status = workload_status(workload, mine, now) if shown else withheld_status(workload, now)
+                version = _version(self._write_status(workload, status))
+            self._computed[key] = [version, *made_of]
+
+    def _write_status(self, workload: Obj, status: Obj) -> Obj:
+        self.is_writing_status = True
+        try:
+            with self._store.batch(hurried=False):
+                return self._store.put({**workload, "status": status})
+        finally:
+            self.is_writing_status = False
 
     def _status(self, status: InstanceStatus, bound: AnyBound | None, before: Obj) -> Obj:
         shown: Obj = {
@@ -258,6 +267,10 @@ def _conditions(status: InstanceStatus, bound: AnyBound | None, before: list[Obj
 
 def _replica(of: ObjectId, one: tuple[int, int]) -> ReplicaKey:
     return ReplicaKey(of, Generation(one[0]), one[1])
+
+
+def _version(obj: Obj) -> str:
+    return str(obj["metadata"]["resourceVersion"])
 
 
 def _key(obj: Obj) -> tuple[str, str]:

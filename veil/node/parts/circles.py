@@ -17,6 +17,7 @@ class Duty(StrEnum):
     """Names a loop of :mod:`veil.node.duties` that a change can wake. The value is the loop's name in the log."""
 
     OBJECTS = "assemble objects"
+    APPENDS = "show placements"
     MEMBERSHIP = "membership"
     KEY_EPOCH = "key epoch"
     AGENT = "instances to run"

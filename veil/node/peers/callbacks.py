@@ -128,7 +128,7 @@ class Calling:
         """Waits for the nodes that have asked lately, and for no others. Level-triggered."""
         now_s = self._clock.monotonic_s()
         self._wanted = {peer: (one, at_s) for peer, (one, at_s) in self._wanted.items() if now_s - at_s < WANTED_S}
-        if self._carrier is not None:
+        if self._carrier is not None and (self._wanted or self._carrier.meetings):
             await asyncio.to_thread(self._carrier.meet, [one for one, _ in self._wanted.values()])
 
     # the third

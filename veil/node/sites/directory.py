@@ -61,6 +61,8 @@ class SiteDirectory:
         self._host = host
         self._store = store
         self._carrier = carrier
+        self._opened: tuple[object, ...] | None = None
+        """The sites and certificates that the carrier has been told; None while that is not known."""
         self._entrances = entrances
         self._certificates = certificates
         self._clock = clock
@@ -88,7 +90,10 @@ class SiteDirectory:
             own=self._host.certificate,
             now_s=self._clock.now_s(),
         )
-        await asyncio.to_thread(self._carrier.open, plan.sites, plan.certificates, self._host.ports)
+        if (plan.sites, plan.certificates) != self._opened:
+            self._opened = None
+            await asyncio.to_thread(self._carrier.open, plan.sites, plan.certificates, self._host.ports)
+            self._opened = (plan.sites, plan.certificates)
         told = self._carrier.proxy_status
         is_served = told.serves == mark(plan.sites, plan.certificates)
         for ingress in mine:

@@ -17,12 +17,19 @@ from veil.identity import Identity
 from veil.manifest.schemas import schema
 from veil.node.controllers import visible_to_controllers
 from veil.node.instances import reports
-from veil.node.instances.replicas import desired_instances, drop_foreign_instances, ending_replicas, wanted_replicas
+from veil.node.instances.replicas import (
+    BoundTemplates,
+    desired_instances,
+    drop_foreign_instances,
+    ending_replicas,
+    wanted_replicas,
+)
 from veil.node.instances.reports import SILENT_RENEWALS, InstanceReports
 from veil.placement.settings import LAN
 from veil.rollout.instance import STOPPED, new_instance
 from veil.rollout.lives import changed, ended
 from veil.rollout.status import workload_status
+from veil.store.journal import Binding
 from veil.store.rows import NodeRow
 from veil.types import Address, Obj, ObjectId
 from veil.wire.codec import encode
@@ -320,7 +327,7 @@ async def test_only_what_has_changed_is_counted_again(world: World, monkeypatch:
     world.reports.report(HELLO, FIRST, 0, RUNNING, bound(world.other.peer_id))
     for _ in range(3):
         world.reports.refresh_workloads()
-    assert counted == ["hello"] * 2, "once for the Instance, once for the status that this gave"
+    assert counted == ["hello"], "the status that this gave is no reason"
     world.reports.report(HELLO, FIRST, 0, InstanceStatus(phase="Failed"), bound(world.other.peer_id))
     world.reports.refresh_workloads()
     assert world.store.get("Workload", "default", "hello")["status"]["readyReplicas"] == 0
@@ -390,6 +397,20 @@ async def test_a_template_that_is_none_does_not_keep_others_from_running(world: 
     other = ObjectId(b"o" * 32)
     desired = desired_instances([binding(template=template), binding(other)], world.projection, caught_up=False)
     assert [one.spec for one in desired.values()] == [{}, TEMPLATE]
+
+
+async def test_a_template_is_read_once_and_forgotten_with_its_binding(world: World) -> None:
+    templates = BoundTemplates()
+
+    def specs(*bindings: Binding) -> list[Any]:
+        return [one.spec for one in desired_instances(bindings, world.projection, caught_up=True, templates=templates).values()]
+
+    (first,) = specs(binding(state="reserved"))
+    assert specs(binding())[0] is first
+    assert specs(binding(state="superseded")) == []
+    assert specs(binding())[0] is not first
+    other = {"containers": [{"name": "main", "image": "nginx"}]}
+    assert specs(binding(template=encode(Body(spec={"template": other})))) == [other]
 
 
 async def test_an_envelope_that_is_none_makes_the_template_a_secret(world: World) -> None:

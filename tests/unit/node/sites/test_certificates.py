@@ -1,8 +1,10 @@
 """Certificates of sites from an issuer that has good and bad days, and what the Ingress says of them."""
 
 import asyncio
+import itertools
 from datetime import UTC, datetime
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 from msgspec import structs
@@ -103,6 +105,15 @@ def home(tmp_path: Path) -> Home:
     made = Home(tmp_path)
     proxy.write_status(tmp_path, proxy.ProxyStatus((80, 443)))
     return made
+
+
+async def test_the_carrier_is_told_of_the_same_sites_once(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
+    opened = Mock(wraps=home.running.open)
+    monkeypatch.setattr(home.running, "open", opened)
+    await home.later(0)
+    told = [call.args for call in opened.call_args_list]
+    assert told
+    assert all(earlier != later for earlier, later in itertools.pairwise(told))
 
 
 async def test_a_certificate_comes_and_is_renewed(home: Home) -> None:

@@ -1,0 +1,76 @@
+"""Decides which change wakes which loop of :mod:`veil.node.duties`.
+
+A loop looks at all objects, so one that every change woke would cost the square of their number. Each is woken only by what it
+reads. Each also has a period: a change that is missing here costs that time, and nothing else.
+"""
+
+from collections.abc import Callable, Iterator
+
+from veil.manifest.ending import is_to_end
+from veil.manifest.steering import has_data
+from veil.node.instances.reports import InstanceReports
+from veil.node.parts.circles import Duty
+from veil.store.objects import ObjectStore, WatchEvent
+from veil.store.projection import Projection
+from veil.types import Obj
+
+WOKEN_BY_REGISTRY = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.KEY_EPOCH, Duty.AGENT, Duty.IMAGES)
+WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.COPIES, Duty.SOURCES)
+WOKEN_BY_BINDINGS = (Duty.AGENT, Duty.APPENDS)
+WOKEN_BY_KIND = {
+    "Namespace": (Duty.STATUS,),
+    "PersistentVolumeClaim": (Duty.AGENT,),
+    "Service": (Duty.SERVICES,),
+    "Ingress": (Duty.SERVICES,),
+    "Secret": (Duty.SERVICES,),
+}
+"""Every change of these kinds wakes these loops. What a Workload or an Instance wakes depends on the change."""
+
+
+def wake_on_changes(projection: Projection, store: ObjectStore, reports: InstanceReports, wake: Callable[..., None]) -> None:
+    """Has ``wake`` called with the loops that a change of the projection or of an object concerns, from now on."""
+    revision, log_revision = projection.revision, projection.log_revision
+
+    def chain_moved() -> None:
+        nonlocal revision, log_revision
+        if revision != projection.revision:
+            wake(*WOKEN_BY_REGISTRY)
+        if log_revision != projection.log_revision:
+            wake(Duty.APPENDS)
+        revision, log_revision = projection.revision, projection.log_revision
+
+    def workload_changed(event: WatchEvent) -> None:
+        if not reports.is_writing_status:
+            wake(Duty.STATUS)
+        wake(*_records_of(event.object))
+
+    projection.subscribe(chain_moved)
+    store.subscribe("Workload", workload_changed)
+    store.subscribe("Instance", lambda event: wake(*_after_instance(event, store)))
+    for kind in WOKEN_BY_KIND:
+        store.subscribe(kind, lambda event: wake(*WOKEN_BY_KIND[event.object["kind"]]))
+
+
+def _after_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:
+    """Placement asks which Instances there are and which of them end, not how they fare."""
+    before, after = event.before, event.object
+    yield Duty.STATUS
+    if before is None or event.type == "DELETED" or before["spec"] != after["spec"] or _ends(before) or _ends(after):
+        yield Duty.PLACEMENT
+    workload = store.find("Workload", after["metadata"]["namespace"], after["spec"]["workload"])
+    if workload is not None and Duty.DATA in _records_of(workload):
+        yield Duty.DATA
+
+
+def _ends(instance: Obj) -> bool:
+    return "deletionTimestamp" in instance["metadata"]
+
+
+def _records_of(workload: Obj) -> list[Duty]:
+    """Returns the loops that record something of the workload; none if its writer has sent a template of another form."""
+    spec = workload["spec"]
+    try:
+        concerns = {Duty.ENDINGS: is_to_end(spec), Duty.EVERYWHERE: spec.get("everyNode"), Duty.DATA: has_data(spec)}
+    except (AttributeError, TypeError):
+        return []
+    return [duty for duty, is_concerned in concerns.items() if is_concerned]
