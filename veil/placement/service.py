@@ -68,8 +68,8 @@ log = logging.getLogger(__name__)
 
 STILL_AFTER_S = 5.0
 STILL_TICK_S = 0.5
-"""When nothing was heard or done for STILL_AFTER_S (a new block alone is nothing), timeouts are looked at so often: a look costs
-0.3 ms, and twenty a second 0.7 % of a core."""
+"""When nothing was heard or done for STILL_AFTER_S, timeouts are looked at so often: ten looks a second cost 0.7 % of a core.
+A new block is nothing, and neither is a renewal."""
 
 FAILED_TURN_MAX_S = 2.0
 """The longest pause after a turn that failed: leases are renewed in turns."""
@@ -341,6 +341,7 @@ class PlacementService:
             for payload in payloads:
                 self._core.receive_pending(peer, payload)
             return
+        self._stirred_s = self._local.now()
         self._perform(self._core.receive_all(peer, payloads))
         if self._core.waits_for_chain or self._local.now() >= self._expected_s + EXPECT_AGAIN_S:
             self._expected_s = self._local.now()
@@ -370,8 +371,9 @@ class PlacementService:
     def _perform(self, effects: Iterable[Effect]) -> None:
         if self._closed:
             return
-        self._stirred_s = self._local.now()
         for effect in effects:
+            if not isinstance(effect, AskRenewal):
+                self._stirred_s = self._local.now()
             match effect:
                 case Send():
                     self._outbox.add(effect)

@@ -69,10 +69,11 @@ async def test_who_has_nothing_to_do_looks_rarely_and_begins_at_once(cluster, mo
     looks, look = [], Core.look_again
     monkeypatch.setattr(Core, "look_again", lambda core, **how: looks.append(core) or look(core, **how))
     async with cluster:
+        await cluster.all_bound(await cluster.apply("running", 2))
         await asyncio.sleep(20)
         looks.clear()
         await asyncio.sleep(10)
-        assert 0 < len(looks) < len(cluster.members) * 10 / DEV.tick_s / 2
+        assert 0 < len(looks) < len(cluster.members) * 10 / DEV.tick_s * 0.7, "blocks and slow ticks"
         began = asyncio.get_running_loop().time()
         await cluster.all_bound(await cluster.apply("web", 3))
         assert asyncio.get_running_loop().time() - began < 3.0

@@ -75,6 +75,7 @@ class EvalChild:
             stdout=asyncio.subprocess.PIPE,
             stderr=asyncio.subprocess.PIPE,
             env=child_environment(threads) | {MEMORY_LIMIT_VARIABLE: str(memory_limit_bytes)},
+            start_new_session=True,  # where Linux shares processors by session, an evaluation takes none of the node's share
         )
         child = cls(process)
         try:
