@@ -1,31 +1,38 @@
 """Sets up TLS between nodes without any authority: each end's key is its peer ID, which the registry has.
 
 A node shows a certificate that it has signed itself. Nothing in it counts but the key, of which TLS proves that the other end has
-it. Who connects says who it is afterwards, in a signed message (:mod:`veil.services.tickets`). Source: RFC 8446, RFC 8410.
+it. Who connects says who it is afterwards, in a signed message (:mod:`veil.services.tickets`).
+
+All certificates have the same bytes around key and signature, so none is parsed: a library for X.509 would take a sixth of this
+process's memory. Source: RFC 8446, RFC 8410, RFC 5280.
 """
 
 import asyncio
-import datetime
+import base64
 import os
 import ssl
-
-from cryptography import x509
-from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey, Ed25519PublicKey
-from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
 
 from veil.identity import Identity
 from veil.types import PeerId
 
-BEGIN, END = datetime.datetime(2020, 1, 1), datetime.datetime(2100, 1, 1)
-"""A certificate needs dates, but no node checks them."""
+_ED25519 = "3005 06032b6570"
+_CERTIFICATE = bytes.fromhex("3081ad")
+_SIGNED = bytes.fromhex(
+    "3061 a003020102 020101"  # version 3, serial number 1
+    f"{_ED25519} 3000"  # no issuer
+    f"3020 170d{b'200101000000Z'.hex()} 180f{b'21000101000000Z'.hex()}"  # dates are required, but no node checks them
+    f"3000 302a {_ED25519} 032100"  # no subject; the key follows
+)
+_SIGNATURE = bytes.fromhex(f"{_ED25519} 034100")
+_PRIVATE_KEY = bytes.fromhex(f"302e 020100 {_ED25519} 0422 0420")
+_KEY_BYTES, _SIGNATURE_BYTES = 32, 64
 
 
 def server_context(identity: Identity) -> ssl.SSLContext:
     """Returns the context for the end that accepts connections. The key is in memory alone."""
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_3
-    key = Ed25519PrivateKey.from_private_bytes(identity.seed.reveal())
-    pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption()) + _certificate(key)
+    pem = _pem("PRIVATE KEY", _PRIVATE_KEY + identity.seed.reveal()) + _pem("CERTIFICATE", certificate_of(identity))
     file = os.memfd_create("key")
     try:
         os.write(file, pem)
@@ -44,13 +51,22 @@ def client_context() -> ssl.SSLContext:
 
 
 def peer_of(writer: asyncio.StreamWriter) -> PeerId | None:
-    """Returns the node whose key the other end has; None where it is no Ed25519 key."""
-    shown = writer.get_extra_info("ssl_object").getpeercert(binary_form=True)
-    key = x509.load_der_x509_certificate(shown).public_key() if shown else None
-    return PeerId(key.public_bytes(Encoding.Raw, PublicFormat.Raw)) if isinstance(key, Ed25519PublicKey) else None
+    """Returns the node whose key the other end has; None where it shows no node's certificate."""
+    return peer_in(writer.get_extra_info("ssl_object").getpeercert(binary_form=True) or b"")
 
 
-def _certificate(key: Ed25519PrivateKey) -> bytes:
-    nobody = x509.Name([])
-    builder = x509.CertificateBuilder(nobody, nobody, key.public_key(), 1, BEGIN, END)
-    return builder.sign(key, None).public_bytes(Encoding.PEM)
+def certificate_of(identity: Identity) -> bytes:
+    """Returns a node's certificate, in DER."""
+    signed = _SIGNED + identity.peer_id
+    return _CERTIFICATE + signed + _SIGNATURE + identity.sign(signed)
+
+
+def peer_in(certificate: bytes) -> PeerId | None:
+    """Returns the key of a certificate in DER; None unless all but its key and its signature is as in every node's."""
+    before = _CERTIFICATE + _SIGNED
+    key = certificate[len(before) :][:_KEY_BYTES]
+    return PeerId(key) if certificate[:-_SIGNATURE_BYTES] == before + key + _SIGNATURE else None
+
+
+def _pem(kind: str, der: bytes) -> bytes:
+    return f"-----BEGIN {kind}-----\n{base64.encodebytes(der).decode()}-----END {kind}-----\n".encode()

@@ -20,6 +20,7 @@ from pathlib import Path
 
 from msgspec import structs
 
+from veil import memory
 from veil.identity import Identity
 from veil.log_format import Lines
 from veil.runtime.machine.detached import ProcessId, read_record
@@ -171,6 +172,9 @@ def main() -> None:
     handler = RotatingFileHandler(Path(path).with_name(LOG), maxBytes=LOG_MAX_BYTES, backupCount=1)
     handler.setFormatter(Lines("%(asctime)s %(levelname)s %(message)s"))
     logging.basicConfig(level=logging.INFO, handlers=[handler])
+    memory.keep_little()
+    memory.collect_rarely()
+    memory.give_back()
     try:
         asyncio.run(serve(Path(path), Path(key), address, listen))
     except OSError as error:
