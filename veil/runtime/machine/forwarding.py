@@ -12,7 +12,9 @@ from ipaddress import IPv4Network
 from pathlib import Path
 
 from veil.child import environment
+from veil.runtime.machine.nft import may_have_table
 
+_FIREWALLD = "firewalld"
 _TRUSTED = "--zone=trusted"
 
 LOCK_S = 5
@@ -24,10 +26,12 @@ SETTINGS = Path("/proc/sys/net")
 async def let_pass(subnet: IPv4Network, ports: Collection[int]) -> None:
     """Adds the rules that let ``subnet`` pass, also after another program's new rules dropped them.
 
-    ``ports`` are the machine's own that are for ``subnet``.
+    ``ports`` are the machine's own that are for ``subnet``. One listing finds the rules that are there; iptables is asked about
+    each other one, because it may print a rule in other words.
     """
+    listed = (await _ask("iptables", "-w", str(LOCK_S), "-S") or "").splitlines()
     for rule in _rules(subnet, ports):
-        if not await _iptables("-C", *rule):
+        if " ".join(("-A", *rule)) not in listed and not await _iptables("-C", *rule):
             await _iptables("-I", *rule)
     zones = await _zones()
     if zones and str(subnet) not in zones:
@@ -72,13 +76,15 @@ def _set(name: str, value: bytes) -> None:
 
 def _rules(subnet: IPv4Network, ports: Collection[int]) -> list[list[str]]:
     through = [["FORWARD", side, str(subnet), "-j", "ACCEPT"] for side in ("-s", "-d")]
-    to = [(protocol, str(port)) for protocol in ("tcp", "udp") for port in ports]
-    return through + [["INPUT", "-s", str(subnet), "-p", protocol, "--dport", port, "-j", "ACCEPT"] for protocol, port in to]
+    to = [["-p", protocol, "-m", protocol, "--dport", str(port)] for protocol in ("tcp", "udp") for port in ports]
+    return through + [["INPUT", "-s", str(subnet), *port, "-j", "ACCEPT"] for port in to]
 
 
 async def _zones() -> str:
     """The rules by which firewalld tells zones apart; empty where it has none. firewall-cmd would take half a second."""
-    return await _ask("nft", "list", "chain", "inet", "firewalld", "filter_FORWARD_ZONES") or ""
+    if not may_have_table(_FIREWALLD):
+        return ""
+    return await _ask("nft", "list", "chain", "inet", _FIREWALLD, "filter_FORWARD_ZONES") or ""
 
 
 async def _iptables(*arguments: str) -> bool:

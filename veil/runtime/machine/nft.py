@@ -82,12 +82,24 @@ class FirewallTable:
             await _delete(kernel, self._there(kernel))
 
     def _there(self, kernel: socket.socket) -> set[str]:
-        """The kernel takes no lock for a list, so this does not wait. Raises OSError."""
-        for _ in range(LISTINGS_MAX):
-            with contextlib.suppress(InterruptedError):
-                listed = netlink.ask(kernel, NetlinkMessage(_GET_TABLE, _INET, netlink.DUMP))
-                return {name for name in map(_table_of, listed) if name.startswith(self._prefix)}
-        raise InterruptedError("other programs change the tables without a pause")
+        return {name for name in _tables(kernel) if name.startswith(self._prefix)}
+
+
+def may_have_table(name: str) -> bool:
+    """False if the kernel says that the family ``inet`` has no such table."""
+    try:
+        with _netfilter() as kernel:
+            return name in _tables(kernel)
+    except (ContainerFailed, NotFound):
+        return True
+
+
+def _tables(kernel: socket.socket) -> set[str]:
+    """The kernel takes no lock for a list, so this does not wait. Raises OSError."""
+    for _ in range(LISTINGS_MAX):
+        with contextlib.suppress(InterruptedError):
+            return set(map(_table_of, netlink.ask(kernel, NetlinkMessage(_GET_TABLE, _INET, netlink.DUMP))))
+    raise InterruptedError("other programs change the tables without a pause")
 
 
 @contextlib.contextmanager
