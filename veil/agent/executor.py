@@ -154,7 +154,7 @@ class Executor:
         if plan.network is not None:
             if action.verb is Verb.CREATE:
                 self._images.ensure(image, key)  # the image is fetched while the network is made
-            if not await self._network_ready(key, plan.network, planned.name):
+            if not await self._network_ready(key, plan.network, action):
                 return False
         if addresses.has_marks(planned.spec):
             try:
@@ -233,14 +233,16 @@ class Executor:
             return False
         return True
 
-    async def _network_ready(self, key: ReplicaKey, network: Network, container: str) -> bool:
+    async def _network_ready(self, key: ReplicaKey, network: Network, action: Action) -> bool:
+        """True if the network is as far as the action needs it: a creation runs nothing of the image, and needs no rules."""
+        if self._networks is None:
+            return True
         try:
-            if self._networks is not None:
-                await self._networks.prepare(network)
+            await (self._networks.attach if action.verb is Verb.CREATE else self._networks.prepare)(network)
         except (Conflict, ContainerFailed, NotFound) as error:
             log.warning("%s: network: %s", key.text, error.message)
             reason = PORT_TAKEN if isinstance(error, Conflict) else NETWORK_UNAVAILABLE
-            self._troubles.refused(key, container, reason, error)
+            self._troubles.refused(key, action.container, reason, error)
             return False
         return True
 

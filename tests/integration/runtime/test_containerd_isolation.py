@@ -493,6 +493,22 @@ async def test_a_network_that_containers_share(
         unmount(namespace)
 
 
+async def test_a_container_starts_in_the_network_that_was_made_anew_since_its_creation(
+    runtime: ContainerdRuntime, spec: ContainerSpec, tmp_path: Path
+) -> None:
+    namespace = tmp_path / "netns"
+    make_namespace(namespace)
+    try:
+        await runtime.create(replace(spec, network=str(namespace)))
+        unmount(namespace)
+        make_namespace(namespace)
+        running = await runtime.start("jail")
+        assert os.stat(f"/proc/{running.pid}/ns/net").st_ino == os.stat(namespace).st_ino
+    finally:
+        await runtime.delete("jail")
+        unmount(namespace)
+
+
 async def test_where_there_are_no_user_namespaces_containers_run_and_the_doctor_says_so(
     private: PrivateContainerd,
     connect_containerd: Callable[[], ContainerdRuntime],

@@ -132,6 +132,10 @@ class RuntimeNetworks:
         """Returns a path at which nothing is kept."""
         return Path(instance)
 
+    async def attach(self, network: Network) -> None:
+        """Raises as :meth:`prepare` does."""
+        await self.prepare(network)
+
     async def prepare(self, network: Network) -> None:
         """Raises ContainerFailed for what the runtime cannot give: it keeps no container from the machine's own networks."""
         if not network.own:
@@ -204,6 +208,10 @@ class Networks:
         """What is attached, by Instance."""
         self._unmade: set[str] = set()
         """Those of them that lost their namespace when the machine was restarted."""
+        self._unruled: dict[str, int] = {}
+        """Those whose record the rules may lack, with the number of that change."""
+        self._unused: set[str] = set()
+        """Those in which nothing was allowed to start yet: without rules they are removed again."""
         self._unnamed: set[str] = set()
         """The namespaces whose hosts files lack a change."""
         self._taking: dict[str, tuple[PortMapping, ...]] = {}
@@ -214,6 +222,7 @@ class Networks:
         """How often the records have changed, and how many of these changes the rules have."""
         self._reported: list[Attached] | None = None
         self._policy_update: asyncio.Task[None] | None = None
+        self._early_update: asyncio.Task[None] | None = None
         self._refused: dict[str, list[str]] = {}
         """Whom Instances did not reach lately, by their addresses."""
 
@@ -247,27 +256,52 @@ class Networks:
     def _is_on_bridge(self, record: _Record) -> bool:
         return record.interface == self._ways.name
 
-    async def prepare(self, network: Network) -> None:
-        """Makes what is missing of an Instance's network.
+    async def attach(self, network: Network) -> None:
+        """Makes enough of an Instance's network to create a container in it. Nothing may run there before :meth:`prepare`.
 
+        Rules and hosts files follow while the container is created, once for all Instances that are attached together.
         Raises Conflict for another Instance's port, ContainerFailed, NotFound, OSError.
         """
         async with self._locks[network.home.name]:
-            await self._read()
-            record = self._records.get(network.home.name)
-            if record is not None and self._is_made(network.home / NAMESPACE):
-                if record.own != network.own:  # its namespace has another owner now
-                    await self._remember(network.home, msgspec.structs.replace(record, own=network.own))
-                elif not self._ruled and not self._is_on_bridge(record):  # the last agent may have ended before it loaded them
+            await self._attach_if_missing(network)
+        if self._unruled and not self._taking:
+            self._early_update = asyncio.create_task(self._update_early(network.namespace))
+
+    async def prepare(self, network: Network) -> None:
+        """Makes what is missing of an Instance's network; its containers may start then. Raises as :meth:`attach` does."""
+        instance = network.home.name
+        async with self._locks[instance]:
+            await self._attach_if_missing(network)
+            if instance in self._unruled and not self.is_shared(instance):
+                try:
                     await self._isolate()
-                return
-            self._check(network)
-            self._taking[network.home.name] = network.ports
-            try:
-                await self._attach(network, await self._way(network))
-            finally:
-                del self._taking[network.home.name]
+                except (VeilError, OSError):
+                    if instance in self._unused:
+                        self._forget(instance)
+                        await asyncio.shield(self._give_up(network.home, network.ports, self._ways.links))
+                    raise
+            self._unused.discard(instance)
             await self._name(network.namespace)
+
+    async def _attach_if_missing(self, network: Network) -> None:
+        await self._read()
+        record = self._records.get(network.home.name)
+        if record is not None and self._is_made(network.home / NAMESPACE):
+            if record.own != network.own:  # its namespace has another owner now
+                await self._remember(network.home, msgspec.structs.replace(record, own=network.own))
+            return
+        self._check(network)
+        self._taking[network.home.name] = network.ports
+        try:
+            await self._attach(network, await self._way(network))
+        finally:
+            del self._taking[network.home.name]
+        self._unused.add(network.home.name)
+
+    async def _update_early(self, namespace: str) -> None:
+        with contextlib.suppress(VeilError, OSError):  # prepare tries again, and raises it
+            await self._isolate()
+            await self._name(namespace)
 
     async def remove(self, instance: str) -> None:
         """Removes an Instance's network. Nothing there = done. Raises ContainerFailed, NotFound."""
@@ -322,7 +356,7 @@ class Networks:
         """Sorted, so that the same ones make the same words."""
         found: dict[str, list[str]] = {}
         with contextlib.suppress(VeilError):
-            for one in sorted(await self._ways.isolation.refused()):
+            for one in sorted(await self._ways.isolation.refused() if self._records else ()):
                 found.setdefault(one.source, []).append(f"{one.address}:{one.port}{'' if one.protocol == 'tcp' else '/udp'}")
         self._refused = found
 
@@ -373,6 +407,7 @@ class Networks:
             policies = {name: self._policies(name) for name in {one.namespace for one in attached}}
             is_new = await self._ways.isolation.put(attached, policies)
             self._ruled = changes
+            self._unruled = {instance: change for instance, change in self._unruled.items() if change > changes}
             return is_new
 
     def _attached(self) -> list[Attached]:
@@ -419,17 +454,18 @@ class Networks:
             raise
 
     async def _remember(self, home: Path, record: _Record) -> None:
-        """Nothing of it starts before the rules know it. Raises ContainerFailed, NotFound."""
+        """Raises OSError."""
         await asyncio.to_thread(_write, home / RECORD, msgspec.json.encode(record))
         self._records[home.name] = record
         self._unnamed.add(record.namespace)
         self._changes += 1
-        if not self.is_shared(home.name):
-            await self._isolate()
+        self._unruled[home.name] = self._changes
 
     def _forget(self, instance: str) -> _Record | None:
         self._changes += 1
         self._unmade.discard(instance)
+        self._unused.discard(instance)
+        self._unruled.pop(instance, None)
         if (record := self._records.pop(instance, None)) is not None:
             self._unnamed.add(record.namespace)
         return record
@@ -454,6 +490,8 @@ class Networks:
             if not self._is_read:
                 self._records, self._unmade = await asyncio.to_thread(self._load)
                 self._is_read, self._changes = True, self._changes + 1
+                self._unruled = dict.fromkeys(self._records, self._changes)  # that agent may have ended before it loaded them
+                self._unnamed |= {record.namespace for record in self._records.values()}
 
     def _load(self) -> tuple[dict[str, _Record], set[str]]:
         """Returns the records, and which of them have no namespace."""

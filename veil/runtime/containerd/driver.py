@@ -16,7 +16,7 @@ import os
 import signal
 import socket
 import time
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
@@ -134,9 +134,9 @@ class ContainerdRuntime:
         self.weight = SharedWeight(cgroup_parent)
         """What all containers weigh together; the node sets it."""
         self._locks, self._filling = Locks(), asyncio.Lock()
-        self._ready: dict[str, tuple[Any, list[int]]] = {}
-        """These containers' tasks were made here and only have to be let go; each has its record, and the log files that the task
-        has open."""
+        self._ready: dict[str, tuple[Any, dict[str, int]]] = {}
+        """These containers' tasks were made here and only have to be let go; each has its record, and the inodes of what the task
+        has open: its log files and its network."""
 
     async def start_driver(self) -> None:
         self._connection = ContainerdConnection(self._socket, self._namespace)
@@ -212,9 +212,9 @@ class ContainerdRuntime:
 
     async def start(self, id: str) -> Container:
         async with self._locks[id]:
-            made, logs = self._ready.pop(id, (None, []))
-            if made is not None and logs == _log_files(made):  # they may have been put aside since, and its shim may have died
-                with contextlib.suppress(VeilError):  # what is wrong is found out below
+            made, opened = self._ready.pop(id, (None, {}))
+            if made is not None and opened == _inodes(opened):  # logs may have been put aside since, a network made anew
+                with contextlib.suppress(VeilError):  # its shim may have died; what is wrong is found out below
                     return await self._let_go(made)
             record, task, mounts = await self._look_up(id)
             if task is not None and task.state is ContainerState.RUNNING:
@@ -343,7 +343,7 @@ class ContainerdRuntime:
         mounts = await self._snapshots.prepare(spec.id, image.chain)
         with contextlib.suppress(VeilError):  # the start tries again, and says what is wrong
             await self._create_task(record, mounts)
-            self._ready[spec.id] = record, _log_files(record)
+            self._ready[spec.id] = record, _inodes(filter(os.path.isabs, (str(spec.stdout), str(spec.stderr), spec.network)))
         return view(record, None)
 
     async def _fill_volumes(self, spec: ContainerSpec, image: UnpackedImage) -> None:
@@ -525,9 +525,13 @@ def _while_cleaning_up() -> AsyncRetrying:
     )
 
 
-def _log_files(record: Any) -> list[int]:
-    """Which files are there under the names of its logs."""
-    return [path.stat().st_ino for path in map(Path, (record.labels[STDOUT], record.labels[STDERR])) if path.exists()]
+def _inodes(paths: Iterable[str]) -> dict[str, int]:
+    """Which files are there under these names; 0 for none."""
+    found = dict.fromkeys(paths, 0)
+    for path in found:
+        with contextlib.suppress(FileNotFoundError):
+            found[path] = os.stat(path).st_ino
+    return found
 
 
 def _touch(id: str, logs: Sequence[Path]) -> None:

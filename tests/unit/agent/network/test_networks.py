@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -269,3 +270,72 @@ async def test_those_that_begin_together_share_an_update_of_the_hosts_files(host
     await host.until(lambda: len(host.running()) == 10, 30)
     assert written == [10]
     assert "w10-1-0" in hosts(host, 1)
+
+
+async def test_a_container_is_created_while_the_rules_load_and_starts_after_them(
+    host: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    put, loading, go_on = host.isolation.put, [], asyncio.Event()
+
+    async def held(attached: Any, policies: Any) -> bool:
+        if attached:
+            loading.append(bool(host.machine.records))
+            await go_on.wait()
+        return bool(await put(attached, policies))
+
+    monkeypatch.setattr(host.isolation, "put", held)
+    monkeypatch.setattr(host.runtime, "create", _after(lambda: bool(loading), host, host.runtime.create))
+    host.want(listening(host))
+    await host.until(lambda: host.count("create") == 1)
+    await asyncio.sleep(5)
+    assert (loading, host.count("start")) == ([False], 0)
+    go_on.set()
+    await host.until(lambda: host.status().phase == "Running")
+
+
+def _after(condition: Callable[[], bool], host: Any, call: Any) -> Any:
+    async def later(*arguments: Any) -> Any:
+        await host.until(condition)
+        return await call(*arguments)
+
+    return later
+
+
+async def test_those_that_are_attached_together_share_one_load_of_the_rules(host: Any, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Their links are made one after the other, and all are there before the first container is."""
+    attach, put, loaded, in_turn = host.links.attach, host.isolation.put, [], asyncio.Lock()
+
+    async def slowly(*arguments: Any) -> Any:
+        async with in_turn:
+            await asyncio.sleep(0.1)
+            return await attach(*arguments)
+
+    async def load(attached: Any, policies: Any) -> bool:
+        loaded.append(len(attached))
+        return bool(await put(attached, policies))
+
+    monkeypatch.setattr(host.links, "attach", slowly)
+    monkeypatch.setattr(host.isolation, "put", load)
+    monkeypatch.setattr(host.runtime, "create", _after(lambda: len(host.links.attached) == 5, host, host.runtime.create))
+    host.want(*(listening(host, number) for number in range(1, 6)))
+    await host.until(lambda: len(host.running()) == 5, 30)
+    assert [count for count in loaded if count] == [5]
+
+
+async def test_a_new_link_goes_when_its_rules_cannot_be_loaded_and_one_in_use_stays(
+    host: Any, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    async def refuse(attached: Any, policies: Any) -> bool:
+        raise ContainerFailed("nft: out of memory")
+
+    host.want(listening(host))
+    await host.until(lambda: host.status().phase == "Running")
+    await host.restart_agent()
+    with monkeypatch.context() as broken:
+        broken.setattr(host.isolation, "put", refuse)
+        host.machine.finish(host.id(), 1)
+        host.want(listening(host), listening(host, 2))
+        await host.until(lambda: host.status(1).reason == host.status(2).reason == "NetworkUnavailable")
+        assert (list(host.links.attached), host.running()) == ([host.key().text], set())
+    await host.until(lambda: len(host.running()) == 2, 30)
+    assert len(host.isolation.attached) == 2
