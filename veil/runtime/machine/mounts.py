@@ -1,9 +1,10 @@
 """Lists, makes and removes mounts of this machine. Source: mount(2), umount2(2), proc(5)."""
 
-import ctypes
 import logging
 import os
 from pathlib import Path
+
+from veil.runtime.machine import libc
 
 log = logging.getLogger(__name__)
 
@@ -37,9 +38,10 @@ def unmount_below(directory: Path) -> None:
 
 def unmount(point: Path) -> None:
     """Detaches a mount. What cannot be unmounted is logged."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.umount2(bytes(point), _MNT_DETACH) != 0:
-        log.warning("mount %s stays: %s", point, os.strerror(ctypes.get_errno()))
+    try:
+        libc.call("umount2", bytes(point), _MNT_DETACH)
+    except OSError as error:
+        log.warning("mount %s stays: %s", point, error.strerror)
 
 
 def mount_tmpfs(point: Path, size_bytes: int) -> None:
@@ -49,13 +51,9 @@ def mount_tmpfs(point: Path, size_bytes: int) -> None:
 
 def bind(source: Path, point: Path) -> None:
     """Mounts ``source`` at ``point`` as well, which exists. Raises OSError."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.mount(bytes(source), bytes(point), None, _MS_BIND, None) != 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(point))
+    libc.call("mount", bytes(source), bytes(point), None, _MS_BIND, None, about=point)
 
 
 def mount(point: Path, kind: str, options: str, flags: int = 0) -> None:
     """Calls mount(2) with the type as the source. Raises OSError."""
-    libc = ctypes.CDLL(None, use_errno=True)
-    if libc.mount(kind.encode(), bytes(point), kind.encode(), flags, options.encode()) != 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(point))
+    libc.call("mount", kind.encode(), bytes(point), kind.encode(), flags, options.encode(), about=point)

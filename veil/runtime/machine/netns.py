@@ -6,10 +6,8 @@ mounted from it. Source: setns(2), unshare(2), network_namespaces(7), netdevice(
 """
 
 import asyncio
-import ctypes
 import fcntl
 import logging
-import os
 import socket
 import struct
 import threading
@@ -21,6 +19,7 @@ from typing import TypeVar
 
 from veil.errors import ContainerFailed
 from veil.runtime.isolation import OPEN_TO_ALL_USERS
+from veil.runtime.machine import libc
 from veil.runtime.machine.mounts import bind
 from veil.runtime.machine.userns import any_namespace, process_inside
 
@@ -59,7 +58,7 @@ def in_namespace(path: Path, make: Callable[[], T]) -> T:
 
     def run() -> T:
         with path.open("rb", buffering=0) as namespace:
-            _libc("setns", namespace.fileno(), _CLONE_NEWNET)
+            libc.call("setns", namespace.fileno(), _CLONE_NEWNET)
         return make()
 
     return in_new_thread(run, f"network {path}").result()
@@ -84,13 +83,13 @@ def make_namespace(path: Path) -> None:
         any_namespace()
     except OSError as error:
         log.info("network %s belongs to the machine's root: %s", path, error)
-        _set_up(path, lambda: _libc("unshare", _CLONE_NEWNET))
+        _set_up(path, lambda: libc.call("unshare", _CLONE_NEWNET))
         return
     with process_inside("--net") as pid, Path(f"/proc/{pid}/ns/net").open("rb") as made:
-        _set_up(path, lambda: _libc("setns", made.fileno(), _CLONE_NEWNET))
+        _set_up(path, lambda: libc.call("setns", made.fileno(), _CLONE_NEWNET))
 
 
-def _set_up(path: Path, enter: Callable[[], None]) -> None:
+def _set_up(path: Path, enter: Callable[[], object]) -> None:
     def make() -> None:
         enter()
         _set_up_own()
@@ -105,11 +104,6 @@ def _set_up_own() -> None:
         fcntl.ioctl(any_socket, _SIOCSIFFLAGS, struct.pack("16sh14x", b"lo", _IFF_UP))
     for name, value in OPEN_TO_ALL_USERS.items():
         Path("/proc/sys", *name.split(".")).write_text(value)
-
-
-def _libc(function: str, *arguments: int) -> None:
-    if getattr(ctypes.CDLL(None, use_errno=True), function)(*arguments) != 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
 
 async def to_the_end(work: Callable[[], T], name: str) -> T:

@@ -10,6 +10,7 @@ import errno
 import os
 from pathlib import Path
 
+from veil.runtime.machine import libc
 from veil.runtime.machine.userns import any_namespace
 
 _OPEN_TREE, _MOVE_MOUNT, _MOUNT_SETATTR = 428, 429, 442
@@ -81,8 +82,4 @@ def _move(tree: int, point: Path) -> None:
 
 
 def _call(number: int, what: Path, *arguments: object) -> int:
-    libc = ctypes.CDLL(None, use_errno=True)
-    result = int(libc.syscall(number, *arguments))
-    if result < 0:
-        raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()), str(what))
-    return result
+    return libc.call("syscall", number, *arguments, about=what)

@@ -114,7 +114,7 @@ def limit_together(parent: str, shared: SharedLimits) -> None:
     limits = {"memory": shared.memory_bytes, "pids": shared.pids, "cpu": quota_us}
     for kind, limit in limits.items():
         try:
-            if not any(_set(root, root / parent.lstrip("/"), kind, limit) for root in cgroup_roots()):
+            if not any(_set(root, root / parent.lstrip("/"), kind, limit) for root in roots()):
                 log.warning("this machine cannot limit the %s of all containers together", kind)
         except OSError as error:
             log.warning("the %s of all containers together cannot be limited: %s: %s", kind, error.filename, error.strerror)
