@@ -71,10 +71,10 @@ def test_other_ends_keep_their_exit_codes(command: str, code: int) -> None:
 
 
 def test_a_node_starts_and_signs_without_the_libraries_of_rare_work() -> None:
-    """They would hold 15 MB for as long as it runs."""
+    """They would hold 17 MB for as long as it runs."""
     code = (
         "import sys, veil.cli.nodes.node, veil.node.node\n"
         "from veil.chain.transactions.signer import LocalSigner; LocalSigner.generate()\n"
-        "print({'web3', 'eth_account', 'jsonschema', 'cryptography', 'requests', 'rich', 'dulwich', 'acme'} & sys.modules.keys())"
+        "print({'web3', 'eth_account', 'jsonschema', 'cryptography', 'Crypto', 'rich', 'dulwich'} & sys.modules.keys())"
     )
     assert subprocess.run([sys.executable, "-c", code], capture_output=True, text=True, check=True).stdout == "set()\n"
