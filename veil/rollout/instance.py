@@ -25,8 +25,14 @@ PLAN_HEADER = "Veil-Plan-Only"
 def can_change_plan(before: Obj, after: Obj) -> bool:
     """False if a Workload or an Instance has changed only in parts of its status that no plan reads."""
     if after["kind"] == "Instance":
-        return before["metadata"].get("uid") != after["metadata"].get("uid") or observed_of(before) != observed_of(after)
+        return _planned_with(before) != _planned_with(after)
     return after["kind"] != "Workload" or _asked_in(before) != _asked_in(after)
+
+
+def _planned_with(instance: Obj) -> tuple[object, Observed]:
+    """To a plan all phases before an Instance's end are the same."""
+    one = observed_of(instance)
+    return instance["metadata"].get("uid"), one if one.has_ended or one.phase == TERMINATING else replace(one, phase="")
 
 
 def _asked_in(workload: Obj) -> tuple[object, ...]:

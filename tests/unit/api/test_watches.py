@@ -266,6 +266,8 @@ async def test_a_watch_from_the_last_page_hears_what_changed_since_the_first(ser
     ("resource", "obj", "idle", "news"),
     [
         (INSTANCES, an_instance(), {"status": an_instance(reason="Probing")["status"]}, {"status": {"phase": "Failed"}}),
+        (INSTANCES, an_instance(phase="Pending"), {"status": {"phase": "Creating"}}, {"status": {"phase": "Terminating"}}),
+        (INSTANCES, an_instance(phase="Creating"), {"status": {"phase": "Running"}}, {"status": {"phase": "Succeeded"}}),
         (WORKLOADS, a_workload(), {"status": {"readyReplicas": 1}}, {"status": {RECORD: {"generation": 1}}}),
         (WORKLOADS, a_workload(), {"status": {"readyReplicas": 1}}, {"spec": {"replicas": "of any form"}}),
     ],

@@ -234,3 +234,13 @@ def test_a_workload_is_steady_with_exactly_its_replicas_unless_it_ends() -> None
     assert not any(is_steady(replace(desired, **work), exact) for work in ({"ends": True}, {"is_over": True}, {"parallelism": 1}))
     assert not is_steady(desired, exact[:1])
     assert not is_steady(desired, [*exact, seen(1, 0, phase="Terminating")])
+
+
+@given(DESIRED, OBSERVED, st.booleans(), st.booleans())
+def test_phases_before_the_end_are_the_same_to_a_plan(
+    desired: Desired, observed: list[Observed], ordered: bool, ends: bool
+) -> None:
+    """The controllers are not told of changes between them."""
+    desired = replace(desired, ordered=ordered, ends=ends)
+    unsaid = [replace(one, phase="") if one.phase in ("Pending", "Creating", "Running") else one for one in observed]
+    assert next_step(desired, unsaid) == next_step(desired, observed)
