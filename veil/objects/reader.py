@@ -9,6 +9,7 @@ itself: one that cannot be read, or whose parts cannot be had, keeps no other wa
 
 import asyncio
 import logging
+from collections.abc import Container
 from typing import NamedTuple, TypeVar
 
 from veil.errors import MeshUnavailable, Unavailable, Untrusted, VeilError
@@ -81,7 +82,9 @@ class ChainReader:
         self._done: dict[ObjectId, tuple[Version, bool]] = {}
         self._placements: dict[Append, bool] = {}
         """The appends shown, and whether with their leaves."""
-        self._log_revision = -1
+        self._new_s: dict[Append, float] = {}
+        """Until when each append that has just come counts as new."""
+        self._batches_again_s = 0.0
         self._nodes: dict[str, tuple[NodeRow, Member | None]] = {}
         """The registry rows and mesh members from which the shown Nodes were made."""
         self._agreed: tuple[object, ...] = ()
@@ -276,29 +279,39 @@ class ChainReader:
     # placements
 
     async def sync_placements(self) -> None:
-        """Shows the newest appends of each shard; their leaves once this node keeps the batch (as coordinator or winner)."""
-        revision = self._projection.log_revision
-        rows = [row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN)]
-        batches = [(row, await self._kept(row.data, LeafBatch)) for row in rows if not self._placements.get(_append(row))]
-        if revision == self._log_revision and all(batch is None for _, batch in batches):
-            return
-        keys = {_append(row) for row in rows}
-        self._placements = {key: known for key, known in self._placements.items() if key in keys}
+        """Shows the newest appends of each shard; their leaves once this node keeps the batch (as coordinator or winner).
+
+        Most batches never come here. So each call looks for those of new appends, and for the others every LOOK_AGAIN_S.
+        """
+        now_s = asyncio.get_running_loop().time()
+        is_thorough = now_s >= self._batches_again_s
+        newest = (row for shard in range(SHARDS) for row in self._projection.newest_appends(shard, PLACEMENTS_SHOWN))
+        rows = {_append(row): row for row in newest}
+        self._new_s = {key: until_s for key, until_s in self._new_s.items() if now_s < until_s}
+        self._new_s |= dict.fromkeys(rows.keys() - self._placements.keys(), now_s + LOOK_AGAIN_S)
+        lacking = [row for key, row in rows.items() if not self._placements.get(key) and (is_thorough or key in self._new_s)]
+        batches = [(row, await self._kept(row.data, LeafBatch)) for row in lacking]
         with self._store.batch(hurried=False):
             for row, batch in batches:
                 self._show_append(row, batch)
-            for obj in self._store.list("Placement"):
-                spec = obj["spec"]
-                key = (spec["shard"], spec["sequence"], Digest(bytes.fromhex(spec["root"])))
-                if key not in keys or ("leaf" not in spec and self._placements.get(key)):
-                    self._store.delete("Placement", "", obj["metadata"]["name"])
-        self._log_revision = revision
+            if is_thorough or self._placements.keys() != rows.keys():
+                self._keep_only(rows.keys())
+        if is_thorough:
+            self._batches_again_s = now_s + LOOK_AGAIN_S
+
+    def _keep_only(self, appends: Container[Append]) -> None:
+        self._placements = {key: known for key, known in self._placements.items() if key in appends}
+        for obj in self._store.list("Placement"):
+            spec = obj["spec"]
+            if (spec["shard"], spec["sequence"], Digest(bytes.fromhex(spec["root"]))) not in appends:
+                self._store.delete("Placement", "", obj["metadata"]["name"])
 
     def _show_append(self, row: LogRow, batch: LeafBatch | None) -> None:
         if batch is None and _append(row) in self._placements:
             return
-        for obj in placements(row, batch):
-            self._store.put(obj)
+        shown = [self._store.put(obj)["metadata"]["name"] for obj in placements(row, batch)]
+        for name in {obj["metadata"]["name"] for obj in placements(row, None)}.difference(shown):
+            self._store.delete("Placement", "", name)  # it stood for the leaves while they were not here
         self._placements[_append(row)] = batch is not None
 
 

@@ -1,5 +1,6 @@
 """Objects follow the projection, whatever somebody else has put on the chain or into the mesh."""
 
+import asyncio
 from dataclasses import replace
 from typing import Any
 
@@ -13,6 +14,7 @@ from veil.identity import Identity, peer_id_text
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import PeerState
 from veil.objects.contents import Contents
+from veil.objects.reader import LOOK_AGAIN_S
 from veil.types import Digest, Obj, ObjectId, rfc3339
 from veil.wire.codec import encode, sha256
 from veil.wire.objects import Body, Envelope, object_id
@@ -283,6 +285,19 @@ async def test_an_append_that_names_something_else_as_its_batch_stops_nothing(wo
     await world.reader.sync_placements()
     assert hello(world)
     assert [obj["metadata"]["name"] for obj in world.store.list("Placement")] == ["3-1"]
+
+
+async def test_the_batches_of_old_appends_are_looked_for_now_and_then(world: World) -> None:
+    batch = encode(LeafBatch(shard=3, sequence=1, leaves=(b"l" * 32,)))
+    world.append(3, 1, sha256(batch))
+    await world.reader.sync_placements()
+    await asyncio.sleep(LOOK_AGAIN_S + 1)
+    await world.reader.sync_placements()
+    await world.mesh.put(batch)
+    for name in ("3-1", "3-1-0"):
+        await world.reader.sync_placements()
+        assert [obj["metadata"]["name"] for obj in world.store.list("Placement")] == [name]
+        await asyncio.sleep(LOOK_AGAIN_S + 1)
 
 
 async def test_an_append_is_no_reason_to_look_at_objects(world: World, monkeypatch: pytest.MonkeyPatch) -> None:
