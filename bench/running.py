@@ -11,6 +11,9 @@ LOOK_S = 0.01
 LOOKING_SHARE = 0.02
 """Of a core at most: what is measured has to share the machine with who looks."""
 
+LOOK_MAX_S = 0.25
+"""The longest pause between two looks. The pause after one slow look would otherwise count as the time of what is measured."""
+
 
 class Programs:
     """The programs of all containers whose cgroups are below ``cgroup_parents``."""
@@ -53,12 +56,17 @@ class Programs:
             if began_s > end_s:
                 raise TimeoutError(f"{running} programs run after {deadline_s:.0f} s, not {wanted}")
             before_s = began_s
-            time.sleep(max(LOOK_S, (time.thread_time() - cpu_s) / LOOKING_SHARE))
+            time.sleep(pause_after(time.thread_time() - cpu_s))
 
     def _tops(self) -> list[str]:
         """Each parent, in the first hierarchy that has it."""
         tops = [next((top for root in self._roots if (top := root / parent).is_dir()), None) for parent in self._parents]
         return [str(top) for top in tops if top is not None]
+
+
+def pause_after(look_s: float) -> float:
+    """Returns how long to wait after a look that took so much processor time."""
+    return min(LOOK_MAX_S, max(LOOK_S, look_s / LOOKING_SHARE))
 
 
 def _was_given(pid: str, argument: str) -> bool:

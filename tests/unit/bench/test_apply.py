@@ -78,3 +78,7 @@ def test_only_programs_with_the_argument_in_these_cgroups_count(tmp_path: Path, 
         Programs(["/ours"]).wait(own, 2, 0)
     with pytest.raises(TimeoutError, match="0 programs run after 0 s, not 1"):
         Programs(["/ours"]).wait(own, 1, 0, but=os.getpid())
+
+
+def test_one_slow_look_does_not_count_as_the_time_of_a_start() -> None:
+    assert [running.pause_after(look_s) for look_s in (0.0, 0.002, 1.0)] == [running.LOOK_S, 0.1, running.LOOK_MAX_S]
