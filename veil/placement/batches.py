@@ -1,6 +1,6 @@
 """Collects what is to go to one place while the last request to it is under way: a request costs far more than a message.
 
-The first item goes at once, so an idle node loses no time. The busier both ends are, the more items share a request.
+The first item can go at once, so that an idle node loses no time. The busier both ends are, the more items share a request.
 """
 
 import asyncio
@@ -22,8 +22,8 @@ class BatchPace:
     items_max: int
     patience_s: float
     """How long the next batch waits for the last one to be sent. A peer that does not answer delays nothing for longer."""
-    rest_s: float = 0.0
-    """How long it waits in any case."""
+    gather_s: float = 0.0
+    """How long each batch waits for more items."""
 
 
 class Batches(Generic[Place, Item]):
@@ -43,9 +43,9 @@ class Batches(Generic[Place, Item]):
 
     async def _drain(self, place: Place) -> None:
         most = self._pace.items_max
-        while items := self._waiting[place]:
-            self._waiting[place] = []
+        while self._waiting[place]:
+            await asyncio.sleep(self._pace.gather_s)
+            items, self._waiting[place] = self._waiting[place], []
             sending = [self._spawn(self._send(place, items[begin : begin + most])) for begin in range(0, len(items), most)]
-            await asyncio.sleep(self._pace.rest_s)
             await asyncio.wait(sending, timeout=self._pace.patience_s)
         del self._waiting[place]

@@ -33,8 +33,8 @@ KNOWN_S = 10.0
 """How long a node that answered a letter is known to accept that form. A failure within it is a lost letter, as on a busy
 machine, where a message for each renewal would make things worse."""
 
-PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, rest_s=0.2)
-"""A replica that starts changes its status several times within the rest, and only the last one is sent."""
+PACE = BatchPace(items_max=RENEWALS_MAX, patience_s=0.1, gather_s=0.15)
+"""A replica that starts changes its status several times while they gather, and only the last one is sent."""
 
 
 class Letters:
