@@ -10,7 +10,8 @@ the disk with tracebacks. Both log such an error with ``exc_info``, and the node
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
 
 from veil.types import Random, SystemRandom
 
@@ -69,3 +70,21 @@ async def kept_up(name: str, work: Callable[[], Awaitable[None]]) -> None:
             await asyncio.sleep(pause_s)
         else:
             return
+
+
+@asynccontextmanager
+async def cleanup_timeout(delay_s: float) -> AsyncIterator[None]:
+    """Does what ``asyncio.timeout`` does, also in a task that cleans up after its cancellation.
+
+    There Python before 3.11.3 raises CancelledError in place of TimeoutError, and Debian 12 has 3.11.2.
+    """
+    task, limit = asyncio.current_task(), asyncio.timeout(delay_s)
+    assert task is not None
+    before = task.cancelling()
+    try:
+        async with limit:
+            yield
+    except asyncio.CancelledError:
+        if limit.expired() and task.cancelling() <= before:
+            raise TimeoutError from None
+        raise

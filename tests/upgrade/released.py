@@ -7,7 +7,6 @@ It runs with the Python environment and the npm packages of this checkout. PYTHO
 import os
 import subprocess
 import sys
-import tarfile
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
@@ -57,8 +56,8 @@ def check_out(release: str, into: Path) -> Path:
         )
     archive, tree = into / "released.tar", into / "released"
     subprocess.run(["git", "archive", "--output", str(archive), commit], cwd=ROOT, check=True)
-    with tarfile.open(archive) as file:
-        file.extractall(tree, filter="data")
+    tree.mkdir()
+    subprocess.run(["tar", "--extract", "--file", str(archive), "--directory", str(tree)], check=True)
     archive.unlink()
     (tree / "contracts" / "node_modules").symlink_to(ROOT / "contracts" / "node_modules")
     return tree

@@ -16,6 +16,7 @@ from typing import SupportsIndex
 from tenacity import AsyncRetrying, retry_if_exception, wait_exponential_jitter
 
 from veil.errors import MeshUnavailable, VeilError, WireInvalid
+from veil.loops import cleanup_timeout
 from veil.mesh import control
 from veil.mesh.control import Leave, Ready, StartFailed
 from veil.types import Secret
@@ -116,7 +117,7 @@ class Child:
         self.send(Leave())
         if self._process is not None and self.pid is not None:
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(LEAVE_TIMEOUT_S):
+                async with cleanup_timeout(LEAVE_TIMEOUT_S):
                     await self._process.wait()
         if self._supervisor is not None:
             self._supervisor.cancel()

@@ -10,7 +10,7 @@ from pathlib import Path
 
 from veil.child import OUTSIDE, environment
 from veil.errors import ConfigInvalid
-from veil.loops import Backoff
+from veil.loops import Backoff, cleanup_timeout
 from veil.node.instances.replicas import Coordinates, object_of
 from veil.types import Address, Obj
 
@@ -110,7 +110,7 @@ class ControllersChild:
         if process.stdin is not None:
             process.stdin.close()
         with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(STOP_GRACE_S):
+            async with cleanup_timeout(STOP_GRACE_S):
                 await process.wait()
         if process.returncode is None:
             process.kill()

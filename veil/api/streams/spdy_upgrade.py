@@ -12,6 +12,7 @@ from aiohttp import web
 from aiohttp.http import WebSocketReader
 
 from veil.api.status import Rejected
+from veil.loops import cleanup_timeout
 
 UPGRADE = "SPDY/3.1"
 PROTOCOL_HEADER = "X-Stream-Protocol-Version"
@@ -50,7 +51,7 @@ class Upgraded:
     async def close(self) -> None:
         """Waits until the client has read all, and goes: a connection closed with something unread loses what was sent."""
         with suppress(TimeoutError):
-            async with asyncio.timeout(FAREWELL_S):
+            async with cleanup_timeout(FAREWELL_S):
                 while await self.read():
                     pass
 

@@ -10,6 +10,7 @@ import signal
 from collections.abc import Sequence
 
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded
+from veil.loops import cleanup_timeout
 from veil.runtime.docker.connection import DockerConnection, frames
 from veil.runtime.ports import ExecResult
 
@@ -58,5 +59,5 @@ async def kill(connection: DockerConnection, exec_id: str) -> None:
         with contextlib.suppress(ProcessLookupError):
             os.kill(said["Pid"], signal.SIGKILL)
     with contextlib.suppress(TimeoutError):
-        async with asyncio.timeout(KILL_DEADLINE_S):
+        async with cleanup_timeout(KILL_DEADLINE_S):
             await exit_code(connection, exec_id)

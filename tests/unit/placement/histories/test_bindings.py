@@ -246,11 +246,42 @@ def test_what_liars_have_signed_twice_ends_at_the_next_renewal():
     assert max(twice_s) <= 2 * SETTINGS.renew_s
 
 
+class Unheard(World):
+    """The coordinator of what was signed restarts, and for half a lease it hears nothing from the nodes that hold that."""
+
+    holders_unheard = ()
+
+    def run(self, **how):
+        super().run(until_s=3, settled_s=float("inf"), must_settle=False)
+        coordinator = next(node for node in self.nodes if self.wanted(node))
+        self.holders_unheard = [node for node in self.nodes if node.live()]
+        self.kill(coordinator, 3.5)
+        super().run(until_s=3 + LAN.lease_s / 2, settled_s=float("inf"), must_settle=False)
+        self.holders_unheard = ()
+        super().run(**how)
+
+    def ask(self, node, effect):
+        if node not in self.holders_unheard:
+            super().ask(node, effect)
+
+    def ask_holdings(self, node, effect):
+        if self.by_peer[effect.peer] not in self.holders_unheard:
+            super().ask_holdings(node, effect)
+
+
+def test_a_coordinator_that_takes_the_log_s_silence_for_an_answer_is_found_out():
+    def world(customise):
+        return lambda seed: Unheard(seed, customise=customise, replicas=(1,), faults=NoFaults(), quiet_at=0, settings=LAN)
+
+    seed = caught(world(takes_silence_of_the_log), "two live bindings", until_s=100)
+    assert seed is not None
+    world(with_channel)(seed).run(until_s=100)
+
+
 @pytest.mark.parametrize(
     ("broken", "whole", "first", "more"),
     [
         (signs_anything, None, 3, {"calm": True, "evaluation_s": QUICK}),
-        (takes_silence_of_the_log, with_channel, 195, {"sealed": False}),
         (does_not_ask_again, some_sign, 48, {"evaluation_s": QUICK}),
     ],
 )

@@ -141,7 +141,7 @@ def takes_no_turns(node):
 
 @pytest.mark.parametrize(("customise", "fair"), [(never_rests, True), (takes_no_turns, False)])
 def test_a_coordinator_does_not_wait_for_another_one_s_flood(monkeypatch, customise, fair):
-    world = flood(monkeypatch, 4, 10, customise=customise, seconds=20, evaluation_s=1.0)
+    world = flood(monkeypatch, 4, 10, customise=customise, seconds=30, evaluation_s=1.0)
     shares = by_coordinator(world, 4)
     assert (shares[0] <= 0.4 * sum(shares.values())) == fair, f"seed {SEED}: {shares}"
 

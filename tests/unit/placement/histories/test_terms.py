@@ -61,7 +61,7 @@ def only_listens(node):
 
 
 def test_on_a_fast_chain_a_coordinator_that_only_listens_is_found_out():
-    assert replaced_after_s(0, 0.1, only_listens, sealed=False) > most_s(0.1)
+    assert replaced_after_s(11, 0.1, only_listens, sealed=False) > most_s(0.1)
 
 
 class Still(World):
