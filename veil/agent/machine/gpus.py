@@ -7,6 +7,7 @@ Source: the NVML API reference, r535.
 """
 
 import asyncio
+import ctypes
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
@@ -128,6 +129,10 @@ class NvmlAway(Exception):
 
 def read_nvml() -> list[Gpu]:
     """Returns every GPU. Raises NvmlAway. Blocks for some milliseconds."""
+    try:
+        ctypes.CDLL(LIBRARY)  # first, because most machines have none, and the binding takes 2 MB
+    except OSError as error:
+        raise NvmlAway(f"{LIBRARY} is not there") from error
     nvml = _binding()
     try:
         nvml.nvmlInit()
@@ -136,8 +141,6 @@ def read_nvml() -> list[Gpu]:
             return [gpu for gpu in map(_read_one, handles) if gpu is not None]
         finally:
             nvml.nvmlShutdown()
-    except nvml.NVMLError_LibraryNotFound as error:
-        raise NvmlAway(f"{LIBRARY} is not there") from error
     except nvml.NVMLError as error:
         raise NvmlAway(f"NVML says: {error}") from error
 
