@@ -66,10 +66,10 @@ from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
 
-STILL_AFTER_S = 5.0
+STILL_SHARE = 0.25
 STILL_TICK_S = 0.5
-"""When nothing was heard or done for STILL_AFTER_S, timeouts are looked at so often: ten looks a second cost 0.7 % of a core.
-A new block is nothing, and neither is a renewal."""
+"""The pause between two looks at timeouts grows with the time in which nothing was heard or done, by STILL_SHARE of it, up to
+STILL_TICK_S: ten looks a second cost 0.7 % of a core. A new block is nothing, and neither is a renewal."""
 
 FAILED_TURN_MAX_S = 2.0
 """The longest pause after a turn that failed: leases are renewed in turns."""
@@ -325,8 +325,8 @@ class PlacementService:
         self._woken.set()
 
     def _pause_s(self) -> float:
-        is_still = self._local.now() - self._stirred_s > STILL_AFTER_S
-        return max(STILL_TICK_S, self._local.settings.tick_s) if is_still else self._local.settings.tick_s
+        still_s = self._local.now() - self._stirred_s
+        return max(self._local.settings.tick_s, min(STILL_SHARE * still_s, STILL_TICK_S))
 
     def _tell_coordination(self) -> None:
         acting = self._core.coordinator.shards.acting()

@@ -29,8 +29,7 @@ IDLE_POLLS = 8
 """How many times longer the pause is while nothing is expected: an unannounced block is seen within half a second."""
 
 ANNOUNCED_IDLE_S = 1.5
-"""How long the pause is at least while the endpoint announces its blocks and nothing is expected. No endpoint announces that it
-has gone back."""
+"""How long the pause is at least while the endpoint announces its blocks. No endpoint announces that it has gone back."""
 
 FAR_POLL_S = 0.25
 FAR_IDLE_S = 3.0
@@ -190,8 +189,7 @@ class PollPace:
     @property
     def pause_s(self) -> float:
         """Returns the time until the next poll, unless :meth:`expect` or :meth:`announce` is called before."""
-        least_s = (self._even_s if self.expecting else ANNOUNCED_IDLE_S) if self._is_told else 0.0
-        return max(least_s, self._unannounced_pause_s)
+        return max(ANNOUNCED_IDLE_S if self._is_told else 0.0, self._unannounced_pause_s)
 
     @property
     def _unannounced_pause_s(self) -> float:

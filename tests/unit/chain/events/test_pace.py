@@ -173,14 +173,14 @@ async def test_an_endpoint_that_announces_its_blocks_is_polled_for_them_and_seld
         assert [await paused_s(), await paused_s()] == [0, ANNOUNCED_IDLE_S]
         pace.expect("a test")
         pace.announce(5)
-        assert await paused_s() == IDLE_S, "neither is a reason to look at once"
+        assert await paused_s() == ANNOUNCED_IDLE_S, "neither is a reason to look at once"
         pace.announce(6)
         assert await paused_s() == 0
         pace.saw(5, EPOCH_S)
         assert await paused_s() == POLL_S, "its answers lag behind what it announces"
         pace.saw(6, EPOCH_S)
-        assert await paused_s() == IDLE_S
-    assert [await paused_s(), await paused_s()] == [0, POLL_S]
+        assert await paused_s() == ANNOUNCED_IDLE_S
+    assert [await paused_s(), await paused_s()] == [0, IDLE_S]
 
 
 def test_announcements_are_not_asked_for_where_looks_are_counted() -> None:
