@@ -130,12 +130,13 @@ async def test_a_confidential_template_is_opened_by_the_winner_alone(cluster):
         assert decode(binding.template, Body).spec["template"]["containers"][0]["name"] == "main"
 
 
-async def test_a_demand_that_fits_nowhere_waits_with_a_reason_and_costs_less_and_less_budget(cluster):
+@pytest.mark.parametrize("replicas", [1, 5])
+async def test_a_demand_that_fits_nowhere_waits_with_a_reason_and_costs_less_and_less_budget(cluster, replicas):
     async with cluster:
         huge = Figures(cpu_milli=30_000, memory_bytes=GIB, disk_bytes=0, gpu_count=0)
-        workload = await cluster.apply("huge", 1, figures=huge)
+        workload = await cluster.apply("huge", replicas, figures=huge)
         reports = [member.reports for member in cluster.members]
-        (key,) = cluster.keys(workload)
+        key, *_ = cluster.keys(workload)
         await cluster.until(lambda: any(r.shown.get(key) and r.shown[key][0].reason == "NoNodeFits" for r in reports))
         await asyncio.sleep(60)
         spent = max(member.journal.rounds.count(1) for member in cluster.members)

@@ -95,16 +95,18 @@ class Backlog:
     def entries(self) -> list[BacklogEntry]:
         return list(self._entries.values())
 
-    def later(self, entry: BacklogEntry, setting: object) -> None:
-        """Backs off after an attempt that placed nothing, twice as long each time; then all nodes are asked again."""
-        settings = self.local.settings
-        pause = min(settings.backoff_max_s, settings.backoff_min_s * 2**entry.attempts)
-        jitter = 0.75 + 0.5 * self.local.random.bytes(1)[0] / 255
-        entry.attempts = min(entry.attempts + 1, 30)
-        entry.due_s = self.local.now() + pause * jitter
-        _forgive(entry)
-        entry.setting = setting
-        entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
+    def later(self, group: Sequence[BacklogEntry], setting: object) -> None:
+        """Backs off after an attempt that placed nothing, twice as long each time; then all nodes are asked again.
+
+        The replicas are due again at one moment, so that they share the next round too.
+        """
+        settings, attempts = self.local.settings, min(entry.attempts for entry in group)
+        pause = min(settings.backoff_max_s, settings.backoff_min_s * 2**attempts)
+        due_s = self.local.now() + pause * (0.75 + 0.5 * self.local.random.bytes(1)[0] / 255)
+        for entry in group:
+            entry.attempts, entry.due_s, entry.setting = min(attempts + 1, 30), due_s, setting
+            entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
+            _forgive(entry)
 
     def soon(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
         """Lets the next attempt begin now, without the nodes that spoilt this one: it has a reason to end differently."""

@@ -502,8 +502,7 @@ class Coordinator:
     def _postpone(self, group: list[BacklogEntry], reason: str, message: str) -> Effects:
         if reason == reasons.NO_NODE_FITS:
             reason, message = behind_no_room(group[0], message)
-        for entry in group:
-            self.backlog.later(entry, self._setting(entry.wanted.key))
+        self.backlog.later(group, self._setting(group[0].wanted.key))
         return self._show_all(group, reason, message)
 
     def _setting(self, key: ReplicaKey) -> tuple[object, ...]:

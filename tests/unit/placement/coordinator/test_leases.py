@@ -208,7 +208,7 @@ def test_attempts_are_spaced_out_exponentially_up_to_a_limit(table):
     ((entry,),) = backlog.due()
     pauses = []
     for _ in range(12):
-        backlog.later(entry, "as it is")
+        backlog.later([entry], "as it is")
         pauses.append(entry.due_s - table.clock.time_s)
     assert pauses[0] < 2 * local.settings.backoff_min_s
     assert pauses == sorted(pauses) or max(pauses) <= 1.25 * local.settings.backoff_max_s
