@@ -97,6 +97,35 @@ class MeshLimits:
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
+class KubernetesSettings:
+    """What a node with VEIL_RUNTIME=kubernetes uses of its cluster. The chart sets them from its values."""
+
+    image: str = _setting("VEIL_KUBERNETES_IMAGE", "Veil's own image, for placeholders and the trial of NetworkPolicies", str, "")
+    instance_priority: str = _setting(
+        "VEIL_KUBERNETES_INSTANCE_PRIORITY", "the PriorityClass of Instances' pods", str, "veil-instance"
+    )
+    placeholder_priority: str = _setting(
+        "VEIL_KUBERNETES_PLACEHOLDER_PRIORITY", "the PriorityClass of placeholders, below 0", str, "veil-placeholder"
+    )
+    storage_classes: tuple[str, ...] = _setting(
+        "VEIL_KUBERNETES_STORAGE_CLASSES",
+        "the storage classes for workloads' claims, comma separated, the default first; empty to accept no claims",
+        value.texts,
+        (),
+    )
+    runtime_classes: tuple[tuple[str, str], ...] = _setting(
+        "VEIL_KUBERNETES_RUNTIME_CLASSES",
+        "runtime classes that workloads may ask for, and the cluster's RuntimeClass for each: runc,confidential=kata-qemu-snp; "
+        "the first is the default, and runc alone is the cluster's own default",
+        value.cluster_runtimes,
+        (),
+    )
+    gpu_resource: str = _setting(
+        "VEIL_KUBERNETES_GPU_RESOURCE", "the resource by which the cluster counts GPUs", str, "nvidia.com/gpu"
+    )
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
 class NodeSettings:
     """One node's settings. Field order is the order of the reference page."""
 
@@ -166,8 +195,8 @@ class NodeSettings:
     )
     runtime: str = _setting(
         "VEIL_RUNTIME",
-        "containerd, docker (dockerd or podman) or process (no isolation)",
-        value.one_of("containerd", "docker", "process"),
+        "containerd, docker (dockerd or podman), kubernetes (pods beside the node's own) or process (no isolation)",
+        value.one_of("containerd", "docker", "kubernetes", "process"),
         "containerd",
     )
     containerd_socket: Path = _setting(
@@ -430,6 +459,10 @@ class NodeSettings:
     )
     log_format: str = _setting("VEIL_LOG_FORMAT", "the log format: text or json", value.one_of("text", "json"), "text")
     mesh: MeshLimits = field(default=MeshLimits())
+    kubernetes: KubernetesSettings = field(default=KubernetesSettings())
+
+
+_GROUPS = {"": NodeSettings, "mesh": MeshLimits, "kubernetes": KubernetesSettings}
 
 
 def read_env_file(path: Path) -> dict[str, str]:
@@ -442,8 +475,7 @@ def read_env_file(path: Path) -> dict[str, str]:
 
 def settings_by_variable() -> "dict[str, tuple[str, Field[Any]]]":
     """Every setting by its variable: which group of NodeSettings it is in ("" for none), and its field there."""
-    own = {item.metadata["variable"]: ("", item) for item in fields(NodeSettings) if item.metadata}
-    return own | {item.metadata["variable"]: ("mesh", item) for item in fields(MeshLimits)}
+    return {item.metadata["variable"]: (group, item) for group, kind in _GROUPS.items() for item in fields(kind) if item.metadata}
 
 
 def unknown_variables(environment: Mapping[str, str] | None = None) -> list[str]:
@@ -469,7 +501,7 @@ def load_settings(directory: Path, environment: Mapping[str, str] | None = None)
     values = read_env_file(directory / ENV_FILE)
     wrong = _unknown(values)
     values |= {name: value for name, value in environment.items() if name in known} | {"VEIL_DIR": str(directory)}
-    parsed: dict[str, dict[str, Any]] = {"": {}, "mesh": {}}
+    parsed: dict[str, dict[str, Any]] = {group: {} for group in _GROUPS}
     for variable, (group, item) in known.items():
         if values.get(variable, "") == "":
             if item.default is MISSING:
@@ -483,7 +515,7 @@ def load_settings(directory: Path, environment: Mapping[str, str] | None = None)
         raise ConfigInvalid("\n".join(wrong), hint=f"set them in the environment or in {directory / ENV_FILE}")
     if "docker_socket" in parsed[""] and "runtime" not in parsed[""] and _may_choose_docker(directory):
         parsed[""]["runtime"] = "docker"
-    return NodeSettings(**parsed[""], mesh=MeshLimits(**parsed["mesh"]))
+    return NodeSettings(**parsed[""], mesh=MeshLimits(**parsed["mesh"]), kubernetes=KubernetesSettings(**parsed["kubernetes"]))
 
 
 def fee_max_of_environment() -> int | None:

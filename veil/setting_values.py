@@ -196,17 +196,31 @@ def _destination(text: str) -> Destination:
 
 def runtimes(text: str) -> tuple[tuple[str, str], ...]:
     """Each runc, or name=/program, or name=SHIM."""
-    pairs = [part.partition("=") for part in texts(text)]
-    names = [name for name, _, _ in pairs]
-    if len(names) > RUNTIMES_MAX or len(set(names)) < len(names) or not all(map(_RUNTIME_CLASS.fullmatch, names)):
-        raise ValueError(f"must be names of lower-case letters, digits, - and ., at most {RUNTIMES_MAX}, none of them twice")
-    for name, _, runs in pairs:
+    pairs = _by_runtime_class(text)
+    for name, runs in pairs:
         if not (name == "runc" and not runs) and not re.fullmatch(r"/.+|io\.containerd\.[a-z0-9-]+\.v[0-9]+", runs):
             raise ValueError(
                 f"must name the program for {name}: {name}=/path/of/a/program, or the name of a shim such as "
                 "io.containerd.kata.v2"
             )
-    return tuple((name, runs) for name, _, runs in pairs)
+    return pairs
+
+
+def cluster_runtimes(text: str) -> tuple[tuple[str, str], ...]:
+    """Each runc, or name=RUNTIMECLASS."""
+    pairs = _by_runtime_class(text)
+    for name, of_cluster in pairs:
+        if not (name == "runc" and not of_cluster) and not re.fullmatch(r"[a-z0-9]([a-z0-9.-]*[a-z0-9])?", of_cluster):
+            raise ValueError(f"must name the cluster's RuntimeClass for {name}, as in {name}=kata-qemu")
+    return pairs
+
+
+def _by_runtime_class(text: str) -> tuple[tuple[str, str], ...]:
+    pairs = [part.partition("=") for part in texts(text)]
+    names = [name for name, _, _ in pairs]
+    if len(names) > RUNTIMES_MAX or len(set(names)) < len(names) or not all(map(_RUNTIME_CLASS.fullmatch, names)):
+        raise ValueError(f"must be names of lower-case letters, digits, - and ., at most {RUNTIMES_MAX}, none of them twice")
+    return tuple((name, what) for name, _, what in pairs)
 
 
 def hours(text: str) -> tuple[tuple[int, int], ...]:

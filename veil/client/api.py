@@ -5,7 +5,7 @@ Asks the same as :class:`veil.client.blocking.BlockingClient` does. Safe for con
 
 import asyncio
 import io
-from collections.abc import AsyncIterator
+from collections.abc import AsyncGenerator, AsyncIterator
 from typing import Any, Self
 
 import aiohttp
@@ -63,14 +63,14 @@ class ApiClient:
 
     async def watch(
         self, resource: Resource, namespace: str = "", *, since: str = "", labels: str = "", fields: str = ""
-    ) -> AsyncIterator[Change]:
+    ) -> AsyncGenerator[Change, None]:
         """One watch, bookmarks included; ends when the server ends it. Raises Conflict when ``since`` is too old: list again."""
         call = requests.watching(resource, namespace, since=since, labels=labels, fields=fields, bookmarks=True)
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S, sock_read=WATCH_QUIET_MAX_S)
         try:
             async with self._request(call, timeout) as response:
                 await _require_success(response)
-                async for line in response.content:
+                async for line in _lines(response.content):
                     yield change_of(line)
         except (aiohttp.ClientError, OSError) as error:
             raise unavailable(self._config, error) from error
@@ -163,9 +163,7 @@ class ApiClient:
             await response.read()
 
     def _request(self, call: Call, timeout: aiohttp.ClientTimeout) -> Any:
-        headers = {"Accept": call.accept, "Content-Type": call.content_type}
-        if self._config.token:
-            headers["Authorization"] = f"Bearer {self._config.token.reveal().decode()}"
+        headers = {"Accept": call.accept, "Content-Type": call.content_type} | self._config.authorization
         base = "http://localhost" if self._config.socket else self._config.server
         body = None if call.body is None else io.BytesIO(call.body)
         return self._open().request(call.method, base + call.target, data=body, headers=headers, timeout=timeout)
@@ -174,6 +172,17 @@ class ApiClient:
         if self._session is None:
             self._session = aiohttp.ClientSession(connector=connector(self._config))
         return self._session
+
+
+async def _lines(content: aiohttp.StreamReader) -> AsyncIterator[bytes]:
+    """Yields whole lines of any length. aiohttp's own end at 128 KiB, and an object may be larger."""
+    begun: list[bytes] = []
+    async for piece in content.iter_any():
+        *ends, rest = piece.split(b"\n")
+        for end in ends:
+            yield b"".join([*begun, end])
+            begun = []
+        begun.append(rest)
 
 
 async def _require_success(response: aiohttp.ClientResponse) -> None:

@@ -213,8 +213,7 @@ class BlockingClient:
         headers = {"Accept": call.accept, "User-Agent": "veil"}
         if call.body is not None:
             headers["Content-Type"] = call.content_type
-        if self._config.token:
-            headers["Authorization"] = f"Bearer {self._config.token.reveal().decode()}"
+        headers |= self._config.authorization
         connection.request(call.method, call.target, body=call.body, headers=headers)
 
     @contextmanager

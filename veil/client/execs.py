@@ -80,7 +80,7 @@ async def open_channels(
 @asynccontextmanager
 async def open_socket(config: KubeConfig, path_and_query: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
     """A WebSocket to the API that speaks in channels. Raises what the API answers with, NodeUnavailable, Untrusted."""
-    headers = {"Authorization": f"Bearer {config.token.reveal().decode()}"} if config.token else {}
+    headers = config.authorization
     base = "http://localhost" if config.socket is not None else config.server
     url = f"{base}{path_and_query}"
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)

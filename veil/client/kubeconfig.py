@@ -33,6 +33,15 @@ class KubeConfig:
     token: Secret | None = None
     namespace: str = "default"
     context: str = ""
+    token_file: Path | None = None
+    """A file that has the token, and is read for every request: Kubernetes replaces a pod's token every hour."""
+
+    @property
+    def authorization(self) -> dict[str, str]:
+        """The header that says who asks; none without a token. Raises OSError if the token's file cannot be read."""
+        if self.token_file is not None:
+            return {"Authorization": f"Bearer {self.token_file.read_text().strip()}"}
+        return {"Authorization": f"Bearer {self.token.reveal().decode()}"} if self.token else {}
 
     @property
     def socket(self) -> Path | None:

@@ -1,0 +1,1 @@
+"""A node's parts, and a whole member, in a real Kubernetes cluster: `make test-kubernetes`."""

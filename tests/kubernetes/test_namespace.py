@@ -1,0 +1,69 @@
+"""The client of one namespace, and its mirrors."""
+
+import asyncio
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.kubernetes.given import GivenNamespace, eventually
+from veil.client import requests
+from veil.client.kinds import CORE_NODES
+from veil.errors import AlreadyExists, Conflict, Forbidden, RuntimeUnavailable
+from veil.pods.kinds import SECRETS
+from veil.pods.mirror import Mirror
+from veil.pods.namespace import KubernetesNamespace
+from veil.types import Obj
+
+LARGE = "x" * 700_000
+
+
+def secret(name: str, text: str = "", **labels: str) -> Obj:
+    return {"metadata": {"name": name, "labels": labels}, "stringData": {"text": text}}
+
+
+async def test_a_mirror_follows_what_its_labels_choose(namespace: KubernetesNamespace) -> None:
+    await namespace.create(SECRETS, secret("before", mine="yes"))
+    mirror = Mirror(namespace, SECRETS, "mine=yes")
+    running = asyncio.create_task(mirror.run())
+    await eventually("the list", lambda: mirror.is_current)
+    assert set(mirror.objects) == {"before"}
+
+    await namespace.create(SECRETS, secret("other"))
+    await namespace.apply(SECRETS, secret("large", LARGE, mine="yes"))
+    await namespace.delete(SECRETS, "before")
+    await eventually("the changes", lambda: set(mirror.objects) == {"large"})
+    running.cancel()
+    await asyncio.wait([running])
+
+
+async def test_refusals_have_their_class(namespace: KubernetesNamespace) -> None:
+    first = await namespace.create(SECRETS, secret("one"))
+    await namespace.apply(SECRETS, secret("one", "changed"))
+    with pytest.raises(AlreadyExists):
+        await namespace.create(SECRETS, secret("one"))
+    with pytest.raises(Conflict):
+        await namespace.patch(SECRETS, "one", {"metadata": {"resourceVersion": first["metadata"]["resourceVersion"]}})
+    with pytest.raises(Forbidden):
+        await namespace.send(requests.listing(CORE_NODES))
+    await namespace.delete(SECRETS, "none")
+
+
+async def test_a_token_that_is_replaced_is_read_again(given: GivenNamespace, tmp_path: Path) -> None:
+    assert given.config.token_file is not None
+    token = tmp_path / "token"
+    token.write_text("expired")
+    namespace = KubernetesNamespace(replace(given.config, token_file=token))
+    with pytest.raises(Forbidden):
+        await namespace.list(SECRETS)
+    token.write_text(given.config.token_file.read_text())
+    assert (await namespace.list(SECRETS))["items"] == []
+    await namespace.close()
+
+
+async def test_a_server_that_is_away_is_not_named(given: GivenNamespace) -> None:
+    namespace = KubernetesNamespace(replace(given.config, server=given.config.server.replace(":6443", ":6444")))
+    with pytest.raises(RuntimeUnavailable) as raised:
+        await namespace.version()
+    assert given.cluster.control.wire.address not in str(raised.value)
+    await namespace.close()

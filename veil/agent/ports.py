@@ -1,0 +1,73 @@
+"""Says what a node needs of the part that runs its Instances: :mod:`veil.agent` for containers, :mod:`veil.pods` for pods."""
+
+from collections.abc import AsyncIterator, Collection, Iterable, Mapping, Sequence
+from typing import Protocol
+
+from veil.agent.grace import Grace
+from veil.agent.machine.use import Used
+from veil.agent.plan.keys import DesiredInstance
+from veil.runtime.ports import ExecSession
+from veil.types import LogOptions, ObjectId, ReplicaKey
+
+
+class SessionSource(Protocol):
+    """Serves what users ask of an Instance that runs here. Every method raises NotFound for one that does not."""
+
+    def logs(self, key: ReplicaKey, options: LogOptions) -> AsyncIterator[bytes]:
+        """Yields what a container wrote. Raises InvalidInput if there are several and none is named."""
+        ...
+
+    async def open_exec(self, key: ReplicaKey, container: str, command: Sequence[str], *, tty: bool) -> ExecSession:
+        """Starts a command in a container. Raises InvalidInput, ContainerFailed."""
+        ...
+
+    def restart(self, key: ReplicaKey, *, grace_s: float | None = None) -> ExecSession:
+        """Ends the Instance and starts it again. The session ends when the old one has."""
+        ...
+
+    async def open_port(self, key: ReplicaKey, port: int) -> ExecSession:
+        """Returns a connection to a TCP port of the Instance. Raises Forbidden, ContainerFailed."""
+        ...
+
+
+class UseMeter(Protocol):
+    """Measures what Instances use, when a client asks."""
+
+    async def used(self, objects: Collection[ObjectId]) -> list[Used]:
+        """Returns what the running containers of these workloads use. Raises RuntimeUnavailable."""
+        ...
+
+
+class InstanceRunner(Protocol):
+    """Runs a node's Instances, level-triggered. It removes nothing before the first :meth:`set_desired`.
+
+    It is made with two callbacks: one for every change of an Instance's status, and one for when nothing of an Instance is left.
+    """
+
+    @property
+    def sessions(self) -> SessionSource: ...
+
+    @property
+    def given_up(self) -> frozenset[ReplicaKey]:
+        """The Instances that another node may take, because this one cannot run them."""
+        ...
+
+    async def start(self) -> None: ...
+
+    async def close(self) -> None:
+        """Stops its own tasks. Instances go on."""
+        ...
+
+    def set_desired(
+        self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
+    ) -> None:
+        """Sets exactly which Instances run here. ``ended`` are reported as gone even if there never was anything of them."""
+        ...
+
+    def words(self) -> dict[ReplicaKey, tuple[str, str]]:
+        """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
+        ...
+
+    async def disk_bytes(self, key: ReplicaKey) -> int:
+        """Returns what an Instance holds of the disk, with its data. Raises VeilError or OSError where that is not known."""
+        ...

@@ -1,0 +1,135 @@
+"""A pod speaks with its cluster's API server through its service account, and about its own namespace alone."""
+
+import os
+from collections.abc import AsyncIterator, Iterator, Mapping
+from contextlib import aclosing, contextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import Any, Protocol
+
+import msgspec
+
+from veil.client import requests
+from veil.client.answers import Change
+from veil.client.api import ApiClient
+from veil.client.kinds import Resource
+from veil.client.kubeconfig import KubeConfig
+from veil.errors import ConfigInvalid, NotFound, RuntimeUnavailable, Unavailable, Untrusted, VeilError
+from veil.types import Obj
+
+ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
+FIELD_MANAGER = "veil"
+
+
+class NamespaceObjects(Protocol):
+    """Reads and writes the objects of one Kubernetes namespace.
+
+    Methods raise RuntimeUnavailable while the API server does not serve, and Forbidden, NotFound, AlreadyExists, Conflict or
+    InvalidInput with Kubernetes' own words, which are for the operator alone.
+    """
+
+    async def find(self, resource: Resource, name: str) -> Obj | None: ...
+
+    async def list(self, resource: Resource, *, labels: str = "") -> Obj:
+        """Returns the list document: ``items``, and the ``metadata.resourceVersion`` to watch from."""
+        ...
+
+    def watch(self, resource: Resource, *, since: str, labels: str = "") -> AsyncIterator[Change]:
+        """Yields changes and bookmarks until the server ends the watch. Raises Conflict when ``since`` is too old."""
+        ...
+
+    async def create(self, resource: Resource, obj: Obj, *, dry_run: bool = False) -> Obj: ...
+
+    async def apply(self, resource: Resource, obj: Obj) -> Obj:
+        """Creates the object or sets the fields that ``obj`` has, by server-side apply."""
+        ...
+
+    async def patch(self, resource: Resource, name: str, change: Any) -> Obj:
+        """Merges ``change`` into the object. With a ``metadata.resourceVersion`` it raises Conflict if that is an old one."""
+        ...
+
+    async def delete(self, resource: Resource, name: str, *, uid: str = "", grace_s: int | None = None) -> None:
+        """Deletes the object, and what it owns in the background. One that is not there is fine."""
+        ...
+
+
+def account_config(environment: Mapping[str, str] = os.environ, account: Path = ACCOUNT) -> KubeConfig:
+    """Returns how this pod reaches its API server. Raises ConfigInvalid outside of a pod that has a service account."""
+    try:
+        host, port = environment["KUBERNETES_SERVICE_HOST"], environment["KUBERNETES_SERVICE_PORT"]
+        ca_pem, namespace = (account / "ca.crt").read_text(), (account / "namespace").read_text().strip()
+    except (KeyError, OSError) as error:
+        raise ConfigInvalid(
+            "VEIL_RUNTIME=kubernetes: this process is not in a pod that has a service account",
+            hint="install the node with the chart veil-member: docs/how-to/join-with-a-kubernetes-cluster.md",
+        ) from error
+    server = f"https://[{host}]:{port}" if ":" in host else f"https://{host}:{port}"
+    return KubeConfig(server=server, ca_pem=ca_pem, token_file=account / "token", namespace=namespace)
+
+
+class KubernetesNamespace:
+    """Implements :class:`NamespaceObjects` for the namespace of ``config``."""
+
+    def __init__(self, config: KubeConfig) -> None:
+        self.config = config
+        self.name = config.namespace
+        self.client = ApiClient(config)
+        """For what stays open, such as logs. Use it within :func:`in_own_words`."""
+
+    async def close(self) -> None:
+        await self.client.close()
+
+    async def send(self, call: requests.Call) -> Obj:
+        """Returns the answer to any request."""
+        with in_own_words():
+            return await self.client.send(call)
+
+    async def version(self) -> str:
+        """Returns the API server's version."""
+        return str((await self.send(requests.Call(method="GET", path="/version")))["gitVersion"])
+
+    async def find(self, resource: Resource, name: str) -> Obj | None:
+        with in_own_words():
+            return await self.client.find(resource, name, self.name)
+
+    async def list(self, resource: Resource, *, labels: str = "") -> Obj:
+        return await self.send(requests.listing(resource, self.name, labels=labels))
+
+    async def watch(self, resource: Resource, *, since: str, labels: str = "") -> AsyncIterator[Change]:
+        with in_own_words():
+            async with aclosing(self.client.watch(resource, self.name, since=since, labels=labels)) as changes:
+                async for change in changes:
+                    yield change
+
+    async def create(self, resource: Resource, obj: Obj, *, dry_run: bool = False) -> Obj:
+        return await self.send(requests.create(resource, self._whole(resource, obj), self.name, dry_run=dry_run))
+
+    async def apply(self, resource: Resource, obj: Obj) -> Obj:
+        return await self.send(requests.apply(resource, self._whole(resource, obj), manager=FIELD_MANAGER, force=True))
+
+    async def patch(self, resource: Resource, name: str, change: Any) -> Obj:
+        return await self.send(requests.patch(resource, name, change, self.name))
+
+    async def delete(self, resource: Resource, name: str, *, uid: str = "", grace_s: int | None = None) -> None:
+        options: Obj = {"propagationPolicy": "Background"}  # without it a Job leaves its pods behind
+        options |= {"preconditions": {"uid": uid}} if uid else {}
+        options |= {"gracePeriodSeconds": grace_s} if grace_s is not None else {}
+        try:
+            await self.send(replace(requests.delete(resource, name, self.name), body=msgspec.json.encode(options)))
+        except NotFound:
+            return
+
+    def _whole(self, resource: Resource, obj: Obj) -> Obj:
+        metadata = obj["metadata"] | {"namespace": self.name}
+        return obj | {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata}
+
+
+@contextmanager
+def in_own_words() -> Iterator[None]:
+    """Raises RuntimeUnavailable, without the server's address, for whatever means that the API server does not serve now."""
+    try:
+        yield
+    except VeilError as error:
+        if isinstance(error, Unavailable | Untrusted) or type(error) is VeilError or error.reason == "InternalError":
+            raise RuntimeUnavailable("the container runtime does not answer") from error
+        raise
