@@ -14,6 +14,12 @@ FENCED = "veil.dev/fenced"
 """This label is ``true`` on an Instance that must end when its node falls silent."""
 KEY = "veil.dev/key"
 
+LEASE_NAME = "veil-node"
+"""The node renews this Lease, and its guard reads it. A namespace has one node, so these names are fixed."""
+GUARD_NAME = "veil-guard"
+OWNER_NAME = "veil-owner"
+"""This ConfigMap of the chart owns what the node makes, so that Kubernetes removes all of it together with the guard."""
+
 
 class PodRole(StrEnum):
     """Says what an object is for, as the value of the label ROLE."""
