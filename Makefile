@@ -230,6 +230,11 @@ bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to runn
 	@micromamba create --quiet --yes --prefix $@ --channel conda-forge kubernetes-server=1.34.3 kubernetes-node=1.34.3 \
 		kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4 || { rm -rf $@; exit 1; }
 
+.PHONY: test-kubernetes
+test-kubernetes: setup .setup/kubernetes .setup/clients image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
+	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
+	@$(PYTEST) -s tests/kubernetes/stories
+
 .PHONY: soak-runtime
 soak-runtime: setup ## 500 instances wanted at random for 5 minutes while everything under them is killed; all orders of kills
 	@SOAK_RUNTIME_S=300 SOAK_RUNTIME_INSTANCES=500 SOAK_RUNTIME_ORDERS=24 nice $(PYTEST) -s \
@@ -293,6 +298,14 @@ contracts: setup ## compile the contracts and write their reference; both are co
 
 docs: setup ## write the reference pages that are made from the code
 	@$(BIN)/python -m docs.reference.generate
+
+.PHONY: image
+image: setup .setup/image-tools ## Veil's image for Kubernetes, as an OCI layout in dist/image (BASE= an image of Debian 12; root)
+	@$(SUDO) env BASE="$(BASE)" packaging/image/build dist/image
+
+.setup/image-tools: packaging/image/tools.txt | .setup
+	@SUDO="$(SUDO)" packaging/install-debian $<
+	@touch $@
 
 format: setup ## put the sources into the house's shape
 	@$(BIN)/ruff check --fix -q . ; $(BIN)/ruff format -q .

@@ -18,6 +18,7 @@ from pathlib import Path
 from bench.kubernetes import daemons
 from bench.kubernetes.credentials import ClusterAuthority
 from bench.kubernetes.machine import COMMAND_DEADLINE_S, SEARCH_PATH, KubernetesMachine
+from bench.kubernetes.router import RoutedWires
 from bench.mesh.wires import Wires
 from veil.errors import NodeUnavailable
 from veil.runtime import daemon
@@ -83,7 +84,7 @@ class Kubernetes:
 
 
 @contextmanager
-def kubernetes(network: Wires, nodes: int = NODES) -> Iterator[Kubernetes]:
+def kubernetes(network: Wires | RoutedWires, nodes: int = NODES) -> Iterator[Kubernetes]:
     """Yields a cluster that can run pods, and removes all of it afterwards. See :func:`unavailable` first."""
     with ExitStack() as stack:
         directory = Path(stack.enter_context(tempfile.TemporaryDirectory(prefix="veil-kubernetes-")))
@@ -112,7 +113,10 @@ def _prepare_nodes(cluster: Kubernetes) -> None:
     """Routes, containerd and images."""
     for node, pods in zip(cluster.nodes, daemons.PODS.subnets(new_prefix=24), strict=False):
         node.run("sysctl", "--write", "net.ipv4.ip_forward=1")
-        node.run("ip", "route", "add", "default", "via", cluster.control.wire.address)
+        if not node.run("ip", "route", "show", "default"):  # without one, nothing is sent to a Service
+            node.run("ip", "route", "add", "default", "via", cluster.control.wire.address)
+        leaving = [f"--source={pods}", "!", f"--destination={daemons.PODS}", "--out-interface=wire"]
+        node.run("iptables", "--wait", "--table=nat", "--append=POSTROUTING", *leaving, "--jump=MASQUERADE")
         for other in {cluster.control, *cluster.nodes} - {node}:
             other.run("ip", "route", "add", str(pods), "via", node.wire.address)
         daemons.start_containerd(node, cluster.directory, pods)

@@ -47,6 +47,13 @@ cat > /dev/null
 exit
 """
 
+_SILENT = """
+table inet dead {
+  chain coming { type filter hook prerouting priority -500; policy drop; }
+  chain going { type filter hook postrouting priority -500; policy drop; }
+}
+"""
+
 
 class KubernetesMachine:
     """Runs programs in ``directory``, the cluster's. Its pods are below ``cgroup``."""
@@ -57,11 +64,12 @@ class KubernetesMachine:
         self.cgroup = cgroup_of(directory / name)
         self._directory = directory
         self._daemons: dict[str, subprocess.Popen[bytes]] = {}
+        self._arguments: dict[str, tuple[str, ...]] = {}
 
     def __enter__(self) -> "KubernetesMachine":
         own = self._directory / self.name
         for folder in ("lib", "log"):
-            (own / folder).mkdir(parents=True)
+            (own / folder).mkdir(parents=True, exist_ok=True)
         command = ["unshare", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc"]
         command += ["sh", "-c", _FIRST_PROCESS, "machine", self.name]
         pipe = subprocess.PIPE
@@ -75,10 +83,24 @@ class KubernetesMachine:
         return self
 
     def __exit__(self, *error: object) -> None:
-        self._holder.communicate()
-        for daemon in self._daemons.values():
-            daemon.wait()
+        if self._holder.returncode is None:
+            self._holder.communicate()
+        while self._daemons:
+            self._daemons.popitem()[1].wait()
         leftovers.remove_cgroups(self.cgroup)
+
+    def cut_power(self) -> None:
+        """Every process of the machine is gone at once, and its wire answers nothing. Its files stay."""
+        self._filter(_SILENT)
+        self.__exit__()
+
+    def give_power(self) -> None:
+        """Starts the machine again, with the daemons that it had."""
+        self._filter("delete table inet dead")
+        self.__enter__()
+        self.make_cgroup()
+        for program, arguments in list(self._arguments.items()):
+            self.start(program, *arguments)
 
     def make_cgroup(self) -> None:
         """The kubelet wants to find it in every hierarchy."""
@@ -87,6 +109,7 @@ class KubernetesMachine:
 
     def start(self, program: str, *arguments: str) -> None:
         """Starts a daemon in a session of its own: the scheduler then weighs it as it weighs each of Veil's processes."""
+        self._arguments[program] = arguments
         with self._log(program).open("ab") as log:
             self._daemons[program] = subprocess.Popen(
                 self._entering([program, *arguments]),
@@ -116,6 +139,10 @@ class KubernetesMachine:
         """The daemons, by program."""
         self.check()
         return {program: psutil.Process(daemon.pid).children()[0].pid for program, daemon in self._daemons.items()}
+
+    def _filter(self, rules: str) -> None:
+        with self.wire.inside():
+            subprocess.run(["nft", "--file=-"], input=rules, env=self._environment(), text=True, check=True)
 
     def _entering(self, command: Sequence[str]) -> list[str]:
         namespaces = ["--mount", "--uts", "--net", "--pid"]
