@@ -10,7 +10,7 @@ from pathlib import Path
 from docs.reference import cli_page, kind_pages
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
 from veil.cli.diagnosis.explanations import EXPLANATIONS, gitops, instances, network, placement
-from veil.config import MeshLimits, NodeSettings
+from veil.config import KubernetesSettings, MeshLimits, NodeSettings
 
 FOLDER = Path(__file__).parent
 
@@ -21,7 +21,11 @@ def pages() -> dict[str, str]:
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
         "readers.md": {"Who reads what": _readers(), "By request": _requests()},
         "conditions.md": _reasons(),
-        "settings.md": {"Settings of a node": _settings(NodeSettings), "What others may cost": _settings(MeshLimits)},
+        "settings.md": {
+            "Settings of a node": _settings(NodeSettings),
+            "What others may cost": _settings(MeshLimits),
+            "In a Kubernetes cluster": _settings(KubernetesSettings),
+        },
     }
     return {name: _with_tables(name, made) for name, made in tables.items()} | {"cli.md": cli_page.page()} | kind_pages.pages()
 

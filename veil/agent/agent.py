@@ -24,7 +24,6 @@ from veil.agent.machine.gpus import Gpus
 from veil.agent.machine.image_gc import ImageGc
 from veil.agent.machine.image_pulls import EveryImage, ImagePolicy, ImagePulls
 from veil.agent.network.networks import Networks, RuntimeNetworks
-from veil.agent.node_log_filter import FigureFilter
 from veil.agent.plan.addresses import LOOPBACK
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
@@ -141,8 +140,6 @@ class Agent:
             prober=self._prober,
         )
         self._tasks: list[asyncio.Task[None]] = []
-        self.figures = FigureFilter()
-        """The node adds this filter to the handler that writes this process's log."""
 
     async def start(self) -> None:
         """Starts the agent's tasks. The runtime's driver has been started; it may be away."""
@@ -174,7 +171,6 @@ class Agent:
         how long those that are stopped may take.
         """
         self._containers.allow(grace or Grace())
-        self.figures.learn(one.resources for one in desired.values())
         is_first = not self._assignments.is_known
         changed = self._assignments.assign(desired, ended)
         if is_first:

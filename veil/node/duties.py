@@ -2,14 +2,9 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable
 
 from veil.agent.grace import Grace
-from veil.agent.machine.capacity import INSTANCE_BYTES
-from veil.agent.machine.gpus import PERIOD_S as GPUS_S
-from veil.agent.machine.own_use import PERIOD_S as OWN_USE_S
-from veil.agent.machine.own_use import OwnUse
-from veil.agent.machine.pressure import PERIOD_S as PRESSURE_S
+from veil.agent.node_log_filter import FigureFilter
 from veil.agent.volumes.directories import claims_name
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
@@ -27,11 +22,11 @@ from veil.node.instances.replicas import (
 from veil.node.loop import LevelLoop
 from veil.node.parts.assembly import NodeParts
 from veil.node.parts.circles import Duty
+from veil.node.parts.hosting import Work
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
-from veil.node.runtimes import daemon_socket, leave_room
 from veil.node.sites.certificates import PERIOD_S as CERTIFICATES_S
 from veil.placement.rules.eligibility import WORKLOAD
 from veil.services.supervisor import PERIOD_S as SERVICES_S
@@ -54,17 +49,14 @@ SOON_S = 0.5
 REST_S: dict[str, float] = {Duty.STATUS: 0.1, Duty.SERVICES: 0.2, Duty.APPENDS: 0.25}
 """These loops are woken many times while replicas start, and no start waits for them."""
 
-Work = Callable[[], Awaitable[None]]
-
 
 class Duties:
     """Carries values from one part of a node to another, one method for each loop that needs more than one part."""
 
     def __init__(self, parts: NodeParts) -> None:
         self._parts = parts
-        self._own_use = OwnUse(daemon_socket(parts.base.settings))
-        self._left_room = (0, 0)
-        """What containers were last told to leave to the node, and what had been promised to them."""
+        self.figures = FigureFilter()
+        """Hides the figures of the Instances here, as a filter of the handler that writes the log."""
         self._templates = BoundTemplates()
         self.server = ""
         """The API's URL, once it listens."""
@@ -72,7 +64,7 @@ class Duties:
     def loops(self) -> dict[str, LevelLoop]:
         """Makes all loops, by name. Those named by a :class:`Duty` are also woken by changes."""
         parts, caught_up = self._parts, self._once_caught_up
-        protocols, upkeep = parts.protocols, parts.upkeep
+        protocols, upkeep, hosting = parts.protocols, parts.upkeep, parts.work.hosting
         table: list[tuple[str, Work, float]] = [
             (Duty.OBJECTS, parts.state.reader.sync, GLANCE_S),
             (Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S),
@@ -98,14 +90,12 @@ class Duties:
             (Duty.ENDINGS, caught_up(upkeep.endings.sync), RESYNC_S),
             (Duty.EVERYWHERE, caught_up(upkeep.replica_counts.sync), RESYNC_S),
             (Duty.DATA, caught_up(upkeep.claim_places.sync), RESYNC_S),
-            ("pressure", parts.supply.pressures.sync, PRESSURE_S),
-            ("GPUs", parts.supply.gpus.sync, GPUS_S),
-            ("own memory", self._sync_own_use, OWN_USE_S),
+            *hosting.loops(),
             (Duty.SERVICES, caught_up(self._sync_services), DIRECTORY_S),
             ("certificates", caught_up(parts.traffic.certificates.sync), CERTIFICATES_S),
         ]
-        if parts.work.services is not None:
-            table.append(("services' process", parts.work.services.sync, SERVICES_S))
+        if hosting.services is not None:
+            table.append(("services' process", hosting.services.sync, SERVICES_S))
         return {name: LevelLoop(str(name), work, period_s=period_s, rest_s=REST_S.get(name, 0)) for name, work, period_s in table}
 
     def _once_caught_up(self, work: Work) -> Work:
@@ -119,7 +109,7 @@ class Duties:
 
     async def sync_draining(self) -> None:
         """Follows the operator's hours, which come and go without an event, and goes on with a drain."""
-        base, capacity = self._parts.base, self._parts.supply.capacity
+        base, capacity = self._parts.base, self._parts.work.hosting.capacity
         off_duty = not is_within(base.settings.hours, base.clock.now_s())
         if off_duty != capacity.off_duty:
             log.info(
@@ -169,7 +159,8 @@ class Duties:
         )
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
         grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)
-        self._parts.work.agent.set_desired(desired, ended, grace=grace)
+        self.figures.learn(one.resources for one in desired.values())
+        self._parts.work.hosting.agent.set_desired(desired, ended, grace=grace)
 
     async def _sync_placement(self) -> None:
         state, placement = self._parts.state, self._parts.work.placement
@@ -178,14 +169,6 @@ class Duties:
             drop_foreign_instances(state.store, coordinates, state.viewpoint.may_show)
             state.reports.drop_unheard(coordinates, state.viewpoint.is_home)
         placement.set_wanted(wanted_replicas(state.store, coordinates), ending_replicas(state.store, coordinates))
-
-    async def _sync_own_use(self) -> None:
-        capacity = self._parts.supply.capacity
-        await self._own_use.sync()
-        capacity.keep_memory(self._own_use.memory_bytes, INSTANCE_BYTES)
-        if (room := (self._own_use.memory_bytes, capacity.promised_cpu_milli)) != self._left_room:
-            await leave_room(self._parts.base.settings, self._parts.base.runtime, *room)
-            self._left_room = room
 
     async def _sync_services(self) -> None:
         traffic = self._parts.traffic
@@ -200,7 +183,7 @@ class Duties:
         kinds = (WORKLOAD, KINDS["PersistentVolumeClaim"])
         rows = [(row, envelope_of(row)) for kind in kinds for row in parts.state.projection.objects(kind)]
         present = {claims_name(row.object_id, envelope.uid.hex()) for row, envelope in rows if envelope is not None}
-        await asyncio.to_thread(parts.upkeep.claims_on_disk.sync, present | parts.work.agent.warnings.claims())
+        await parts.work.hosting.keep_claims(present)
 
     async def _complete_demands(self) -> None:
         keeper = self._parts.keys.epochs

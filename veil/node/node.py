@@ -19,10 +19,11 @@ from veil.identity import peer_id_text
 from veil.loops import kept_up
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.node.controllers import visible_to_controllers
-from veil.node.duties import Duties, Work
+from veil.node.duties import Duties
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation
+from veil.node.parts.hosting import Work
 from veil.node.startup import until_available
 from veil.node.waking import WOKEN_BY_BINDINGS, WOKEN_BY_MESH, wake_on_changes
 from veil.types import Obj
@@ -45,6 +46,8 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
         return
     try:
         duties = Duties(parts)
+        for handler in logging.getLogger().handlers:
+            handler.addFilter(duties.figures)
         parts.circles.loops = duties.loops()
         await _join_mesh(parts)
         duties.server = await _listen(parts)
@@ -126,7 +129,7 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     placement.subscribe_coordination(coordination_changed)
     await duties.sync_draining()
     await placement.start()
-    await parts.work.agent.start()
+    await parts.work.hosting.start()
 
 
 def _tasks(parts: NodeParts) -> list[tuple[str, Work]]:

@@ -131,7 +131,7 @@ def make_image_store(settings: NodeSettings) -> Runtime:
     return DockerRuntime(settings.docker_socket, docker_files(settings.directory), namespace=f"veil-{settings.name}-images")
 
 
-def make_services(settings: NodeSettings, on_served: Callable[[], None]) -> CarrierSupervisor | None:
+def make_services(settings: NodeSettings, on_served: Callable[[], object]) -> CarrierSupervisor | None:
     """Returns what serves Instances; None where they are not on links of the node's.
 
     It lives below their cgroup, and ends with them.

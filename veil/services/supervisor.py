@@ -62,7 +62,7 @@ class CarrierSupervisor:
     """
 
     def __init__(
-        self, directory: Path, *, address: str, listen: str, cgroup: str, on_served: Callable[[], None] = lambda: None
+        self, directory: Path, *, address: str, listen: str, cgroup: str, on_served: Callable[[], object] = lambda: None
     ) -> None:
         """``address`` is the node's end of each link, ``listen`` where other nodes connect.
 

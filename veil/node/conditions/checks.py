@@ -5,7 +5,6 @@ Each returns what is wrong in words (empty for nothing), or a verdict with a rea
 
 from collections.abc import Container
 
-from veil.agent.machine.capacity import MeasuredCapacity
 from veil.agent.machine.gpus import LIBRARY, Gpus
 from veil.agent.machine.pressure import Pressure, Pressures
 from veil.agent.warnings import InstanceWarnings
@@ -78,9 +77,9 @@ def relaxed(pressures: Pressures, pressure: Pressure) -> str:
     return "nothing new is placed here until the pressure has been gone for a while" if pressure in pressures.active else ""
 
 
-def on_duty(capacity: MeasuredCapacity) -> str | ConditionVerdict:
+def on_duty(*, off_duty: bool) -> str | ConditionVerdict:
     """Reports whether the node is within its hours. Its operator chose them, so it is well either way."""
-    if not capacity.off_duty:
+    if not off_duty:
         return ""
     return ConditionVerdict(
         True, "OutsideHours", "this node accepts no new replicas and hands over running ones until VEIL_HOURS begin"

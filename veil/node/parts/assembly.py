@@ -11,7 +11,6 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs, make_key_epochs
 from veil.node.parts.listeners import Listeners, make_listeners
 from veil.node.parts.protocols import PeerProtocols, make_protocols
-from veil.node.parts.supply import Supply, make_supply
 from veil.node.parts.traffic import Traffic, make_traffic
 from veil.node.parts.upkeep import Upkeep, make_upkeep
 from veil.types import Obj
@@ -25,7 +24,6 @@ class NodeParts:
     base: Foundation
     state: ClusterState
     keys: KeyEpochs
-    supply: Supply
     work: Execution
     protocols: PeerProtocols
     upkeep: Upkeep
@@ -40,17 +38,16 @@ def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     state = make_cluster_state(base, circles)
     keys = make_key_epochs(base, state, circles)
     circles.epochs = keys.epochs
-    supply = make_supply(base, state, circles)
-    work = make_execution(base, state, keys, supply, circles)
-    circles.placement, circles.agent = work.placement, work.agent
+    work = make_execution(base, state, keys, circles)
+    circles.placement = work.placement
     protocols = make_protocols(base, state, work, circles)
     circles.viewing = protocols.viewing
-    upkeep = make_upkeep(base, state, keys, supply, work, protocols)
+    upkeep = make_upkeep(base, state, keys, work, protocols)
     traffic = make_traffic(base, state, work, upkeep)
-    health = make_health(base, state, keys, supply, work, upkeep, traffic)
+    health = make_health(base, state, keys, work, upkeep, traffic)
     listeners = make_listeners(base, state, keys, work, protocols, upkeep, health, words)
     circles.api = listeners.api
-    return NodeParts(circles, base, state, keys, supply, work, protocols, upkeep, traffic, health, listeners)
+    return NodeParts(circles, base, state, keys, work, protocols, upkeep, traffic, health, listeners)
 
 
 async def close_parts(parts: NodeParts) -> None:
@@ -60,9 +57,7 @@ async def close_parts(parts: NodeParts) -> None:
     await parts.protocols.logs.close()
     await parts.protocols.execs.close()
     await parts.work.placement.close()
-    await parts.work.agent.close()
-    if parts.work.services is not None:
-        await parts.work.services.close()
+    await parts.work.hosting.close()
     await parts.keys.epochs.close()
     await parts.upkeep.channel.close()
     await parts.state.mesh.close()

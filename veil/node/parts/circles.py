@@ -1,16 +1,19 @@
 """A few parts need a part that is made after them. They reach it through :class:`Circles`, and in no other way."""
 
+import asyncio
+from collections.abc import Callable
 from enum import StrEnum
+from functools import partial
 
-from veil.agent.agent import Agent
 from veil.api.server import ApiServer
 from veil.node.epochs.keeper import EpochKeeper
 from veil.node.loop import LevelLoop
 from veil.node.peers.viewing import Viewing
 from veil.placement.ports import EpochParts
 from veil.placement.service import PlacementService
-from veil.types import ObjectId
+from veil.types import ObjectId, ReplicaKey
 from veil.wire.nodes import KeyEpoch
+from veil.wire.placement.rounds import InstanceStatus
 
 
 class Duty(StrEnum):
@@ -38,7 +41,6 @@ class Circles:
 
     epochs: EpochKeeper
     placement: PlacementService
-    agent: Agent
     viewing: Viewing
     api: ApiServer
     loops: dict[str, LevelLoop]
@@ -65,9 +67,17 @@ class Circles:
         """True if this node shows the workload's replicas because its operator may view them."""
         return self.viewing.shows(workload)
 
-    def disk_within_requests_bytes(self) -> int:
-        """Returns how much disk the Instances here use of what was promised to them."""
-        return self.agent.disk_within_requests_bytes
+    def status_changed(self, key: ReplicaKey, status: InstanceStatus) -> None:
+        """Tells placement what an Instance here does."""
+        self.placement.status_changed(key, status)
+
+    def instance_gone(self, key: ReplicaKey) -> None:
+        """Tells placement that nothing of an Instance is left."""
+        self.placement.release(key)
+
+    def services_waker(self) -> Callable[[], object]:
+        """Returns what wakes the services' loop, also from the thread that waits until their file is written."""
+        return partial(asyncio.get_running_loop().call_soon_threadsafe, self.wake, Duty.SERVICES)
 
     def reset_watches(self) -> None:
         """Makes the controllers list again, because this node is in charge of other objects now."""

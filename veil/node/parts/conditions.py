@@ -2,7 +2,6 @@
 
 from dataclasses import dataclass
 
-from veil.agent.machine.pressure import Pressure
 from veil.node.conditions import checks
 from veil.node.conditions.disk import DiskCheck
 from veil.node.conditions.funds import Funds
@@ -11,15 +10,12 @@ from veil.node.conditions.reachability import judge
 from veil.node.conditions.readiness import Readiness
 from veil.node.epochs.facts import facts_of
 from veil.node.events.nodes import NodeEvents
-from veil.node.image_grants import ImagesGiven
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.supply import Supply
 from veil.node.parts.traffic import Traffic
 from veil.node.parts.upkeep import Upkeep
-from veil.node.runtimes import registries_of
 from veil.types import rfc3339
 
 
@@ -37,12 +33,11 @@ class Health:
 
 
 def make_health(
-    base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution, upkeep: Upkeep, traffic: Traffic
+    base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, upkeep: Upkeep, traffic: Traffic
 ) -> Health:
     """Makes the parts. The checks read the other parts, and change none."""
-    chain, peer, epochs, warnings = base.chain, base.identity.peer_id, keys.epochs, work.agent.warnings
+    chain, peer, epochs, hosting = base.chain, base.identity.peer_id, keys.epochs, work.hosting
     funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
-    images = ImagesGiven(warnings, registries_of(base.settings), base.clock)
     table = [
         Condition("Registered", "Active", "NotActive", lambda: checks.registered(state.projection, peer, chain.operator)),
         Condition("ChainSynced", "CaughtUp", "NotSynced", lambda: state.follower.problem),
@@ -59,17 +54,10 @@ def make_health(
         Condition("JournalWritable", "Writable", "NotWritable", lambda: disk.problem),
         Condition("ClockRight", "AgreesWithChain", "DiffersFromChain", lambda: state.follower.clock_problem),
         Condition("RuntimeReady", "Answers", "Away", lambda: checks.answers(base.runtime)),
-        Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.relaxed(supply.pressures, Pressure.DISK)),
-        Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.relaxed(supply.pressures, Pressure.MEMORY)),
-        Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(supply.pressures, Pressure.PIDS)),
-        Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.on_duty(supply.capacity)),
-        Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(supply.gpus)),
-        Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(warnings.forbidden())),
-        Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
-        Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.isolated(warnings)),
-        Condition("ServicesReady", "Listening", "NotListening", lambda: checks.serves(work.services, traffic.reachability)),
-        Condition("SitesReady", "Listening", "NotListening", lambda: checks.sites_served(work.services)),
-        Condition("RestartsPossible", "Possible", "NotRestartable", lambda: ", ".join(warnings.without_place())),
+        *hosting.conditions(),
+        Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.on_duty(off_duty=hosting.capacity.off_duty)),
+        Condition("ServicesReady", "Listening", "NotListening", lambda: checks.serves(hosting.services, traffic.reachability)),
+        Condition("SitesReady", "Listening", "NotListening", lambda: checks.sites_served(hosting.services)),
         Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.controlled(upkeep.controllers)),
         Condition("Working", "NoErrors", "UnexpectedError", lambda: base.faults.problem),
     ]

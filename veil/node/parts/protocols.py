@@ -4,7 +4,6 @@ from dataclasses import dataclass
 from functools import partial
 
 from veil.agent.machine.disk_scans import DiskScans
-from veil.agent.machine.use import Measuring
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
 from veil.node.gitops.sources import Sources
@@ -41,7 +40,7 @@ class PeerProtocols:
 
 def make_protocols(base: Foundation, state: ClusterState, work: Execution, circles: Circles) -> PeerProtocols:
     """Makes the parts; each registers its protocol with the mesh."""
-    identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.agent
+    identity, mesh, access, placement, agent = base.identity, state.mesh, state.view.access, work.placement, work.hosting.agent
     note = partial(_note_session, state)
     return PeerProtocols(
         down_marks=DownMarks(local=placement.local, mesh=mesh, chain=base.chain, holds_lease=placement.holds_lease),
@@ -69,7 +68,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             identity=identity,
             mesh=mesh,
             access=access,
-            measuring=Measuring(base.runtime, base.clock, base.settings.name),
+            measuring=work.hosting.meter,
             disk=DiskScans(agent.disk_bytes, base.clock),
         ),
         words=MeshWords(identity=identity, mesh=mesh, access=access, clock=base.clock, here=agent.words, reports=state.reports),

@@ -31,7 +31,7 @@ class Traffic:
 
 def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep: Upkeep) -> Traffic:
     """Makes the parts. A node serves sites only for namespaces that its operator owns."""
-    settings, peer, clock, carrier = base.settings, base.identity.peer_id, base.clock, work.services
+    settings, peer, clock, carrier = base.settings, base.identity.peer_id, base.clock, work.hosting.services
     member = LocalMember(base.identity, base.chain.cluster, state.mesh, state.projection, clock)
     reachability = Reachability(
         state.mesh, state.projection, clock, port=lambda: carrier.port if carrier is not None else 0, local=state.is_local

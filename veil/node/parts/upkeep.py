@@ -4,9 +4,6 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from veil.agent.plan.builds import Builds
-from veil.agent.volumes.data_directories import DataDirectories
-from veil.agent.volumes.directories import CLAIMS
 from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract
 from veil.manifest.references import Objects
@@ -14,17 +11,14 @@ from veil.node.channel import ChannelSwitch
 from veil.node.controllers import ControllersChild
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
-from veil.node.offers import offers_of
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.protocols import PeerProtocols
-from veil.node.parts.supply import Supply
 from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
-from veil.node.runtimes import registries_of
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter, WriterLookups
@@ -44,14 +38,11 @@ class Upkeep:
     resealing: Resealing
     endings: Endings
     claim_places: ClaimPlaces
-    claims_on_disk: DataDirectories
     replica_counts: ReplicaCounts
     membership: Membership
 
 
-def make_upkeep(
-    base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution, protocols: PeerProtocols
-) -> Upkeep:
+def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, protocols: PeerProtocols) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
     settings, directory = base.settings, base.settings.directory
     mesh, projection, store, acts = state.mesh, state.projection, state.store, protocols.sources.acts
@@ -80,9 +71,8 @@ def make_upkeep(
         ),
         endings=Endings(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete),
         claim_places=ClaimPlaces(store, acts=acts, apply=writer.apply),
-        claims_on_disk=DataDirectories(directory / CLAIMS, base.clock),
         replica_counts=ReplicaCounts(store, state.view, acts=acts, apply=writer.apply),
-        membership=_membership(base, state, keys, supply, work),
+        membership=_membership(base, state, keys, work),
     )
 
 
@@ -104,12 +94,10 @@ def make_channel(base: Foundation, state: ClusterState, path: Path, address: Add
 
 
 def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, channel: ChannelSwitch) -> ChainWriter:
-    builds = Builds(base.runtime, registries_of(base.settings))
-
     async def builds_of(namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
         """A GitSource of another operator's namespace has this node ask registries, too (:mod:`veil.agent.plan.builds`)."""
         own = state.viewpoint.owns(object_id(namespace, ""))
-        return await builds.of(template, contents, confidential=confidential, own=own)
+        return await work.hosting.builds.of(template, contents, confidential=confidential, own=own)
 
     return ChainWriter(
         identity=base.identity,
@@ -124,7 +112,7 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
     )
 
 
-def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, supply: Supply, work: Execution) -> Membership:
+def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution) -> Membership:
     def agreed() -> bytes:
         """Returns the digest of the policy that this node applies; empty while it does not have all of it."""
         root = work.allowed_images.root
@@ -141,7 +129,7 @@ def _membership(base: Foundation, state: ClusterState, keys: KeyEpochs, supply: 
         introduction=Introduction(
             name=settings.name,
             labels=dict(settings.labels),
-            offers=offers_of(settings, supply.consent, base.classes),
+            offers=work.hosting.offers,
             taints=dict(settings.taints),
             agreed=agreed,
             abstains=lambda: keys.epochs.abstains,

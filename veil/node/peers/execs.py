@@ -13,7 +13,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
 
 from veil.access.access import Access
-from veil.agent.sessions import InstanceSessions
+from veil.agent.ports import SessionSource
 from veil.client.answers import error_of_class
 from veil.errors import Forbidden, LimitExceeded, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
@@ -68,7 +68,7 @@ class MeshExecs:
         *,
         identity: Identity,
         mesh: Mesh,
-        sessions: InstanceSessions,
+        sessions: SessionSource,
         access: Access,
         random: Random,
         note: Callable[[PeerId, ReplicaKey, str], None] = lambda peer, key, what: None,

@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass
 
 from veil.access.access import Access
-from veil.agent.sessions import InstanceSessions
+from veil.agent.ports import SessionSource
 from veil.api.streams.logs import ENDED
 from veil.errors import NotFound, VeilError
 from veil.identity import Identity
@@ -47,7 +47,7 @@ class _Reader:
 class MeshLogs:
     """Implements the API's LogSource, and serves other nodes' readings."""
 
-    def __init__(self, *, identity: Identity, mesh: Mesh, sessions: InstanceSessions, access: Access, random: Random) -> None:
+    def __init__(self, *, identity: Identity, mesh: Mesh, sessions: SessionSource, access: Access, random: Random) -> None:
         self._identity = identity
         self._mesh = mesh
         self._sessions = sessions

@@ -9,7 +9,8 @@ from collections.abc import Collection, Iterable, Sequence
 
 from veil.access.access import Access
 from veil.agent.machine.disk_scans import DiskScans
-from veil.agent.machine.use import Measuring, Used
+from veil.agent.machine.use import Used
+from veil.agent.ports import UseMeter
 from veil.errors import MeshUnavailable, NotFound, VeilError
 from veil.identity import Identity, peer_id_text
 from veil.mesh.ports import Mesh
@@ -38,7 +39,7 @@ DEADLINE_S = 5.0
 class MeshUse:
     """Implements the API's UseSource, and answers other nodes."""
 
-    def __init__(self, *, identity: Identity, mesh: Mesh, access: Access, measuring: Measuring, disk: DiskScans) -> None:
+    def __init__(self, *, identity: Identity, mesh: Mesh, access: Access, measuring: UseMeter, disk: DiskScans) -> None:
         self._identity = identity
         self._mesh = mesh
         self._access = access

@@ -69,7 +69,9 @@ class Traits:
     quota: int = 0
     """How many replicas of one owner this node takes; 0 for any number."""
     owners: frozenset[str] = frozenset()
-    """The accounts whose workloads the node accepts, as the chain has them; empty for all. Empty for everybody's."""
+    """The accounts whose workloads the node accepts, as the chain has them; empty for all."""
+    accepts: Callable[[ObjectId], bool] = lambda workload: True
+    """True if the node may run workloads of this one's namespace for now."""
     gives: Callable[[ObjectId, MachineNeeds], bool] = lambda workload, needs: True
     """True if a workload would have here what it asks of the machine (:mod:`veil.manifest.machine_needs`)."""
     overhead_bytes: Callable[[Mapping[str, str]], int] = lambda selector: 0

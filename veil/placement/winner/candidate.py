@@ -197,7 +197,7 @@ class Candidate:
             holds_same=any((one.object_id, one.generation) == (found.object_id, found.generation) for one in held),
             held_of_owner=sum(replicas[of] for of in owned),
             owner=found.owner,
-            closed=self._capacity.closed or self._is_kept_off(found.object_id),
+            closed=self._capacity.closed or self._is_kept_off(found.object_id) or not self.local.traits.accepts(found.object_id),
         )
 
     def _is_kept_off(self, object_id: ObjectId) -> bool:

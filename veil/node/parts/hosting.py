@@ -1,0 +1,77 @@
+"""A node hosts Instances as containers on its own machine, or as pods in a Kubernetes cluster."""
+
+from collections.abc import Awaitable, Callable, Collection
+from typing import NamedTuple, Protocol
+
+from veil.agent.plan.builds import Builds
+from veil.agent.ports import InstanceRunner, UseMeter
+from veil.node.conditions.health import Condition
+from veil.placement.ports import CapacityPort
+from veil.services.supervisor import CarrierSupervisor
+from veil.types import ObjectId
+from veil.wire.needs import MachineNeeds
+from veil.wire.offers import NodeOffers
+
+Work = Callable[[], Awaitable[None]]
+
+
+class Periodic(NamedTuple):
+    """Describes a level-triggered loop."""
+
+    name: str
+    work: Work
+    period_s: float
+
+
+class CapacityWithHours(CapacityPort, Protocol):
+    """Keeps the node's capacity, and offers none of it while ``off_duty``."""
+
+    off_duty: bool
+
+
+class Hosting(Protocol):
+    """Holds the parts that depend on where Instances run."""
+
+    @property
+    def capacity(self) -> CapacityWithHours: ...
+
+    @property
+    def offers(self) -> NodeOffers: ...
+
+    @property
+    def agent(self) -> InstanceRunner: ...
+
+    @property
+    def meter(self) -> UseMeter: ...
+
+    @property
+    def builds(self) -> Builds: ...
+
+    @property
+    def services(self) -> CarrierSupervisor | None:
+        """None where Instances have no network of this node's."""
+        ...
+
+    def accepts(self, workload: ObjectId) -> bool:
+        """True if the node may run this namespace's workloads at all, for now."""
+        ...
+
+    def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
+        """True if the workload would have here all that it asks of the machine."""
+        ...
+
+    async def keep_claims(self, present: Collection[str]) -> None:
+        """Removes, after a while, the data of workloads and claims that are not ``present`` on the chain."""
+        ...
+
+    def conditions(self) -> list[Condition]:
+        """Returns the node's conditions that only this kind of hosting has."""
+        ...
+
+    def loops(self) -> list[Periodic]: ...
+
+    async def start(self) -> None: ...
+
+    async def close(self) -> None:
+        """Stops the parts, started or not. Instances go on."""
+        ...

@@ -1,0 +1,124 @@
+"""These parts measure the node's own machine, and run Instances on it as containers."""
+
+import asyncio
+from collections.abc import Collection
+
+from veil.agent.agent import Agent, AgentSetup
+from veil.agent.machine import gpus, own_use, pressure
+from veil.agent.machine.capacity import INSTANCE_BYTES, CapacityLimits, MeasuredCapacity, disk_in_use_bytes, measure_machine
+from veil.agent.machine.consent import Consent
+from veil.agent.machine.image_pulls import ImagePolicy
+from veil.agent.machine.pressure import Pressure
+from veil.agent.machine.use import Measuring
+from veil.agent.plan.builds import Builds
+from veil.agent.volumes.data_directories import DataDirectories
+from veil.agent.volumes.directories import CLAIMS, Volumes
+from veil.agent.volumes.nfs import NfsMounts
+from veil.node.conditions import checks
+from veil.node.conditions.health import Condition
+from veil.node.grants import Grants
+from veil.node.image_grants import ImagesGiven
+from veil.node.offers import offers_of
+from veil.node.parts.circles import Circles
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.hosting import Periodic
+from veil.node.runtimes import daemon_socket, leave_room, make_networks, make_services, most_given, registries_of
+from veil.runtime.ports import Runtime
+from veil.types import ObjectId
+from veil.wire.needs import MachineNeeds
+
+
+class MachineHosting:
+    """Implements :class:`veil.node.parts.hosting.Hosting` with a container runtime, as the operator's settings allow."""
+
+    def __init__(self, base: Foundation, runtime: Runtime, state: ClusterState, images: ImagePolicy, circles: Circles) -> None:
+        settings, directory = base.settings, base.settings.directory
+        self._base, self._runtime = base, runtime
+        self._pressures, self._gpus = pressure.Pressures(runtime, base.clock), gpus.Gpus(runtime)
+        self._own_use = own_use.OwnUse(daemon_socket(settings))
+        self._left_room = (0, 0)
+        """What containers were last told to leave to the node, and what had been promised to them."""
+        self._claims = DataDirectories(directory / CLAIMS, base.clock)
+        consent = Consent(
+            network=settings.host_network == "yes",
+            pid=settings.host_pid == "yes",
+            ipc=settings.host_ipc == "yes",
+            ports=settings.host_ports,
+        )
+        nfs = NfsMounts(settings.nfs_mounts)
+        self._grants = Grants(consent, paths=settings.host_paths, nfs=nfs, owns=state.viewpoint.owns)
+        self.offers = offers_of(settings, consent, base.classes)
+        self.meter = Measuring(runtime, base.clock, settings.name)
+        self.builds = Builds(runtime, registries_of(settings))
+        self.services = make_services(settings, circles.services_waker())
+        self.agent = Agent(
+            runtime,
+            base.journal,
+            base.clock,
+            directory / "logs",
+            circles.status_changed,
+            setup=AgentSetup(
+                node=settings.name,
+                volumes=Volumes(directory / "volumes", host_paths=settings.host_paths, nfs=nfs),
+                networks=make_networks(settings, self.services),
+                image_policy=images,
+                gpus=self._gpus,
+                consent=consent,
+                classes=base.classes,
+            ),
+            on_gone=circles.instance_gone,
+        )
+        self.capacity = MeasuredCapacity(
+            base.clock,
+            directory,
+            limits=CapacityLimits(share=settings.capacity_share, most=most_given(settings), instances_max=settings.instances),
+            measure=lambda path: measure_machine(path, gpu_count=self._gpus.usable_count if base.classes.give_gpus else 0),
+            closed=lambda: bool(self._pressures.active),
+            disk_taken=lambda: disk_in_use_bytes(directory) - self.agent.disk_within_requests_bytes,
+        )
+
+    def accepts(self, workload: ObjectId) -> bool:
+        return True
+
+    def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
+        return self._grants.has(workload, needs)
+
+    async def keep_claims(self, present: Collection[str]) -> None:
+        await asyncio.to_thread(self._claims.sync, {*present, *self.agent.warnings.claims()})
+
+    def conditions(self) -> list[Condition]:
+        pressures, warnings = self._pressures, self.agent.warnings
+        images = ImagesGiven(warnings, registries_of(self._base.settings), self._base.clock)
+        return [
+            Condition("DiskFree", "Enough", "DiskPressure", lambda: checks.relaxed(pressures, Pressure.DISK)),
+            Condition("MemoryFree", "Enough", "MemoryPressure", lambda: checks.relaxed(pressures, Pressure.MEMORY)),
+            Condition("PidsFree", "Enough", "PidPressure", lambda: checks.relaxed(pressures, Pressure.PIDS)),
+            Condition("GpusReady", "Counted", "NvmlAway", lambda: checks.gpus_counted(self._gpus)),
+            Condition("NetworkGiven", "Given", "NetworkForbidden", lambda: ", ".join(warnings.forbidden())),
+            Condition("ImagesGiven", "Given", "RegistryForbidden", images.check),
+            Condition("Isolated", "RulesLoaded", "RulesRefused", lambda: checks.isolated(warnings)),
+            Condition("RestartsPossible", "Possible", "NotRestartable", lambda: ", ".join(warnings.without_place())),
+        ]
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("pressure", self._pressures.sync, pressure.PERIOD_S),
+            Periodic("GPUs", self._gpus.sync, gpus.PERIOD_S),
+            Periodic("own memory", self._sync_own_use, own_use.PERIOD_S),
+        ]
+
+    async def start(self) -> None:
+        await self.agent.start()
+
+    async def close(self) -> None:
+        await self.agent.close()
+        if self.services is not None:
+            await self.services.close()
+
+    async def _sync_own_use(self) -> None:
+        await self._own_use.sync()
+        self.capacity.keep_memory(self._own_use.memory_bytes, INSTANCE_BYTES)
+        if (room := (self._own_use.memory_bytes, self.capacity.promised_cpu_milli)) != self._left_room:
+            await leave_room(self._base.settings, self._runtime, *room)
+            self._left_room = room
