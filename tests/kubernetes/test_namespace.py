@@ -10,7 +10,8 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from veil.client import requests
 from veil.client.kinds import CORE_NODES
 from veil.errors import AlreadyExists, Conflict, Forbidden, RuntimeUnavailable
-from veil.pods.kinds import SECRETS
+from veil.pods.kinds import CLAIMS, SECRETS
+from veil.pods.marks import OWNER_NAME
 from veil.pods.mirror import Mirror
 from veil.pods.namespace import KubernetesNamespace
 from veil.types import Obj
@@ -67,3 +68,19 @@ async def test_a_server_that_is_away_is_not_named(given: GivenNamespace) -> None
         await namespace.version()
     assert given.cluster.control.wire.address not in str(raised.value)
     await namespace.close()
+
+
+async def test_what_a_node_makes_ends_with_the_chart_but_for_claims(
+    given: GivenNamespace, namespace: KubernetesNamespace
+) -> None:
+    with pytest.raises(RuntimeUnavailable, match=OWNER_NAME):
+        await namespace.start_driver()
+    given.kubectl("create", "configmap", OWNER_NAME)
+    await namespace.start_driver()
+    claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "1Mi"}}}
+    await namespace.create(CLAIMS, {"metadata": {"name": "data"}, "spec": claim})
+    await namespace.apply(SECRETS, secret("one"))
+
+    given.kubectl("delete", "configmap", OWNER_NAME)
+    await eventually("the secret to go", lambda: not given.kubectl("get", "secrets", "--output=name"))
+    assert given.kubectl("get", "persistentvolumeclaim", "data", "--output=jsonpath={.metadata.ownerReferences}") == ""

@@ -14,7 +14,9 @@ from veil.client.answers import Change
 from veil.client.api import ApiClient
 from veil.client.kinds import Resource
 from veil.client.kubeconfig import KubeConfig
-from veil.errors import ConfigInvalid, NotFound, RuntimeUnavailable, Unavailable, Untrusted, VeilError
+from veil.errors import ConfigInvalid, Forbidden, NotFound, RuntimeUnavailable, Unavailable, Untrusted, VeilError
+from veil.pods.kinds import CLAIMS, CONFIG_MAPS
+from veil.pods.marks import OWNER_NAME
 from veil.types import Obj
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
@@ -75,6 +77,24 @@ class KubernetesNamespace:
         self.name = config.namespace
         self.client = ApiClient(config)
         """For what stays open, such as logs. Use it within :func:`in_own_words`."""
+        self._owners: list[Obj] = []
+
+    async def start_driver(self) -> None:
+        """Finds the chart's object that owns what this client makes from now on. Raises RuntimeUnavailable until it is there.
+
+        Claims get no owner: data stays when the chart is removed.
+        """
+        hint = "`veil doctor` says what is missing; `helm upgrade` restores what the chart makes"
+        try:
+            owner = await self.find(CONFIG_MAPS, OWNER_NAME)
+        except Forbidden as error:
+            raise RuntimeUnavailable(f"the node may not read the ConfigMap {OWNER_NAME}", hint=hint) from error
+        if owner is None:
+            raise RuntimeUnavailable(f"the namespace has no ConfigMap {OWNER_NAME}", hint=hint)
+        # `kubectl drain` refuses to evict a pod that has no controller.
+        self._owners = [
+            {"apiVersion": "v1", "kind": "ConfigMap", "name": OWNER_NAME, "uid": owner["metadata"]["uid"], "controller": True}
+        ]
 
     async def close(self) -> None:
         await self.client.close()
@@ -120,7 +140,9 @@ class KubernetesNamespace:
             return
 
     def _whole(self, resource: Resource, obj: Obj) -> Obj:
-        metadata = obj["metadata"] | {"namespace": self.name}
+        metadata = obj["metadata"] | ({"namespace": self.name} if resource.namespaced else {})
+        if self._owners and resource.namespaced and resource != CLAIMS:
+            metadata = {"ownerReferences": self._owners} | metadata
         return obj | {"apiVersion": resource.api_version, "kind": resource.kind, "metadata": metadata}
 
 

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.runtime import Behaviour, FakeRuntime
+from veil.agent.node_log_filter import FigureFilter
 from veil.errors import ContainerFailed, DigestMismatch, RuntimeUnavailable
 from veil.runtime.ports import ContainerSpec
 from veil.types import LogOptions
@@ -366,16 +367,18 @@ async def test_a_container_that_cannot_start(host: Any) -> None:
 
 
 async def test_no_figure_in_status_or_log(host: Any, caplog: pytest.LogCaptureFixture) -> None:
-    """The handler of the log has the agent's filter, as in `veil node run`."""
+    """The handler of the log has the node's filter, as in `veil node run`."""
     caplog.set_level(logging.DEBUG)
-    caplog.handler.addFilter(host.agent.figures)
+    figures = FigureFilter()
+    figures.learn([host.instance().resources])
+    caplog.handler.addFilter(figures)
     for operation in ("create", "start", "state"):
         host.machine.fail_next(operation, ContainerFailed("limit of 1048576 bytes and 50 milli is too low"))
     host.machine.fail_next("pull", ContainerFailed("needs 1048576 bytes"))
     host.machine.fail_next("list", ValueError("1048576"))
     host.want(host.instance())
     await host.until(lambda: host.status().phase == "Running", 120)
-    caplog.handler.removeFilter(host.agent.figures)
+    caplog.handler.removeFilter(figures)
     said = caplog.text + str(host.heard)
     assert "1048576" not in said
     assert "50 milli" not in said

@@ -6,15 +6,16 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from pathlib import Path
-from unittest.mock import AsyncMock, Mock
+from unittest.mock import AsyncMock, MagicMock, Mock
 
 import pytest
 
 from tests.unit.access.whole_node import whole_node
 from veil.errors import ChainUnavailable, ConfigInvalid, MeshUnavailable
-from veil.node import node
+from veil.node import duties, node
 from veil.node.duties import Duties
 from veil.node.parts.circles import Duty
+from veil.wire.needs import ContainerResources
 
 
 @pytest.fixture
@@ -64,6 +65,17 @@ async def test_a_mesh_that_does_not_start_ends_all_parts_once(base: Mock, monkey
 async def test_every_duty_that_can_be_woken_has_its_loop(tmp_path: Path) -> None:
     async with whole_node(tmp_path) as whole:
         assert set(Duty) <= Duties(whole.node).loops().keys()
+
+
+async def test_the_log_hides_the_figures_of_what_the_agent_is_to_run(monkeypatch: pytest.MonkeyPatch) -> None:
+    wanted = Mock(resources=Mock(containers={"web": ContainerResources(memory_bytes=3_145_728)}))
+    monkeypatch.setattr(duties, "desired_instances", lambda *_, **__: {Mock(): wanted})
+    parts = MagicMock()
+    parts.base.identity.peer_id = bytes(38)
+    made = Duties(parts)
+    assert made.figures.without("a limit of 3145728 bytes") == "a limit of 3145728 bytes"
+    await made._sync_agent()
+    assert made.figures.without("a limit of 3145728 bytes") == "a limit of … bytes"
 
 
 def test_a_node_imports_the_chain_first_and_so_keeps_its_recursion_limit() -> None:
