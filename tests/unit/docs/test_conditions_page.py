@@ -24,7 +24,7 @@ def test_every_explanation_has_one_row() -> None:
 
 
 def test_every_condition_of_a_node_is_explained() -> None:
-    source = (ROOT / "veil" / "node" / "parts" / "conditions.py").read_text()
+    source = "".join(path.read_text() for path in (ROOT / "veil" / "node" / "parts").glob("*.py"))
     named = re.findall(r'Condition\("(\w+)", "(\w+)", "(\w+)"', source)
     assert len(named) >= 6
     verdicts = {

@@ -483,6 +483,12 @@ def test_what_policy_forbids_by_now_is_refused_at_the_offer(table, traits):
     assert (decline.reason, decline.replicas) == (reasons.CAPACITY_SHORT, (3, 4))
 
 
+@pytest.mark.parametrize("accepts", [True, False])
+def test_a_namespace_that_the_node_does_not_accept_is_refused_as_what_does_not_fit(table, accepts):
+    (answer,) = Winner(table, traits=Traits(accepts=lambda workload: accepts)).offer()
+    assert isinstance(answer, Accept) if accepts else answer.reason == reasons.CAPACITY_SHORT
+
+
 def test_what_a_runtime_class_takes_is_reserved_as_well(table):
     table.workload = Workload("web", 3, SMALL, table.peers[:3], 2, selector={"runtime": "large"})
     table.view.add(*table.workload.rows())
