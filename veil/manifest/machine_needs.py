@@ -7,7 +7,15 @@ others that have, or give, what it does not.
 from collections.abc import Mapping
 from typing import Any
 
-from veil.wire.needs import SHARED, MachineNeeds
+from msgspec.structs import replace
+
+from veil.manifest.features import features_of, registry_of
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.references import Objects
+from veil.wire.needs import SHARED, Feature, MachineNeeds
+
+_EVERY_NODES = frozenset({"docker.io", ""})
+"""No node refuses Docker Hub, nor an image without a registry."""
 
 
 def needs_of(template: Mapping[str, Any]) -> MachineNeeds:
@@ -20,4 +28,13 @@ def needs_of(template: Mapping[str, Any]) -> MachineNeeds:
         directories=tuple(sorted({str(path) for volume in volumes if (path := (volume.get("hostPath") or {}).get("path"))})),
         nfs=tuple(sorted({f"{nfs['server']}:{nfs['path']}" for volume in volumes if (nfs := volume.get("nfs"))})),
         shared=tuple(name for name in sorted(SHARED) if template.get(name)),
+        features=features_of(template),
+        registries=tuple(sorted({registry_of(str(container.get("image"))) for container in containers} - _EVERY_NODES)),
     )
+
+
+def with_contents(needs: MachineNeeds, contents: Objects) -> MachineNeeds:
+    """Returns ``needs`` with what follows from the objects that the template names."""
+    if not any(claim.get("imageFiles") for claim in contents.get(CLAIM, {}).values()):
+        return needs
+    return replace(needs, features=tuple(sorted({*needs.features, Feature.IMAGE_FILES.value})))

@@ -19,6 +19,7 @@ from veil.channel.remarks import remark
 from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotFound, Refused, Unavailable, VeilError
 from veil.gitops import finalizer
 from veil.identity import Identity, parse_peer_id, peer_id_text
+from veil.manifest.machine_needs import with_contents
 from veil.manifest.network.services import OPEN, UNLISTED
 from veil.manifest.references import Objects as Contents
 from veil.manifest.references import gathered
@@ -266,8 +267,10 @@ class ChainWriter:
                 hint="an administrator publishes one with `veil key ceremony`; on a new cluster wait until it is ready",
             )
         data_bytes = volume_claims.room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
-        parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes))
-        return await seal_parts(parts, keys, homes, self._contents(parts), extensible=self._enveloping.extensible)
+        contents = self._contents(wanted.parts)
+        needs = with_contents(wanted.parts.resources.needs, contents)
+        parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes, needs=needs))
+        return await seal_parts(parts, keys, homes, contents, extensible=self._enveloping.extensible)
 
     def _contents(self, parts: ObjectParts) -> Contents:
         """Returns the contents of the objects that a sealed template names."""

@@ -93,7 +93,9 @@ def write_resources(resources: Resources, *, extensible: bool) -> bytes:
         return encode(resources)
     with for_older_nodes():
         data = encode(ResourcesV1.of(resources))
-        require_carried(resources, decode(data, Resources), rewritten={"surplus_bytes", "ports", "directories", "nfs", "shared"})
+        rewritten = {"surplus_bytes", "ports", "directories", "nfs", "shared"}
+        found_in_template = {"features", "registries"}  # by the node that gets the replica, which then gives it up
+        require_carried(resources, decode(data, Resources), rewritten=rewritten | found_in_template)
     return data
 
 

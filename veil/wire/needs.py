@@ -1,5 +1,6 @@
 """Describes what a replica needs of its node: the figures of each container, and parts of the machine."""
 
+from enum import StrEnum
 from typing import Literal, get_args
 
 from veil.wire.codec import ExtensibleMessage, Message
@@ -11,6 +12,28 @@ Shared = Literal["hostNetwork", "hostPID", "hostIPC"]
 """What a replica can share with the machine, by the fields of a template that ask for it."""
 
 SHARED: tuple[Shared, ...] = get_args(Shared)
+
+
+class Feature(StrEnum):
+    """Names something that every machine does for a template, and that a Kubernetes cluster may be unable to do."""
+
+    CLAIMS = "claims"
+    IMAGE_FILES = "image-files"
+    """A claim begins with the files of an image."""
+    NO_PULL = "no-pull"
+    """An image of a registry is used without asking that registry."""
+    LOOPBACK_CALLS = "loopback-calls"
+    """A probe or hook connects to an Instance that has only its loopback."""
+    SERVER_DEADLINE = "server-deadline"
+    """An Instance that always restarts has a deadline."""
+    COUNTED_RESTARTS = "counted-restarts"
+    """One container is restarted while others run, under a limit or by its exit code."""
+    MANY_FAILURE_RULES = "many-failure-rules"
+    LONG_START_SLEEP = "long-start-sleep"
+    """A postStart hook sleeps for longer than the grace period."""
+    LOOSE_NAMES = "loose-names"
+    """A pod cannot have the name of one of its hosts, headers, files or containers."""
+    LONG_SEARCH_LIST = "long-search-list"
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):
@@ -34,3 +57,7 @@ class MachineNeeds(ExtensibleMessage, frozen=True):
     nfs: tuple[str, ...] = ()
     """The NFS exports, as ``SERVER:/DIRECTORY``."""
     shared: tuple[Shared, ...] = ()
+    features: tuple[str, ...] = ()
+    """Values of :class:`Feature`. They are plain text, so that a node reads those of later versions, too."""
+    registries: tuple[str, ...] = ()
+    """The registries of its images, but for Docker Hub."""

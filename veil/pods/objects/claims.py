@@ -1,0 +1,50 @@
+"""Writes the PersistentVolumeClaims of an Instance.
+
+A claim's name is a digest of the place that its data has on a machine. That place has the namespace and the uid of the workload,
+or of Veil's own claim, in it: no other workload can name it, and the next generation finds it again.
+"""
+
+import hashlib
+from collections.abc import Iterable
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.volumes.directories import Volume, VolumeKind, claims_name
+from veil.config import KubernetesSettings
+from veil.manifest.values.quantity import format_bytes
+from veil.pods.marks import DATA_OF, ROLE, PodRole
+from veil.types import Obj
+
+DATA_FOLDER = "data"
+"""Containers see this folder of a claim. It is empty at first, where the top of a new file system has lost+found."""
+
+CLAIMS_GROUP = 65533
+"""A pod whose template has no fsGroup gets this one for its claims: a new file system is writable for root alone."""
+
+
+def claim_name(volume: Volume) -> str:
+    """Returns the name in Kubernetes of the claim that has this volume's data."""
+    return f"data-{hashlib.sha256(volume.source.as_posix().encode()).hexdigest()[:40]}"
+
+
+def is_replicas_own(volume: Volume, desired: DesiredInstance) -> bool:
+    """True for a claim that belongs to the replica's number. Any number of Instances may name one of the others."""
+    return volume.kind is VolumeKind.CLAIM and volume.source.parent.name == claims_name(desired.key.object_id, desired.uid)
+
+
+def claims_of(volumes: Iterable[Volume], settings: KubernetesSettings) -> tuple[Obj, ...]:
+    """Returns each claim once, on the default storage class."""
+    by_name = {claim_name(volume): volume for volume in volumes if volume.kind is VolumeKind.CLAIM}
+    return tuple(_claim(name, volume, settings.storage_classes[0]) for name, volume in by_name.items())
+
+
+def _claim(name: str, volume: Volume, storage_class: str) -> Obj:
+    return {
+        "apiVersion": "v1",
+        "kind": "PersistentVolumeClaim",
+        "metadata": {"name": name, "labels": {ROLE: PodRole.INSTANCE.value}, "annotations": {DATA_OF: volume.source.parent.name}},
+        "spec": {
+            "accessModes": ["ReadWriteOnce"],
+            "storageClassName": storage_class,
+            "resources": {"requests": {"storage": format_bytes(max(1, volume.limit_bytes))}},
+        },
+    }

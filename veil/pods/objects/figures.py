@@ -1,0 +1,27 @@
+"""Writes what containers ask for, so that a quota counts for a pod exactly what Veil has promised to its Instance."""
+
+from collections.abc import Sequence
+
+from veil.manifest.values.quantity import format_bytes, format_cpu
+from veil.types import Obj
+from veil.wire.needs import ContainerResources
+from veil.wire.objects import MEMORY_DEFAULT_BYTES
+
+
+def resources_of(together: Sequence[ContainerResources], *, gpu_resource: str = "") -> Obj:
+    """Returns the ``resources`` of a container that has what those ``together`` ask for. Without a resource it has no GPU.
+
+    Each request is named, also where it is 0: a quota refuses a pod that leaves one out. A limit is the same figure, and is
+    absent where one of them asks for none.
+    """
+    cpu, disk = [one.cpu_milli for one in together], [one.disk_bytes for one in together]
+    memory = [one.memory_bytes for one in together]
+    requests = {
+        "cpu": format_cpu(sum(cpu)),
+        "memory": format_bytes(sum(figure or MEMORY_DEFAULT_BYTES for figure in memory)),
+        "ephemeral-storage": format_bytes(sum(disk)),
+    }
+    limits = {name: requests[name] for name, asked in zip(requests, (cpu, memory, disk), strict=True) if all(asked)}
+    count = sum(one.gpu_count for one in together)
+    gpus = {gpu_resource: str(count)} if gpu_resource and count else {}
+    return {"requests": requests | gpus, "limits": limits | gpus}

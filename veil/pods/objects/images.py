@@ -1,0 +1,82 @@
+"""Decides from where a kubelet fetches an Instance's images, and with which logins.
+
+A kubelet pulls from inside of the organisation's network, with the machine's identity, and keeps images that others fetched with
+their logins. So a stranger's images come only from registries that are known by name, and the registry is asked at every start.
+"""
+
+import json
+from collections.abc import Collection, Iterable
+from ipaddress import ip_address, ip_network
+from urllib.parse import urlsplit
+
+from veil.agent.plan.spec import InstancePlan, Planned
+from veil.errors import Forbidden
+from veil.outbound.hosts import ANY
+from veil.runtime.images.credentials import usable
+from veil.runtime.images.pull_policy import PullPolicy, asks_again
+from veil.runtime.images.reference import DOCKER_HUB, ImageReference, has_registry, parse_reference
+
+PUBLIC_REGISTRIES = frozenset(
+    {
+        *(DOCKER_HUB, "ghcr.io", "quay.io", "registry.k8s.io", "registry.gitlab.com", "codeberg.org"),
+        *("public.ecr.aws", "mcr.microsoft.com", "nvcr.io", "lscr.io", "cgr.dev", "registry.access.redhat.com"),
+    }
+)
+"""Every namespace may use these. The clouds' private registries are absent: they admit a machine without a login."""
+
+
+def is_open_to_all(registry: str, listed: Collection[str]) -> bool:
+    """True if the workloads of every namespace may name ``registry``, a ``host[:port]``. ``listed``: VEIL_REGISTRY_HOSTS.
+
+    No name is resolved, because the kubelet would resolve it again and could get another address.
+    """
+    if registry in PUBLIC_REGISTRIES or ANY in listed:
+        return True
+    try:
+        host = (urlsplit(f"//{registry}").hostname or "").rstrip(".")
+    except ValueError:
+        return False
+    return any(_is_listed(host, entry.lower().rstrip(".")) for entry in listed)
+
+
+def _is_listed(host: str, entry: str) -> bool:
+    try:
+        return ip_address(host) in ip_network(entry, strict=False)
+    except ValueError:
+        return host.endswith(entry[1:]) if entry.startswith("*.") else host == entry
+
+
+def image_of(planned: Planned, *, own: bool) -> dict[str, str]:
+    """Returns a container's ``image`` and ``imagePullPolicy``. The name is complete, so that no machine searches for it."""
+    reference = parse_reference(planned.spec.image)
+    return {"image": str(reference), "imagePullPolicy": _policy(reference, planned.pull, own=own).value}
+
+
+def _policy(reference: ImageReference, asked: PullPolicy | None, *, own: bool) -> PullPolicy:
+    if not has_registry(reference):
+        return PullPolicy.NEVER
+    if not own or asks_again(reference, asked, pulled=True):
+        return PullPolicy.ALWAYS
+    return PullPolicy.NEVER if asked is PullPolicy.NEVER else PullPolicy.IF_NOT_PRESENT
+
+
+def login_file(plan: InstancePlan) -> bytes | None:
+    """Returns the Instance's logins for its images, as a kubelet reads them; None where the namespace's own logins apply.
+
+    A stranger always gets a file, even an empty one: Kubernetes adds the service account's logins to a pod that names none.
+
+    Raises ImageUnavailable for logins of no use, Forbidden for an identity token.
+    """
+    auths = dict(_auths(plan))
+    return json.dumps({"auths": auths}, sort_keys=True).encode() if auths or not plan.own else None
+
+
+def _auths(plan: InstancePlan) -> Iterable[tuple[str, dict[str, str]]]:
+    for reference in (parse_reference(planned.spec.image) for planned in plan.everything):
+        if (login := usable(plan.logins.find(reference.registry, reference.repository))) is None:
+            continue
+        if login.identity_token.reveal():
+            raise Forbidden(
+                "this node cannot log in to a registry with an identity token", hint="put a name and a password into the login"
+            )
+        yield f"{reference.registry}/{reference.repository}", {"auth": login.basic.removeprefix("Basic ")}

@@ -1,0 +1,75 @@
+"""Turns one Instance into all of its objects."""
+
+from dataclasses import dataclass
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.references import MISSING
+from veil.agent.plan.spec import InstancePlan
+from veil.agent.volumes.directories import VolumeKind
+from veil.errors import Forbidden, ImageUnavailable, InvalidInput, Unavailable
+from veil.manifest.machine_needs import needs_of
+from veil.pods.marks import USES_CLAIM
+from veil.pods.objects.claims import claim_name, claims_of, is_replicas_own
+from veil.pods.objects.controllers import controller_of
+from veil.pods.objects.images import login_file
+from veil.pods.objects.planning import plan_for_pod
+from veil.pods.objects.pod import PodWriter
+from veil.pods.objects.refusal import refusal
+from veil.pods.objects.secret_values import SecretValues, secret
+from veil.pods.objects.surroundings import PodSurroundings
+from veil.types import Obj
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class InstanceObjects:
+    """Holds an Instance's objects, without their namespace. The Secrets go with the Instance, and the claims outlive it."""
+
+    controller: Obj
+    """A Job, Deployment or StatefulSet that is stopped: :func:`veil.pods.objects.controllers.switch` starts it."""
+    secrets: tuple[Obj, ...]
+    claims: tuple[Obj, ...]
+    plan: InstancePlan
+    """The Instance as the agent reads it. Its paths, and the limits in its containers, mean nothing in a cluster."""
+
+
+def objects_of(desired: DesiredInstance, surroundings: PodSurroundings) -> InstanceObjects:
+    """Returns the Instance's objects. They do not depend on whether it is reserved or may run.
+
+    Raises InvalidInput for a template that no node can run, Forbidden for one that this cluster cannot run, and Unavailable while
+    an object that it names, or the uid that its claims go by, is unknown. No message quotes the template.
+    """
+    if desired.spec.get(MISSING):
+        raise Unavailable("an object that the template names is missing", hint="create it in the workload's namespace")
+    try:
+        return _objects(desired, plan_for_pod(desired, surroundings.node), surroundings)
+    except (KeyError, TypeError, ValueError, AttributeError, ImageUnavailable) as error:
+        raise InvalidInput(
+            f"the template of {desired.namespace}/{desired.workload} cannot be run: {type(error).__name__}",
+            hint="apply the manifest again: the error then names the wrong field",
+        ) from error
+
+
+def _objects(desired: DesiredInstance, plan: InstancePlan, surroundings: PodSurroundings) -> InstanceObjects:
+    key, settings = desired.key, surroundings.settings
+    if lacking := refusal(needs_of(desired.spec), settings, own=desired.own, registry_hosts=surroundings.registry_hosts):
+        raise Forbidden(f"this node cannot give {lacking}", hint="remove it from the template, or let another node run it")
+    data = [volume for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
+    shared = sorted({claim_name(volume) for volume in data if not is_replicas_own(volume, desired)})
+    if not desired.uid and any(is_replicas_own(volume, desired) for volume in data):
+        raise Unavailable("the workload's uid, which names its claims, is unknown", hint="wait until the node has read the chain")
+    values = SecretValues(key)
+    pod = PodWriter(desired=desired, plan=plan, surroundings=surroundings, values=values).spec()
+    secrets = values.secrets()
+    if (logins := login_file(plan)) is not None:
+        name = f"{key.text}-logins"
+        secrets += (secret(key, name, "kubernetes.io/dockerconfigjson", {".dockerconfigjson": logins}),)
+        pod["imagePullSecrets"] = [{"name": name}]
+    labels = {USES_CLAIM + name: "true" for name in shared}
+    controller = controller_of(desired, plan, pod | _beside_pods_with(labels), labels)
+    return InstanceObjects(controller=controller, secrets=secrets, claims=claims_of(data, settings), plan=plan)
+
+
+def _beside_pods_with(labels: dict[str, str]) -> Obj:
+    """Returns the affinity that puts all pods of a shared claim on one machine, which alone can have it attached."""
+    terms = [{"labelSelector": {"matchLabels": dict([one])}, "topologyKey": "kubernetes.io/hostname"} for one in labels.items()]
+    return {"affinity": {"podAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": terms}}} if terms else {}

@@ -1,0 +1,49 @@
+"""Says how a Job tries work again, as near to a machine's way as Kubernetes comes.
+
+A machine restarts a container in its place. A Job does so only with the policy OnFailure, under which it knows no exit codes,
+counts a drain as a failure, and deletes the pod with its log at the limit. So that policy serves only work that is tried without
+end. For all other work each try is a pod of its own, with the policy Never.
+"""
+
+from collections.abc import Mapping
+from typing import Any
+
+from veil.agent.plan.spec import InstancePlan, RestartPolicy
+from veil.manifest.features import exit_rules_of
+from veil.manifest.job_policies import Rule, Says
+from veil.types import Obj
+
+WITHOUT_END = 2**31 - 1
+"""The largest backoffLimit that Kubernetes takes."""
+
+EXIT_CODES = range(1, 256)
+"""A container that fails has one of these."""
+
+
+def tries_of(template: Mapping[str, Any], plan: InstancePlan) -> tuple[RestartPolicy, Obj]:
+    """Returns the pod's restart policy, and the fields of the Job that say when to try again."""
+    is_endless = plan.policy is RestartPolicy.ON_FAILURE and plan.restarts_max is None
+    fields: Obj = {"backoffLimit": WITHOUT_END if is_endless else plan.restarts_max or 0, "podReplacementPolicy": "Failed"}
+    if plan.deadline_s:
+        fields["activeDeadlineSeconds"] = plan.deadline_s
+    exit_rules = [written for rule in exit_rules_of(template) if (written := _exit_rule(rule))]
+    if is_endless and not exit_rules:
+        return RestartPolicy.ON_FAILURE, fields
+    return RestartPolicy.NEVER, fields | {"podFailurePolicy": {"rules": [_drain_rule(plan), *exit_rules]}}
+
+
+def _drain_rule(plan: InstancePlan) -> Obj:
+    """A drain is no failure, unless the template says that it counts. The rule is first: a killed program has an exit code."""
+    said = next((rule.says for rule in plan.failure_rules if not rule.codes), Says.IGNORE)
+    action = Says.IGNORE if said is Says.IGNORE else Says.COUNT
+    return {"action": action.value, "onPodConditions": [{"type": "DisruptionTarget", "status": "True"}]}
+
+
+def _exit_rule(rule: Rule) -> Obj:
+    """Returns nothing for a rule that no failure can meet."""
+    codes = sorted(rule.codes.intersection(EXIT_CODES))
+    if not codes and not rule.others:
+        return {}
+    named = {"containerName": rule.container} if rule.container else {}
+    on = {**named, "operator": "NotIn" if rule.others else "In", "values": codes or [0]}
+    return {"action": rule.says.value, "onExitCodes": on}

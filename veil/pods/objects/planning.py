@@ -1,0 +1,47 @@
+"""Reads a template with the agent's own plan, so that a field means the same in a cluster as on a machine."""
+
+import re
+from dataclasses import replace
+from pathlib import Path
+
+from msgspec import structs
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
+from veil.agent.volumes.directories import claims_name
+from veil.wire.needs import ContainerResources
+
+ASSUMED = ContainerResources(cpu_milli=1000, memory_bytes=1 << 30)
+"""A ``resourceFieldRef`` gives these figures for a container that asks for none. The plan would give the machine's size."""
+
+_ASKED_ABOUT = re.compile(r"/([^/)]*)\)")
+"""Matches at least the container's name in each :func:`veil.agent.plan.resource_fields.reference`."""
+
+
+def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
+    """Returns the Instance's plan. Raises InvalidInput; KeyError, TypeError, AttributeError."""
+    asked, nowhere = desired.resources.containers, Path()
+    surroundings = Surroundings(
+        node=node,
+        log_paths=LogPaths(nowhere),
+        volumes_home=nowhere,
+        network_home=nowhere,
+        claims_home=Path(claims_name(desired.key.object_id, desired.uid)),
+    )
+    told = {name: _or_assumed(asked.get(name, ContainerResources())) for name in _names(desired)}
+    plan = plan_instance(replace(desired, resources=structs.replace(desired.resources, containers=told)), surroundings)
+    memory = [asked.get(planned.name, ContainerResources()).memory_bytes for planned in plan.lasting]
+    return replace(plan, memory_bytes=sum(memory) if all(memory) else 0)
+
+
+def _names(desired: DesiredInstance) -> set[str]:
+    """Returns the names of all containers, and every other name that a variable asks about."""
+    containers = [*desired.spec["containers"], *(desired.spec.get("initContainers") or ())]
+    values = [str(entry.get("value", "")) for container in containers for entry in container.get("env") or ()]
+    return {*(str(one["name"]) for one in containers), *(name for value in values for name in _ASKED_ABOUT.findall(value))}
+
+
+def _or_assumed(asked: ContainerResources) -> ContainerResources:
+    return structs.replace(
+        asked, cpu_milli=asked.cpu_milli or ASSUMED.cpu_milli, memory_bytes=asked.memory_bytes or ASSUMED.memory_bytes
+    )

@@ -1,0 +1,25 @@
+"""Holds what the node gives to the pod of one Instance."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from veil.agent.plan.addresses import LOOPBACK
+from veil.agent.plan.spec import GRACE_MAX_S
+from veil.config import KubernetesSettings
+from veil.types import Obj
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class PodSurroundings:
+    """What the node gives one Instance. Nothing of it comes from a template."""
+
+    node: str
+    """The name of the Veil node, never that of a machine."""
+    settings: KubernetesSettings
+    grace_max_s: float = GRACE_MAX_S
+    registry_hosts: tuple[str, ...] = ()
+    """VEIL_REGISTRY_HOSTS."""
+    with_network: Callable[[Obj], Obj] = dict
+    """Returns a pod's spec with the fields for its network. Without them the pod has no DNS server."""
+    node_address: str = LOOPBACK.node
+    """Programs are told this address as ``status.hostIP``."""
