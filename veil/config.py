@@ -101,6 +101,9 @@ class KubernetesSettings:
     """What a node with VEIL_RUNTIME=kubernetes uses of its cluster. The chart sets them from its values."""
 
     image: str = _setting("VEIL_KUBERNETES_IMAGE", "Veil's own image, for placeholders and the trial of NetworkPolicies", str, "")
+    image_pull_secrets: tuple[str, ...] = _setting(
+        "VEIL_KUBERNETES_IMAGE_PULL_SECRETS", "the Secrets with logins for that image, comma separated", value.texts, ()
+    )
     instance_priority: str = _setting(
         "VEIL_KUBERNETES_INSTANCE_PRIORITY", "the PriorityClass of Instances' pods", str, "veil-instance"
     )

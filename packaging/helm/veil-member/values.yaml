@@ -23,6 +23,8 @@ quota:
   memory: 8Gi
   ephemeralStorage: 20Gi
   gpus: 0
+  # For the claims of all workloads, also of those that do not run.
+  storage: 100Gi
 
 network:
   # Private addresses that Instances of your own namespaces may reach: [10.0.0.5:5432, 10.0.1.0/24]

@@ -1,16 +1,13 @@
-"""Measures what this machine has, and keeps what of it is promised. The figures never leave the process that measured them.
-
-Promises are exact and are made by one process, so two rounds can never be promised the same room. A promise made for an offer
-ends by itself; one whose leaf is appended stays until its Instance is gone.
-"""
+"""Measures what this machine has, and what of it is free. The figures never leave the process that measured them."""
 
 import os
-from collections.abc import Callable, Hashable
-from dataclasses import dataclass, fields, replace
+from collections.abc import Callable
+from dataclasses import dataclass, replace
 from pathlib import Path
 
 import psutil
 
+from veil.agent.machine.promises import NOTHING, PromisedCapacity
 from veil.types import Clock, Figures
 
 SYSTEM_RESERVE = Figures(cpu_milli=100, memory_bytes=256 << 20, disk_bytes=1 << 30, gpu_count=0)
@@ -19,19 +16,7 @@ SYSTEM_RESERVE = Figures(cpu_milli=100, memory_bytes=256 << 20, disk_bytes=1 << 
 INSTANCE_BYTES = 3 << 20
 """The runtime takes this much memory for each Instance, besides what is promised to it: containerd's shim has 2.5 MB."""
 
-NOTHING = Figures(cpu_milli=0, memory_bytes=0, disk_bytes=0, gpu_count=0)
-
-EXPIRED_MAX = 1000
-"""How many expired promises are remembered, in case one is confirmed late."""
-
 _CGROUP_MEMORY = (Path("/sys/fs/cgroup/memory.max"), Path("/sys/fs/cgroup/memory/memory.limit_in_bytes"))
-
-
-@dataclass(slots=True)
-class _Promise:
-    figures: Figures
-    expires_s: float | None
-    """Monotonic; None = confirmed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -50,7 +35,7 @@ class CapacityLimits:
 WHOLE_MACHINE = CapacityLimits()
 
 
-class MeasuredCapacity:
+class MeasuredCapacity(PromisedCapacity):
     """Keeps this node's capacity, within ``limits``, and what is promised to whom.
 
     ``path`` lies on the disk that containers use. ``measure`` gives what the machine has now. ``closed``: offer nothing.
@@ -69,36 +54,14 @@ class MeasuredCapacity:
     ) -> None:
         if not 0 < limits.share <= 1:
             raise ValueError("share must be above 0 and at most 1")
-        self._clock = clock
+        super().__init__(clock, closed=closed, instances_max=limits.instances_max)
         self._path = path
         self._share = limits.share
         self._most = limits.most
         self._reserve = limits.reserve
         self._measure = measure or measure_machine
-        self._closed = closed
         self._disk_taken = disk_taken
         self._own_bytes = self._each_bytes = 0
-        self._promises: dict[Hashable, _Promise] = {}
-        self._expired: dict[Hashable, _Promise] = {}
-        self.off_duty = False
-        """True while the node is closed because its operator's hours are over."""
-        self._instances_max = limits.instances_max
-
-    @property
-    def closed(self) -> bool:
-        """True if the node accepts nothing new, also no Instance that asks for nothing."""
-        return self.off_duty or self._closed()
-
-    @property
-    def full(self) -> bool:
-        """True if there are as many promises as there may be."""
-        self._expire()
-        return 0 < self._instances_max <= len(self._promises)
-
-    @property
-    def promised_cpu_milli(self) -> int:
-        """How much CPU is promised to all Instances together."""
-        return sum(promise.figures.cpu_milli for promise in self._promises.values())
 
     def keep_memory(self, own_bytes: int, each_bytes: int) -> None:
         """Sets aside what the node itself uses, and what each Instance costs it besides what is promised."""
@@ -125,48 +88,6 @@ class MeasuredCapacity:
             return max(0, int(given - sum(getattr(figures, name) for figures in taken)))
 
         return _map(left)
-
-    def reserve(self, key: Hashable, figures: Figures, ttl_s: float) -> bool:
-        """Promise ``figures`` to ``key`` for ``ttl_s``. False when they are not free, or while closed or full.
-
-        Repeating it for a key replaces its promise; a confirmed one stays confirmed.
-        """
-        if self.closed:
-            return False
-        self._expire()
-        self._expired.pop(key, None)
-        before = self._promises.pop(key, None)
-        free = self.free()
-        if self.full or any(getattr(figures, field.name) > getattr(free, field.name) for field in fields(Figures)):
-            if before is not None:
-                self._promises[key] = before
-            return False
-        confirmed = before is not None and before.expires_s is None
-        self._promises[key] = _Promise(figures, None if confirmed else self._clock.monotonic_s() + ttl_s)
-        return True
-
-    def confirm(self, key: Hashable) -> None:
-        """Keep the promise until it is released, also one that has expired: what is bound here counts, whether it fits or not."""
-        if (promise := self._promises.get(key) or self._expired.pop(key, None)) is not None:
-            promise.expires_s = None
-            self._promises[key] = promise
-
-    def restore(self, key: Hashable, figures: Figures) -> None:
-        """Renews a promise of before the node's restart until it is released, whether it fits or not."""
-        self._promises[key] = _Promise(figures, None)
-
-    def release(self, key: Hashable) -> None:
-        """Frees the room that was promised to ``key``. Unknown keys are fine."""
-        self._promises.pop(key, None)
-        self._expired.pop(key, None)
-
-    def _expire(self) -> None:
-        now_s = self._clock.monotonic_s()
-        for key, promise in list(self._promises.items()):
-            if promise.expires_s is not None and promise.expires_s <= now_s:
-                self._expired[key] = self._promises.pop(key)
-        while len(self._expired) > EXPIRED_MAX:
-            del self._expired[next(iter(self._expired))]
 
 
 def part_of(machine: Figures, share: float, most: Figures = NOTHING) -> Figures:

@@ -18,7 +18,7 @@ import psutil
 from veil.chain.endpoints import finality
 from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.chain.events.first_block import check_first_block
-from veil.cli.diagnosis import route_checks
+from veil.cli.diagnosis import cluster_checks, route_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import NodeSettings, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
@@ -187,6 +187,9 @@ def _age(age_s: float) -> CheckResult:
 def _runtime(settings: NodeSettings) -> Iterator[CheckResult]:
     if settings.runtime == "process":
         yield CheckResult("runtime", Level.WARN, "the driver process isolates nothing", "use containerd in production")
+        return
+    if settings.runtime == "kubernetes":
+        yield from asyncio.run(cluster_checks.findings(settings.kubernetes))
         return
     path, whose, setting = {
         "containerd": (settings.containerd_socket, "containerd", "VEIL_CONTAINERD_SOCKET"),

@@ -12,7 +12,8 @@ from hypothesis import strategies as st
 
 from tests.doubles.clocks import HandClock
 from veil.agent.machine import capacity as module
-from veil.agent.machine.capacity import EXPIRED_MAX, CapacityLimits, MeasuredCapacity, measure_machine
+from veil.agent.machine.capacity import CapacityLimits, MeasuredCapacity, measure_machine
+from veil.agent.machine.promises import EXPIRED_MAX
 from veil.types import Figures
 
 

@@ -7,7 +7,7 @@ import pytest
 
 from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import FakeMachine, FakeRuntime
-from veil.agent.machine.capacity import NOTHING, CapacityLimits, MeasuredCapacity
+from veil.agent.machine.capacity import CapacityLimits, MeasuredCapacity
 from veil.agent.machine.pressure import (
     DISK_FREE_MIN_BYTES,
     HOLD_S,
@@ -18,6 +18,7 @@ from veil.agent.machine.pressure import (
     pressures,
     read_machine,
 )
+from veil.agent.machine.promises import NOTHING
 from veil.errors import ContainerFailed, RuntimeUnavailable
 from veil.runtime.ports import DiskSpace
 from veil.types import Figures

@@ -1,0 +1,71 @@
+"""Reads Kubernetes' quantities as figures, and calculates with them."""
+
+from collections.abc import Callable, Iterable, Mapping
+from functools import lru_cache
+
+from veil.agent.machine.promises import NOTHING
+from veil.errors import InvalidInput
+from veil.manifest.values.quantity import QUANTITY_MAX, parse_cpu
+from veil.types import Figures, Obj
+
+
+def resource_names(gpu_resource: str) -> dict[str, str]:
+    """Returns Kubernetes' name for each field of Figures."""
+    return {"cpu_milli": "cpu", "memory_bytes": "memory", "disk_bytes": "ephemeral-storage", "gpu_count": gpu_resource}
+
+
+@lru_cache(maxsize=1024)
+def amount(field: str, quantity: str) -> int:
+    """Returns a quantity in the unit of ``field``, rounded down. The API server keeps thousandths, also of a byte."""
+    try:
+        milli = parse_cpu(quantity)
+    except InvalidInput:  # the API server has checked the form, so it is too large
+        milli = QUANTITY_MAX
+    return milli if field == "cpu_milli" else milli // 1000
+
+
+def each(combine: Callable[..., int], *figures: Figures) -> Figures:
+    """Returns ``combine`` of the figures' CPU, of their memory, and so on."""
+    return Figures(
+        cpu_milli=combine(*(one.cpu_milli for one in figures)),
+        memory_bytes=combine(*(one.memory_bytes for one in figures)),
+        disk_bytes=combine(*(one.disk_bytes for one in figures)),
+        gpu_count=combine(*(one.gpu_count for one in figures)),
+    )
+
+
+def together(figures: Iterable[Figures]) -> Figures:
+    return each(lambda *values: sum(values), NOTHING, *figures)
+
+
+def less(whole: Figures, part: Figures) -> Figures:
+    """Returns ``whole`` without ``part``, and 0 where that is more."""
+    return each(lambda there, taken: max(0, there - taken), whole, part)
+
+
+def fits(part: Figures, whole: Figures) -> bool:
+    return less(part, whole) == NOTHING
+
+
+def requests_of(spec: Obj, gpu_resource: str) -> Figures:
+    """Returns what the scheduler and the quota count for a pod.
+
+    That is its containers with the sidecars, or an init container with the sidecars before it if that is more, and the overhead
+    of its runtime class. Source: `PodRequests` in k8s.io/component-helpers/resource.
+    """
+
+    def read(quantities: Mapping[str, str] | None) -> Figures:
+        names = resource_names(gpu_resource).items()
+        return Figures(**{field: amount(field, (quantities or {}).get(name, "0")) for field, name in names})
+
+    def asked(container: Obj) -> Figures:
+        return read((container.get("resources") or {}).get("requests"))
+
+    sidecars = starting = NOTHING
+    for container in spec.get("initContainers") or ():
+        meanwhile = together((sidecars, asked(container)))
+        starting = each(max, starting, meanwhile)
+        if container.get("restartPolicy") == "Always":
+            sidecars = meanwhile
+    running = together((sidecars, *map(asked, spec["containers"])))
+    return together((each(max, starting, running), read(spec.get("overhead"))))
