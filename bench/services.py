@@ -29,8 +29,8 @@ from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import Network
 from veil.identity import Identity
-from veil.services.state import Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import STATE, CarrierSupervisor
+from veil.services.state import STATE, Replica, ServedInstance, Service, ServiceAddress, ServiceBackend, Space
+from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
 from veil.types import ClusterId, Generation, ReplicaKey
 from veil.wire.codec import encode

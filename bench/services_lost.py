@@ -24,8 +24,7 @@ from pathlib import Path
 from bench.mesh.wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
 from veil.agent.network.firewall import gateway_of
-from veil.services.state import Replica, Service, ServiceAddress, ServiceBackend, Space
-from veil.services.supervisor import STATE
+from veil.services.state import STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.tickets import give
 from veil.types import ReplicaKey
 from veil.wire.codec import encode

@@ -123,6 +123,19 @@ class KubernetesSettings:
         value.cluster_runtimes,
         (),
     )
+    closed: tuple[IPv4Network, ...] = _setting(
+        "VEIL_KUBERNETES_CLOSED",
+        "public networks that Instances must not reach, comma separated: those of the cluster's pods, Services, machines and "
+        "API server. Private networks are always closed",
+        value.networks,
+        (),
+    )
+    services: int = _setting(
+        "VEIL_KUBERNETES_SERVICES",
+        "how many Kubernetes Services the node may make for its Instances' names",
+        value.between(8, 10000),
+        200,
+    )
     gpu_resource: str = _setting(
         "VEIL_KUBERNETES_GPU_RESOURCE", "the resource by which the cluster counts GPUs", str, "nvidia.com/gpu"
     )

@@ -179,6 +179,11 @@ def destinations(text: str) -> tuple[Destination, ...]:
     return tuple(map(_destination, texts(text)))
 
 
+def networks(text: str) -> tuple[IPv4Network, ...]:
+    """Each an IPv4 address or network."""
+    return tuple(IPv4Network(one, strict=False) for one in texts(text))
+
+
 def _destination(text: str) -> Destination:
     found = _DESTINATION.fullmatch(text)
     if found is None:

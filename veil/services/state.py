@@ -4,7 +4,10 @@ from pathlib import Path
 
 import msgspec
 
+from veil.services.routes import GatewayState
 from veil.wire.network_policies import Protocol
+
+STATE = "services.json"
 
 RECORDS = "services-*.pid"
 """Each of these files beside the state file names a process that reads it (:mod:`veil.runtime.machine.detached`)."""
@@ -12,6 +15,9 @@ RECORDS = "services-*.pid"
 LOG = "services.log"
 PORT = "services.port"
 """This file beside the state file holds the port at which other nodes connect, where any port may be taken."""
+
+DIALS_OUT = 1
+"""A node that accepts no connections names this as its port. Nothing listens there, so nodes that try it ask for a call back."""
 
 HOST_PORTS = "services.entrances"
 """This file beside the state file lists the ports at which clients from outside are let in now, as JSON."""
@@ -177,6 +183,8 @@ class CarrierState(msgspec.Struct, frozen=True, kw_only=True):
     addresses: dict[str, str] = {}
     """The addresses of services, by ``namespace/name``, and of each of their replicas, by ``namespace/name/workload-replica``
     (:mod:`veil.services.addresses`)."""
+    gateway: GatewayState = msgspec.field(default_factory=GatewayState)
+    """Empty on a machine."""
 
 
 class StateFile:

@@ -28,6 +28,7 @@ from veil.services.state import (
     LOG,
     PORT,
     RECORDS,
+    STATE,
     CarrierState,
     Certificate,
     Meeting,
@@ -46,8 +47,6 @@ log = logging.getLogger(__name__)
 
 PERIOD_S = 2.0
 """How soon the node notices that the process has ended."""
-
-STATE = "services.json"
 
 END_S = 10.0
 

@@ -26,8 +26,8 @@ from veil.runtime.machine.leftovers import remove_cgroups
 from veil.services.addresses import NAMES_PORT
 from veil.services.carrier.process import CurrentLookups
 from veil.services.carrier.resolver import NameResolver
-from veil.services.state import RECORDS, ServedInstance, StateFile
-from veil.services.supervisor import STATE, CarrierSupervisor
+from veil.services.state import RECORDS, STATE, ServedInstance, StateFile
+from veil.services.supervisor import CarrierSupervisor
 
 PLUGINS = Path("/usr/lib/cni")
 SUBNET, GATEWAY = IPv4Network("10.88.0.0/24"), "10.88.0.1"

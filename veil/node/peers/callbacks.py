@@ -13,7 +13,7 @@ from veil.mesh.ports import PeerState
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
 from veil.services.meeting import TOKEN_S, make_token
-from veil.services.state import Meeting, ServiceAddress
+from veil.services.state import DIALS_OUT, Meeting, ServiceAddress
 from veil.services.supervisor import CarrierSupervisor
 from veil.types import PeerId
 from veil.wire.codec import decode, encode, sha256
@@ -144,7 +144,7 @@ class Calling:
     def _place(self, seeker: PeerId, waiter: PeerId) -> tuple[MeetingPlace, ...]:
         """Makes a place at this node's own address. The token stays for a while, so that a waiting node need not begin again."""
         port, now_s = self._carrier.port if self._carrier is not None else 0, self._clock.now_s()
-        if not port:
+        if port in (0, DIALS_OUT):
             return ()
         tokens = self._tokens.setdefault(seeker, {})
         while tokens and next(iter(tokens.values()))[1] <= now_s:

@@ -12,7 +12,7 @@ from veil.errors import VeilError
 from veil.identity import peer_id_text
 from veil.mesh.addresses import leads_away, parse_place
 from veil.mesh.ports import Mesh
-from veil.services.state import ServiceAddress
+from veil.services.state import DIALS_OUT, ServiceAddress
 from veil.store.projection import Projection
 from veil.types import Clock, PeerId
 from veil.wire.codec import decode, encode
@@ -98,7 +98,7 @@ class Reachability:
             if not (port := await self._port_of(peer)):
                 self._closed.pop(peer, None)
                 return
-            address = ServiceAddress(peer=peer, hosts=await self.found(peer), port=port)
+            address = ServiceAddress(peer=peer, hosts=await self.found(peer) if port != DIALS_OUT else (), port=port)
             if not await self._is_open(address.hosts, address.port):
                 called = await self.call(peer)
                 if called is None:
@@ -127,7 +127,7 @@ class Reachability:
         return decode(await self._mesh.request(peer, SERVICE_PORT, b"", deadline_s=ASK_DEADLINE_S), ServicePortReply).port
 
     async def _is_open(self, hosts: Iterable[str], port: int) -> bool:
-        return any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))
+        return port != DIALS_OUT and any(await asyncio.gather(*(self._answers(host, port) for host in hosts)))
 
     async def found(self, peer: PeerId) -> tuple[str, ...]:
         """Returns where the mesh has found ``peer``: what it says of itself may be another node's machine, or this one."""

@@ -27,7 +27,8 @@ from veil.node.instances import name_conditions
 from veil.node.instances.reports import InstanceReports
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ASK_DEADLINE_S, Reachability
-from veil.services.state import Replica, Service, ServiceBackend, Space
+from veil.services.gateway_supervisor import NO_ENTRANCE
+from veil.services.state import DIALS_OUT, Replica, Service, ServiceBackend, Space
 from veil.services.supervisor import CarrierSupervisor
 from veil.services.tickets import give
 from veil.store.objects import ObjectStore
@@ -199,7 +200,9 @@ class ServiceDirectory:
             is_open = is_entered and bool(own) and own <= ports
             status: Obj = {"loadBalancer": {"ingress": hosts}} if is_open and hosts else {}
             said = {name_conditions.REACHABLE: self._reached(obj), name_conditions.ENTRANCE: None}
-            if is_entered and wanted and (wanted <= ports or now_s - self._entered_s[called] > OPENED_S):
+            if is_entered and wanted and self._carrier is not None and self._carrier.port == DIALS_OUT:
+                said[name_conditions.ENTRANCE] = name_conditions.NameCondition(False, name_conditions.ENTRANCE_TAKEN, NO_ENTRANCE)
+            elif is_entered and wanted and (wanted <= ports or now_s - self._entered_s[called] > OPENED_S):
                 said[name_conditions.ENTRANCE] = name_conditions.of_entrance(
                     wanted, ports, {one: taken[one] for one in wanted & taken.keys()}
                 )

@@ -10,15 +10,15 @@ A flow is all that one socket sends to one address. It stays with its replica un
 
 import asyncio
 import logging
+import math
 import socket
 from collections import Counter
 from collections.abc import Callable, Coroutine
 from dataclasses import dataclass, field
-from typing import cast
+from typing import Protocol, cast
 
 from veil.errors import VeilError
 from veil.services.carrier.connections import Connections
-from veil.services.carrier.conntrack import Flows
 from veil.services.carrier.lookups import Goal, Lookups, ReplicaPort
 from veil.services.carrier.outgoing import AVOIDED_S, Outgoing, in_order
 from veil.services.policies import ConnectionSource
@@ -45,6 +45,9 @@ BUFFER_MAX_BYTES = 1 << 20
 DATAGRAM_MAX_BYTES = 65507
 """No datagram of UDP over IPv4 is larger than this."""
 
+HOST_S = 0.1
+"""How long datagrams go to an Instance's address before it is looked up again: a pod that moves gets another one."""
+
 HEAD_BYTES = 4
 _END = bytes(HEAD_BYTES)
 
@@ -52,20 +55,39 @@ Heard = Callable[[int, bytes], None]
 """Takes an answer to a flow."""
 
 
-class Sockets:
-    """Keeps one socket for each flow to one port of an Instance of this node."""
+class FlowDestinations(Protocol):
+    """Knows where the flows that end at one socket were meant to go."""
 
-    def __init__(self, host: str, port: int, heard: Heard) -> None:
-        self._to = host, port
+    def meant(self, client: tuple[str, int]) -> tuple[str, int]:
+        """Returns the service's address and port; nowhere for none. Raises OSError."""
+        ...
+
+    def close(self) -> None: ...
+
+
+class Sockets:
+    """Keeps one socket for each flow to one port of an Instance of this node. ``host`` returns its address now, or nothing."""
+
+    def __init__(self, host: Callable[[], str], port: int, heard: Heard) -> None:
+        self._host = host
+        self._to = "", port
+        self._look_s = -math.inf
         self._heard = heard
         self._open: dict[int, tuple[socket.socket, float]] = {}
         """The one that was used last comes last."""
 
     def send(self, flow: int, data: bytes) -> None:
         """Sends a datagram of a flow; one that no program takes is lost."""
-        loop = asyncio.get_running_loop()
+        now_s = asyncio.get_running_loop().time()
+        if now_s >= self._look_s:
+            self._look_s = now_s + HOST_S
+            if (host := self._host()) != self._to[0]:
+                self.close()
+                self._to = host, self._to[1]
+        if not self._to[0]:
+            return
         one = self._open.pop(flow)[0] if flow in self._open else self._connect(flow)
-        self._open[flow] = one, loop.time()
+        self._open[flow] = one, now_s
         try:
             one.send(data)
         except OSError as error:
@@ -116,7 +138,7 @@ async def read(shared: Stream, heard: Heard) -> None:
         heard(int.from_bytes(frame[:HEAD_BYTES]), frame[HEAD_BYTES:])
 
 
-async def answer(shared: Stream, host: str, port: int) -> bool:
+async def answer(shared: Stream, host: Callable[[], str], port: int) -> bool:
     """Carries what another node's Instances send to one of this node. True if the connection can be used again."""
     sockets = Sockets(host, port, lambda flow, data: write(shared, flow, data))
     try:
@@ -155,11 +177,17 @@ class _Lane:
 class Datagrams(asyncio.DatagramProtocol):
     """Carries what this node's Instances send to services.
 
-    ``lookups`` returns what is known now, ``kernel`` where a flow goes.
+    ``lookups`` returns what is known now, ``kernel`` where a flow goes. Several that share ``count`` share FLOWS_MAX.
     """
 
     def __init__(
-        self, me: PeerId, outgoing: Outgoing, connections: Connections, lookups: Callable[[], Lookups], kernel: Flows
+        self,
+        me: PeerId,
+        outgoing: Outgoing,
+        connections: Connections,
+        lookups: Callable[[], Lookups],
+        kernel: FlowDestinations,
+        count: Counter[str] | None = None,
     ) -> None:
         self._me = me
         self._connections = connections
@@ -169,10 +197,15 @@ class Datagrams(asyncio.DatagramProtocol):
         self._kernel = kernel
         self._flows: dict[tuple[str, int], _Flow] = {}
         self._lanes: dict[tuple[ReplicaPort, ConnectionSource], asyncio.Task[_Lane]] = {}
-        self._count: Counter[str] = Counter()
+        self._count = Counter[str]() if count is None else count
         self._next = 0
         self._is_unsaid = False
         self._tasks: set[asyncio.Task[None]] = set()
+
+    @property
+    def is_idle(self) -> bool:
+        """True if it has no flow and no way to a replica."""
+        return not (self._flows or self._lanes)
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         self._transport = cast(asyncio.DatagramTransport, transport)
@@ -286,7 +319,11 @@ class Datagrams(asyncio.DatagramProtocol):
 
         lookups = self._lookups()
         if target.peer == self._me:
-            if not (host := lookups.here(target.key, target.port, "UDP", goal.source)):
+
+            def host() -> str:
+                return self._lookups().here(target.key, target.port, "UDP", goal.source)
+
+            if not host():
                 raise ConnectionError("the replica has left this node")
             sockets = Sockets(host, target.port, heard)
             lane.send, lane.end = sockets.send, sockets.close

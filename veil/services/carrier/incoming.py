@@ -61,6 +61,8 @@ class Incoming:
             if self.count >= CONNECTIONS_MAX:
                 raise LimitExceeded(f"CONNECTIONS_MAX={CONNECTIONS_MAX} connections are open")
             host, port, protocol = self._admit(data, on_identified)
+            if not (address := host()):
+                raise NotFound("the replica has just left this node")
         except VeilError as error:
             log.warning("%s is refused: %s", shared.writer.get_extra_info("peername")[0], error.message)
             shared.writer.write(NO)
@@ -74,7 +76,7 @@ class Incoming:
                 self.count -= 1
         try:
             async with asyncio.timeout(INSTANCE_S):
-                program = Stream(*await asyncio.open_connection(host, port, limit=LIMIT_BYTES))
+                program = Stream(*await asyncio.open_connection(address, port, limit=LIMIT_BYTES))
         except (OSError, TimeoutError):
             shared.writer.write(NOBODY)
             return False
@@ -85,8 +87,8 @@ class Incoming:
         finally:
             self.count -= 1
 
-    def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[str, int, Protocol]:
-        """Returns address, port and protocol of the Instance that is asked for, if the sender may go there.
+    def _admit(self, data: bytes, on_identified: Callable[[PeerId], None]) -> tuple[Callable[[], str], int, Protocol]:
+        """Returns what gives the address of the Instance that is asked for, its port and protocol, if the sender may go there.
 
         Raises Forbidden, SignatureInvalid, WireInvalid.
         """
@@ -102,8 +104,8 @@ class Incoming:
         on_identified(peer)
         key = ReplicaKey(ObjectId(asked.object_id), Generation(asked.generation), asked.replica)
         source = ConnectionSource(asked.workload, asked.client)
-        if not (address := lookups.here(key, asked.port, asked.protocol, source)):
+        if not lookups.here(key, asked.port, asked.protocol, source):
             raise NotFound("the replica is not here, or does not list the port")
         if not lookups.admits(key, asked.port, asked.protocol, source, peer):
             raise Forbidden(f"no NetworkPolicy allows connections from {asked.workload or asked.client}")
-        return address, asked.port, asked.protocol
+        return lambda: self._lookups().here(key, asked.port, asked.protocol, source), asked.port, asked.protocol

@@ -75,13 +75,10 @@ class Lookups:
         self.members = frozenset(map(PeerId, state.members))
         heard = {space.name for space in state.spaces if space.ticket}
         self._policies = {space.name: policies_of(space.policies) for space in state.spaces}
-        self.names = Names(
-            state.served,
-            state.addresses,
-            {one.namespace for one in state.served} - heard,
-            ports={_called(one): one.called for one in state.services},
-            confined={one.address for one in state.served if not resolves(self._of(one.namespace).leaving(one.workload))},
-        )
+        self._unheard = {one.namespace for one in state.served} - heard
+        self._named_ports = {_called(one): one.called for one in state.services}
+        self._confined = {one.address for one in state.served if not resolves(self._of(one.namespace).leaving(one.workload))}
+        self.names = Names(state.served, state.addresses, self._unheard, ports=self._named_ports, confined=self._confined)
         self._asker = {one.address: one for one in state.served}
         self._served = {one.instance: one for one in state.served}
         self._spaces = {one.id: one for one in state.spaces}

@@ -76,28 +76,28 @@ class Names:
         """Returns what the Instance at ``address`` is told; None when others have to be asked."""
         asker = self._by_address.get(address)
         if asker is None or len(question.question) != 1:
-            return _reply(question, dns.rcode.REFUSED)
+            return reply_with(question, dns.rcode.REFUSED)
         name, kind = question.question[0].name, question.question[0].rdtype
         if (records := self._ports_at(name, asker.namespace)) is not None:
             return self._with_ports(question, records if kind in (dns.rdatatype.SRV, dns.rdatatype.ANY) else [], asker)
         found = self._find(name, asker.namespace)
         if found:
-            reply = _reply(question, dns.rcode.NOERROR)
+            reply = reply_with(question, dns.rcode.NOERROR)
             reply.flags |= dns.flags.AA
             if kind in (dns.rdatatype.A, dns.rdatatype.ANY):
                 reply.answer.append(dns.rrset.from_text(name, TTL_S, "IN", "A", *found))
             return reply
         if _is_inside(name) or (not asker.own and _is_private_reverse(name)):
-            return _reply(question, dns.rcode.NXDOMAIN)
-        return _reply(question, dns.rcode.REFUSED) if address in self._confined else None
+            return reply_with(question, dns.rcode.NXDOMAIN)
+        return reply_with(question, dns.rcode.REFUSED) if address in self._confined else None
 
     def may_come(self, question: Message, address: str) -> bool:
         """True if the Instance at ``address`` asks for a name of its namespace that is unknown only because it is new here."""
         asker = self._by_address.get(address)
         if asker is None or asker.namespace not in self._unheard or len(question.question) != 1:
             return False
-        name = _without_port(question.question[0].name)
-        named = _is_inside(name) and bool(_called(name, asker.namespace))
+        name = without_port(question.question[0].name)
+        named = _is_inside(name) and bool(name_parts(name, asker.namespace))
         return named and not self._find(name, asker.namespace)
 
     def shown(self, question: Message, answer: Message, address: str) -> Message:
@@ -108,17 +108,17 @@ class Names:
         asker = self._by_address.get(address)
         if asker is not None and asker.own:
             return answer
-        if any(map(_is_private, _addresses(answer))):
-            return _reply(question, dns.rcode.NXDOMAIN)
+        if any(map(_is_private, addresses_in(answer))):
+            return reply_with(question, dns.rcode.NXDOMAIN)
         answer.additional.clear()
         return answer
 
     def _ports_at(self, name: dns.name.Name, namespace: str) -> list[tuple[int, dns.name.Name]] | None:
         """The ports that ``_port._protocol.service`` means, each with who has it; None for a name that is none of these."""
-        if (service := _without_port(name)) == name:
+        if (service := without_port(name)) == name:
             return None
         asked = [label.decode("ascii", "replace").lower() for label in name.labels[:2]]
-        called = _called(service, namespace)
+        called = name_parts(service, namespace)
         found = [
             port
             for one, protocol, port in self._ports.get("/".join(called), ())
@@ -128,7 +128,7 @@ class Names:
 
     def _with_ports(self, question: Message, records: list[tuple[int, dns.name.Name]], asker: ServedInstance) -> Message:
         """Returns the answer with the ports, and with the address, which would be asked for next."""
-        reply = _reply(question, dns.rcode.NOERROR)
+        reply = reply_with(question, dns.rcode.NOERROR)
         reply.flags |= dns.flags.AA
         name = question.question[0].name
         if records:
@@ -140,20 +140,20 @@ class Names:
         return reply
 
     def _find(self, name: dns.name.Name, namespace: str) -> list[str]:
-        called = _called(name, namespace)
+        called = name_parts(name, namespace)
         if (address := self._services.get("/".join(called))) is not None:
             return [address]
         return self._addresses.get((namespace, called[1]), []) if len(called) == 2 else []
 
 
-def _without_port(name: dns.name.Name) -> dns.name.Name:
+def without_port(name: dns.name.Name) -> dns.name.Name:
     """The service's, for one that begins with ``_port._protocol``."""
     asked = [label.lower() for label in name.labels[:2]]
     is_port = len(asked) == 2 and asked[0].startswith(b"_") and asked[1].decode("ascii", "replace") in _PROTOCOLS
     return dns.name.Name(name.labels[2:]) if is_port else name
 
 
-def _called(name: dns.name.Name, namespace: str) -> list[str]:
+def name_parts(name: dns.name.Name, namespace: str) -> list[str]:
     """The namespace, the service and perhaps the replica that ``name`` means there; empty for what is none of its names."""
     zone = next(zone for zone in (INSIDE, KUBERNETES, SHORT, dns.name.root) if name.is_subdomain(zone))
     labels = [label.decode("ascii", "replace").lower() for label in name.relativize(zone).labels]
@@ -176,16 +176,16 @@ def _is_inside(name: dns.name.Name) -> bool:
 
 def failed(question: Message) -> Message:
     """Returns the answer for when no other resolver answers."""
-    return _reply(question, dns.rcode.SERVFAIL)
+    return reply_with(question, dns.rcode.SERVFAIL)
 
 
-def _reply(question: Message, code: dns.rcode.Rcode) -> Message:
+def reply_with(question: Message, code: dns.rcode.Rcode) -> Message:
     reply = dns.message.make_response(question, recursion_available=True)
     reply.set_rcode(code)
     return reply
 
 
-def _addresses(answer: Message) -> Iterator[str]:
+def addresses_in(answer: Message) -> Iterator[str]:
     """Yields the addresses to which an answer leads: its own, those of the hosts that it names, and hints of where a service is
     (RFC 9460).
     """

@@ -56,9 +56,12 @@ class Outgoing:
         return self._open.total()
 
     async def serve(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Carries a connection of an Instance."""
+        """Carries a connection of an Instance that the firewall has led here."""
+        await self.lead(*meant(writer.get_extra_info("socket")), reader, writer)
+
+    async def lead(self, address: str, port: int, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        """Carries a connection of an Instance to a port of the service that has this address."""
         asker = self._lookups().asker(writer.get_extra_info("peername")[0])
-        address, port = meant(writer.get_extra_info("socket"))
 
         def goal() -> Goal | None:
             return self._lookups().goal(asker, address, port) if asker is not None else None

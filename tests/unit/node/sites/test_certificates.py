@@ -18,8 +18,8 @@ from veil.node.sites.directory import SiteDirectory, SiteHost
 from veil.node.sites.issuing import Issued, Order
 from veil.objects.canonical import Admitted
 from veil.services import proxy
-from veil.services.state import StateFile
-from veil.services.supervisor import STATE, CarrierSupervisor
+from veil.services.state import STATE, StateFile
+from veil.services.supervisor import CarrierSupervisor
 from veil.types import Obj, PeerId
 
 pytestmark = pytest.mark.looptime

@@ -1,0 +1,53 @@
+"""Keeps the objects of one kind as the node wants them, and writes only those that differ."""
+
+import hashlib
+from collections.abc import Collection
+
+import msgspec
+
+from veil.client.kinds import Resource
+from veil.pods.namespace import NamespaceObjects
+from veil.types import Obj
+
+
+class KeptObjects:
+    """Remembers the objects of ``resource`` that the selector ``labels`` chooses. Methods raise what the API server says."""
+
+    def __init__(self, namespace: NamespaceObjects, resource: Resource, labels: str) -> None:
+        self._namespace = namespace
+        self._resource = resource
+        self._labels = labels
+        self._there: dict[str, Obj] = {}
+        self._written: dict[str, bytes] = {}
+        """The digest of what was wanted of each object that is still as it was written."""
+
+    def __contains__(self, name: str) -> bool:
+        return name in self._there
+
+    async def refresh(self) -> None:
+        """Reads the objects, so that those which others changed or deleted are written again."""
+        found = {
+            one["metadata"]["name"]: one for one in (await self._namespace.list(self._resource, labels=self._labels))["items"]
+        }
+        self._written = {
+            name: digest
+            for name, digest in self._written.items()
+            if name in found and found[name]["spec"] == self._there[name]["spec"]
+        }
+        self._there = found
+
+    async def put(self, obj: Obj, *, creating: Obj | None = None) -> Obj:
+        """Returns the object as the API server has it. ``creating`` has more fields for the ``spec`` of a new one."""
+        name, digest = obj["metadata"]["name"], hashlib.sha256(msgspec.json.encode(obj)).digest()
+        if self._written.get(name) != digest:
+            more = creating if creating and name not in self._there else {}
+            self._there[name] = await self._namespace.apply(self._resource, obj | {"spec": obj["spec"] | more})
+            self._written[name] = digest
+        return self._there[name]
+
+    async def keep_only(self, names: Collection[str]) -> None:
+        """Deletes all others."""
+        for name in [name for name in self._there if name not in names]:
+            await self._namespace.delete(self._resource, name)
+            del self._there[name]
+            self._written.pop(name, None)

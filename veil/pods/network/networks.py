@@ -1,0 +1,286 @@
+"""Keeps what the pods of Instances need for their network: a NetworkPolicy each, Services for names, and the gateway's state.
+
+Kubernetes' own words go to the node's log alone. What is raised from here may stand in an Instance's status.
+"""
+
+import asyncio
+import contextlib
+import logging
+import math
+from collections.abc import Collection
+from dataclasses import dataclass
+
+from msgspec import structs
+
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.plan.network_spec import Network
+from veil.config import KubernetesSettings
+from veil.errors import ContainerFailed, InvalidInput, LimitExceeded, RuntimeUnavailable, VeilError
+from veil.pods.kinds import NETWORK_POLICIES, SERVICES
+from veil.pods.marks import PodRole
+from veil.pods.namespace import NamespaceObjects
+from veil.pods.network.kept import KeptObjects
+from veil.pods.network.pod_network import PodNetwork, asked_network, pod_network
+from veil.pods.network.policies import OutsideRules, instance_policy, outward
+from veil.pods.network.routing import (
+    NO_ROOM,
+    ServiceShares,
+    WantedNames,
+    block_of,
+    dns_route,
+    plan_routes,
+    service_name,
+    service_of,
+)
+from veil.services.gateway_supervisor import GatewaySupervisor
+from veil.services.routes import TOUCH_S, GatewayRoute, GatewayState
+from veil.services.state import ServedInstance
+from veil.setting_values import Destination
+from veil.types import Clock, ReplicaKey
+
+log = logging.getLogger(__name__)
+
+LOOK_S = 0.25
+"""How often the node looks for names that Instances wait for."""
+
+REFRESH_S = 30.0
+"""How soon the node writes again what others changed or deleted, and what the cluster refused."""
+
+RETRY_S = 2.0
+DNS_OPEN_S = 8.0
+"""How long the first pod of a namespace waits for the gateway to confirm its DNS. It starts without that afterwards."""
+
+
+@dataclass(frozen=True, slots=True)
+class _Member:
+    """What the network of an Instance depends on."""
+
+    key: ReplicaKey
+    namespace: str
+    workload: str
+    own: bool
+    public: bool
+    network: Network | None
+
+
+class PodNetworks:
+    """Keeps the networks of one node's pods. :meth:`run` has to run; ``allowed`` is VEIL_NETWORK_ALLOW."""
+
+    def __init__(
+        self,
+        namespace: NamespaceObjects,
+        gateway: GatewaySupervisor,
+        clock: Clock,
+        *,
+        settings: KubernetesSettings,
+        allowed: Collection[Destination] = (),
+    ) -> None:
+        self._gateway = gateway
+        self._clock = clock
+        self._image = settings.image
+        self._outside = OutsideRules(closed=settings.closed, allowed=tuple(allowed))
+        self._shares = ServiceShares(settings.services)
+        self._policies = KeptObjects(namespace, NETWORK_POLICIES, PodRole.INSTANCE.selector)
+        self._services = KeptObjects(namespace, SERVICES, PodRole.GATEWAY.selector)
+        self._members: dict[str, _Member] = {}
+        self._served = {one.instance: one for one in gateway.served}
+        """What the gateway knows of Instances, also of those that a node before this one prepared."""
+        self._addresses = {one.instance: one.address for one in gateway.served}
+        self._told: tuple[ServedInstance, ...] | None = None
+        self._staying: set[str] | None = None
+        """Instances that were there before the node's start; None until :meth:`remove_others` has said which."""
+        self._confirmed: set[str] = set()
+        """The addresses for DNS that no pod has to wait for."""
+        self._asked: dict[str, tuple[str, ...]] = {}
+        self._overruled: dict[str, str] = {}
+        """Why an Instance reaches nothing outside."""
+        self._writing, self._telling, self._changed = asyncio.Lock(), asyncio.Lock(), asyncio.Event()
+        self._refreshed_s = self._vouched_s = -math.inf
+        self._done: object = None
+        """What the last whole pass was made for."""
+
+    async def prepare(self, desired: DesiredInstance) -> PodNetwork:
+        """Isolates an Instance before it has a pod, and returns the fields that its pod needs. Idempotent.
+
+        Raises InvalidInput for a malformed template; ContainerFailed and RuntimeUnavailable may pass.
+        """
+        network = asked_network(desired)
+        member = _Member(desired.key, desired.namespace, desired.workload, desired.own, desired.public, network)
+        try:
+            async with self._writing:
+                await self._refresh()
+                self._members[desired.key.text] = member
+                dns = await self._put_dns(desired.namespace)
+                await self._put_policy(member, dns)
+            await self._tell()
+        except RuntimeUnavailable:
+            raise
+        except (VeilError, OSError) as error:
+            log.warning("the network of %s cannot be made: %s", desired.key.text, error)
+            raise ContainerFailed("its network cannot be made now", hint="the node's log says why") from error
+        self._changed.set()
+        if network is not None and desired.own:  # a stranger's pod waits at its gate
+            await self._wait_for(dns.address)
+        return pod_network(network, own=desired.own, gateway=dns.address, image=self._image)
+
+    async def set_address(self, key: ReplicaKey, address: str) -> None:
+        """Notes the address of an Instance's pod; empty for none. Any other Instance loses it. Raises OSError."""
+        self._addresses = {other: one for other, one in self._addresses.items() if one != address} | {key.text: address}
+        await self._tell()
+
+    async def remove(self, key: ReplicaKey) -> None:
+        """Forgets an Instance whose pods are gone. :meth:`run` deletes its objects. Raises OSError."""
+        self._forget({key.text})
+        await self._tell()
+
+    async def remove_others(self, keys: Collection[ReplicaKey]) -> None:
+        """Forgets all but these Instances, whose addresses are current. Nothing is deleted before the first call."""
+        self._staying = {key.text for key in keys}
+        self._forget({*self._members, *self._served, *self._addresses} - self._staying)
+        await self._tell()
+
+    def notice(self, key: ReplicaKey) -> str:
+        """Returns what an Instance's owner should know of its connections; empty for nothing."""
+        member, refused = self._members.get(key.text), self._gateway.gateway.refused
+        for called in self._asked.get(key.text, ()):
+            if member is not None and called in refused:
+                name = f"the name {called.rpartition('/')[2]}" if member.public else "a name that it asks for"
+                return f"{name} leads nowhere: {refused[called]}"
+        return self._overruled.get(key.text, "")
+
+    async def run(self) -> None:
+        """Keeps Services and policies current until it is cancelled."""
+        while True:
+            self._changed.clear()
+            pause_s = LOOK_S if self._members else TOUCH_S
+            try:
+                await self.sync()
+            except (VeilError, OSError) as error:
+                log.log(logging.DEBUG if isinstance(error, RuntimeUnavailable) else logging.WARNING, "pods' networks: %s", error)
+                pause_s = RETRY_S
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(pause_s):
+                    await self._changed.wait()
+
+    async def sync(self) -> None:
+        """Writes and deletes what differs. Level-triggered, and cheap while nothing has changed. Raises VeilError, OSError."""
+        if self._staying is None:
+            return
+        if self._clock.monotonic_s() - self._vouched_s >= TOUCH_S:
+            await self._tell()
+            await asyncio.to_thread(self._gateway.vouch)
+            self._vouched_s = self._clock.monotonic_s()
+        async with self._writing:
+            await self._refresh()
+            self._asked = self._gateway.report().asked
+            said = {name: self._gateway.said(name) for name in {one.namespace for one in self._members.values()}}
+            facts = (dict(self._members), {*self._staying}, {*self._served}, self._gateway.services, said, self._asked)
+            if facts != self._done:
+                await self._put_policies()
+                await self._put_routes()
+                self._done = facts
+
+    def _forget(self, instances: set[str]) -> None:
+        for instance in instances:
+            for known in (self._members, self._served, self._addresses, self._overruled):
+                known.pop(instance, None)
+        if self._staying is not None:
+            self._staying -= instances
+        self._changed.set()
+
+    async def _tell(self) -> None:
+        """An Instance is told before it has an address, so that the node asks for its names and policies while its pod starts."""
+        async with self._telling:
+            self._served |= {text: _served(text, one.network) for text, one in self._members.items() if one.network is not None}
+            served = tuple(structs.replace(one, address=self._addresses.get(text, "")) for text, one in self._served.items())
+            if served != self._told:
+                await asyncio.to_thread(self._gateway.tell, served)
+                self._told = served
+
+    async def _refresh(self) -> None:
+        if self._clock.monotonic_s() - self._refreshed_s >= REFRESH_S:
+            await self._policies.refresh()
+            await self._services.refresh()
+            self._refreshed_s, self._done = self._clock.monotonic_s(), None
+
+    async def _wait_for(self, address: str) -> None:
+        """Waits until the gateway has reached itself at this address: programs ask for names as soon as they start."""
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(DNS_OPEN_S):
+                while address not in self._confirmed and address not in self._gateway.report().open:  # noqa: ASYNC110 - a file
+                    await asyncio.sleep(LOOK_S)
+        self._confirmed.add(address)
+
+    async def _put_policies(self) -> None:
+        routes = {one.called: one for one in self._gateway.gateway.routes}
+        for member in [*self._members.values()]:
+            if (dns := routes.get(member.namespace)) is not None:
+                await self._put_policy(member, dns)
+        await self._policies.keep_only({*self._members, *(self._staying or ())})
+
+    async def _put_policy(self, member: _Member, dns: GatewayRoute) -> None:
+        self._overruled.pop(member.key.text, None)
+        leaving = self._gateway.policies(member.namespace).leaving(member.workload) if member.network is not None else ()
+        try:
+            outwards = outward(self._outside, own=member.own, leaving=leaving)
+        except LimitExceeded as error:
+            outwards, self._overruled[member.key.text] = [], error.message
+        await self._policies.put(instance_policy(member.key, block_of(dns) if member.network is not None else None, outwards))
+
+    async def _put_dns(self, namespace: str) -> GatewayRoute:
+        state = self._gateway.gateway
+        routes = {one.called: one for one in state.routes}
+        routes[namespace] = await self._put_service(routes.get(namespace) or dns_route(namespace, state.routes, self._shares))
+        await self._route([*routes.values()], state.refused)
+        return routes[namespace]
+
+    async def _put_routes(self) -> None:
+        assert self._staying is not None
+        before = self._gateway.gateway.routes
+        namespaces = {one.namespace: one.own for one in self._served.values()}
+        namespaces |= {one.namespace: one.own for one in self._members.values()}
+        if self._staying - self._members.keys() - self._served.keys():  # their namespaces are not known yet
+            namespaces = {one.namespace: False for one in before} | namespaces
+        asked = {called for names in self._asked.values() for called in names}
+        wanted = WantedNames(namespaces=namespaces, services=self._gateway.services, names=self._gateway.addresses, asked=asked)
+        planned, refused = plan_routes(wanted, before, self._shares)
+        await self._services.keep_only({service_name(one) for one in planned})
+        routes = []
+        for route in planned:
+            try:
+                routes.append(await self._put_service(route))
+            except RuntimeUnavailable:
+                raise
+            except VeilError as error:
+                log.warning("the cluster refuses the Service %s: %s", service_name(route), error.message)
+                routes += [one for one in before if one.called == route.called and one.is_dns]  # its pods have its ports
+                refused[route.called] = NO_ROOM
+        await self._route(routes, refused)
+
+    async def _put_service(self, route: GatewayRoute) -> GatewayRoute:
+        """A Service that others deleted gets its address back if that is still free: pods and programs remember it."""
+        try:
+            made = await self._services.put(service_of(route), creating={"clusterIP": route.address} if route.address else None)
+        except InvalidInput:
+            if not route.address or service_name(route) in self._services:
+                raise
+            made = await self._services.put(service_of(route))
+        return structs.replace(route, address=made["spec"]["clusterIP"])
+
+    async def _route(self, routes: list[GatewayRoute], refused: dict[str, str]) -> None:
+        state = GatewayState(routes=tuple(routes), refused=refused, closed=tuple(map(str, self._outside.closed)))
+        self._confirmed &= {one.address for one in routes}
+        if state != self._gateway.gateway:
+            await asyncio.to_thread(self._gateway.route, state)
+
+
+def _served(instance: str, network: Network) -> ServedInstance:
+    return ServedInstance(
+        address="",
+        namespace=network.namespace,
+        names=network.names,
+        own=network.own,
+        instance=instance,
+        ports=network.listens,
+        udp_ports=network.datagrams,
+    )

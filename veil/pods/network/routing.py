@@ -1,0 +1,143 @@
+"""Decides which names get a Kubernetes Service, and which ports of the gateway stand for theirs. Pure.
+
+Services are scarce: each costs an address of the cluster and rules on all its machines. A namespace's first names get theirs at
+once, and other names and replicas when an Instance asks for them. A route stays while its name exists, because programs
+remember addresses.
+"""
+
+import hashlib
+from collections import Counter
+from collections.abc import Collection, Iterable, Iterator, Mapping
+from dataclasses import dataclass
+
+from msgspec import structs
+
+from veil.errors import LimitExceeded
+from veil.pods.marks import ROLE, PodRole
+from veil.services.routes import BLOCK_PORTS, BLOCKS, CLOSED_PORT, DNS_PORT, OPEN_PORT, GatewayRoute, RoutePort
+from veil.services.state import Service
+from veil.types import Obj
+from veil.wire.network_policies import Protocol
+
+UNASKED_MAX = 8
+"""How many routes a namespace gets before any Instance asks. A name without one takes a second or two at the first question."""
+
+NO_PORTS = "it lists no port, and this node, a Kubernetes cluster, reaches listed ports alone: add them to its `ports`"
+NO_ROOM = "this node, a Kubernetes cluster, has no room for more names or ports of the namespace"
+
+
+@dataclass(frozen=True, slots=True)
+class ServiceShares:
+    """Divides the Services that the node may make."""
+
+    total: int
+
+    @property
+    def names(self) -> int:
+        """An eighth is kept for the DNS of namespaces that come later."""
+        return self.total - self.total // 8
+
+    @property
+    def unasked(self) -> int:
+        """Routes that no Instance asked for are made while half of the Services are free."""
+        return self.total // 2
+
+    @property
+    def stranger(self) -> int:
+        """One namespace of another operator gets a quarter."""
+        return max(2, self.total // 4)
+
+
+def dns_route(namespace: str, routes: Collection[GatewayRoute], shares: ServiceShares) -> GatewayRoute:
+    """Returns the route for the DNS of a namespace that is new here, which gives it a block of ports. Raises LimitExceeded."""
+    block = next(_free(BLOCKS, {block_of(one) for one in routes if one.is_dns}), None)
+    if block is None or len(routes) >= shares.total:
+        raise LimitExceeded("this node has no room for the names of one more namespace")
+    return GatewayRoute(called=namespace, ports=(RoutePort("TCP", DNS_PORT, block), RoutePort("UDP", DNS_PORT, block)))
+
+
+def block_of(dns: GatewayRoute) -> int:
+    """Returns the first port of the namespace that has this route for its DNS."""
+    return dns.ports[0].at
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class WantedNames:
+    """Holds what there is to make routes for."""
+
+    namespaces: Mapping[str, bool]
+    """The namespaces that have Instances here, and whether each is the operator's own."""
+    services: Collection[Service]
+    names: Collection[str]
+    """All names of these services and their replicas, as keys of ``CarrierState.addresses``."""
+    asked: Collection[str] = ()
+
+
+def plan_routes(
+    wanted: WantedNames, before: Iterable[GatewayRoute], shares: ServiceShares
+) -> tuple[list[GatewayRoute], dict[str, str]]:
+    """Returns the routes, and why names that were asked for get none. What ``before`` has keeps its address and ports."""
+    kept = {one.called: one for one in before if one.namespace in wanted.namespaces}
+    routes = {called: one for called, one in kept.items() if one.is_dns}
+    count, refused = Counter(routes.keys()), {}
+    services = {f"{one.namespace}/{one.name}": one for one in wanted.services}
+    needed = dict.fromkeys([*kept, *sorted(wanted.asked)])
+    for called in needed | dict.fromkeys(sorted(services)):
+        namespace, service = called.partition("/")[0], services.get("/".join(called.split("/")[:2]))
+        if service is None or namespace not in routes or called not in wanted.names:
+            continue
+        if called not in needed and (count[namespace] > UNASKED_MAX or len(routes) >= shares.unasked):
+            continue
+        has_room = len(routes) < shares.names and (wanted.namespaces[namespace] or count[namespace] < shares.stranger)
+        others = [one for one in (kept | routes).values() if one.namespace == namespace]
+        ports = _ports(service, kept.get(called), others, block_of(routes[namespace])) if has_room or called in kept else None
+        if ports:
+            routes[called] = structs.replace(kept.get(called) or GatewayRoute(called=called, ports=()), ports=ports)
+            count[namespace] += 1
+        elif called in needed:
+            refused[called] = NO_ROOM if service.ports or service.udp_ports else NO_PORTS
+    return [*routes.values()], refused
+
+
+def _ports(service: Service, before: GatewayRoute | None, others: Collection[GatewayRoute], block: int) -> tuple[RoutePort, ...]:
+    """Returns a port of the block for each of the service's; none if they do not all fit."""
+    found: list[RoutePort] = []
+    listed: tuple[tuple[Protocol, tuple[int, ...]], ...] = (("TCP", service.ports), ("UDP", service.udp_ports))
+    for protocol, ports in listed:
+        had = {one.port: one.at for one in (before.ports if before else ()) if one.protocol == protocol}
+        taken = {one.at for route in others for one in route.ports if one.protocol == protocol}
+        free = _free(range(block, block + BLOCK_PORTS), taken)
+        for port in dict.fromkeys(ports):
+            if not (at := had.get(port) or next(free, 0)):
+                return ()
+            found.append(RoutePort(protocol, port, at))
+    return tuple(found)
+
+
+def _free(numbers: range, taken: Collection[int]) -> Iterator[int]:
+    """Yields the free numbers after the highest that is taken, then the gaps: old rules may still lead to one just freed."""
+    highest = max(taken, default=0)
+    return iter(sorted((one for one in numbers if one not in taken), key=lambda one: one < highest))
+
+
+def service_name(route: GatewayRoute) -> str:
+    """Returns the name of a route's Service. It shows no name of Veil's."""
+    return f"route-{hashlib.sha256(route.called.encode()).hexdigest()[:24]}"
+
+
+def service_of(route: GatewayRoute) -> Obj:
+    """Returns a route's Service. It leads to the node's pod also while the node is not ready, since the gateway goes on."""
+    gate = [RoutePort("TCP", port, port) for port in (OPEN_PORT, CLOSED_PORT) if route.is_dns]
+    ports = [
+        {"name": f"{one.protocol.lower()}-{one.port}", "protocol": one.protocol, "port": one.port, "targetPort": one.at}
+        for one in (*route.ports, *gate)
+    ]
+    return {
+        "metadata": {"name": service_name(route), "labels": {ROLE: PodRole.GATEWAY.value}},
+        "spec": {
+            "selector": {ROLE: PodRole.NODE.value},
+            "publishNotReadyAddresses": True,
+            "ipFamilies": ["IPv4"],
+            "ports": ports,
+        },
+    }

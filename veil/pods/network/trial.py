@@ -1,0 +1,213 @@
+"""Tries whether the cluster enforces NetworkPolicies: many accept them and enforce none.
+
+One pod listens at three ports. A second one may connect to all, and has to succeed. A third has the rules of a stranger's
+Instance, and one port each that both ends allow, that its own policy forbids, and that the listener's forbids. It has to get
+through to the first alone, and not to the API server.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Sequence
+from ipaddress import ip_address
+from typing import NamedTuple, TypeVar
+
+from veil.config import KubernetesSettings
+from veil.errors import VeilError
+from veil.loops import Backoff
+from veil.pods.kinds import NETWORK_POLICIES, PODS
+from veil.pods.marks import ROLE, PodRole
+from veil.pods.namespace import NamespaceObjects
+from veil.pods.network import knock
+from veil.pods.network.pod_network import knocking
+from veil.pods.network.policies import OutsideRules, PortSpan, network_policy, outward, ports_of
+from veil.types import Obj, Random
+
+log = logging.getLogger(__name__)
+
+T = TypeVar("T")
+
+PASSED_S = 3600.0
+"""How long a trial that has passed counts. Each stranger's pod also tries its own policy before it starts."""
+
+FAILED_S = (15.0, 900.0)
+"""How long the node waits after a trial that has not passed: at first, and at most."""
+
+SETTLE_S = 20
+"""How long the network plugin has to put the policies of a new pod into effect."""
+
+DEADLINE_S = 180
+"""How long a whole trial may take, with the download of Veil's image to a machine that lacks it."""
+
+LOOK_S = 0.3
+PART = "veil.dev/trial"
+NO_INGRESS, NO_EGRESS, ALLOWED = 7001, 7003, 7002
+"""The listener's ports. The allowed one ends a range of ports, as those of the gateway do."""
+
+API_SERVER = "$(KUBERNETES_SERVICE_HOST):$(KUBERNETES_SERVICE_PORT)"
+"""The kubelet replaces these."""
+
+_OWN_ALONE = "only this operator's instances run here"
+
+
+class TrialVerdict(NamedTuple):
+    """Holds the words of the node's condition ``Isolated``. They name no machine and no address."""
+
+    well: bool
+    reason: str
+    message: str = ""
+
+
+UNTRIED = TrialVerdict(False, "Trying", f"NetworkPolicies are being tried; until then {_OWN_ALONE}")
+ENFORCED = TrialVerdict(True, "Enforced")
+NOT_ENFORCED = TrialVerdict(
+    False, "NotEnforced", f"the cluster does not enforce NetworkPolicies, so {_OWN_ALONE}: use a network plugin that does"
+)
+PUBLIC_ADDRESSES = TrialVerdict(
+    False,
+    "ClusterReachable",
+    f"instances would reach the cluster's pods, machines or API server, so {_OWN_ALONE}: name their networks in "
+    "VEIL_KUBERNETES_CLOSED",
+)
+NOT_FINISHED = TrialVerdict(
+    False, "TrialNotFinished", f"the trial of NetworkPolicies did not finish, so {_OWN_ALONE}: the node's log says why"
+)
+
+
+class PolicyTrial:
+    """Knows whether strangers' Instances are kept apart here. :meth:`run` has to run, and calls ``on_change`` with news."""
+
+    def __init__(
+        self,
+        namespace: NamespaceObjects,
+        random: Random,
+        *,
+        settings: KubernetesSettings,
+        on_change: Callable[[], None] = lambda: None,
+    ) -> None:
+        self._namespace = namespace
+        self._random = random
+        self._settings = settings
+        self._outside = OutsideRules(closed=settings.closed)
+        self._on_change = on_change
+        self.verdict = UNTRIED
+
+    @property
+    def is_isolating(self) -> bool:
+        return self.verdict.well
+
+    async def run(self) -> None:
+        """Tries again and again until it is cancelled. A trial that does not finish leaves an earlier verdict in force."""
+        backoff = Backoff(*FAILED_S, random=self._random)
+        while True:
+            found = await self.try_once()
+            if found != self.verdict and (found != NOT_FINISHED or self.verdict == UNTRIED):
+                log.log(logging.INFO if found.well else logging.WARNING, "%s", found.message or "NetworkPolicies are enforced")
+                self.verdict = found
+                self._on_change()
+            if found.well:
+                backoff.worked()
+            await asyncio.sleep(PASSED_S if found.well else backoff.failed())
+
+    async def try_once(self) -> TrialVerdict:
+        """Runs one trial, and deletes its objects and those of trials that were interrupted."""
+        try:
+            await self._clear()
+            try:
+                async with asyncio.timeout(DEADLINE_S):
+                    found = await self._try(f"veil-trial-{self._random.bytes(4).hex()}")
+            except TimeoutError:
+                log.warning("the pods of the trial did not end in %d s: %s", DEADLINE_S, await self._waiting())
+                found = NOT_FINISHED
+            await self._clear()
+        except VeilError as error:
+            log.warning("NetworkPolicies cannot be tried: %s", error.message)
+            return NOT_FINISHED
+        return found
+
+    async def _try(self, trial: str) -> TrialVerdict:
+        listener, free, confined = names = [f"{trial}-{part}" for part in ("listener", "free", "confined")]
+        for policy in trial_policies(listener, free, confined, self._outside):
+            await self._namespace.create(NETWORK_POLICIES, policy)
+        await self._start(listener, ["listen", *map(str, (NO_INGRESS, NO_EGRESS, ALLOWED))])
+        (address,) = await self._until([listener], lambda pod: pod["status"].get("phase") == "Running" and pod["status"]["podIP"])
+        ports = {port: f"{address}:{port}" for port in (NO_INGRESS, NO_EGRESS, ALLOWED)}
+        closed = [f"{knock.CLOSED}={place}" for place in (ports[NO_INGRESS], ports[NO_EGRESS], API_SERVER)]
+        await self._start(free, ["expect", str(SETTLE_S), *(f"{knock.OPEN}={place}" for place in ports.values())])
+        await self._start(confined, ["expect", str(SETTLE_S), f"{knock.OPEN}={ports[ALLOWED]}", *closed])
+        ends = await self._until([free, confined], _ending)
+        places = await self._until(names, lambda pod: [pod["status"].get(field, "") for field in ("podIP", "hostIP")])
+        found = judge(*ends, addresses=[one for of in places for one in of if one], outside=self._outside)
+        if not found.well:
+            log.info("the trial's pods ended with %s", [(end["exitCode"], end.get("message", "")) for end in ends])
+        return found
+
+    async def _start(self, name: str, arguments: Sequence[str]) -> None:
+        spec = {
+            "containers": [knocking("knock", self._settings.image, arguments, requests={"cpu": "10m", "memory": "32Mi"})],
+            "restartPolicy": "Never",
+            "activeDeadlineSeconds": DEADLINE_S,
+            "terminationGracePeriodSeconds": 0,
+            "automountServiceAccountToken": False,
+            "enableServiceLinks": False,
+        }
+        await self._namespace.create(PODS, {"metadata": _metadata(name), "spec": spec})
+
+    async def _until(self, names: Sequence[str], look: Callable[[Obj], T | None]) -> list[T]:
+        """Returns what ``look`` finds in each of these pods, once it finds something in all."""
+        while True:
+            pods = {pod["metadata"]["name"]: pod for pod in await self._pods()}
+            found = [seen for name in names if name in pods and (seen := look(pods[name]))]
+            if len(found) == len(names):
+                return found
+            await asyncio.sleep(LOOK_S)
+
+    async def _pods(self) -> list[Obj]:
+        return list((await self._namespace.list(PODS, labels=PodRole.TRIAL.selector))["items"])
+
+    async def _waiting(self) -> str:
+        """Returns the reasons why the pods wait, such as Unschedulable or ErrImagePull."""
+        statuses = [pod["status"] for pod in await self._pods()]
+        said = [one for status in statuses for one in status.get("conditions", ())]
+        said += [one["state"].get("waiting", {}) for status in statuses for one in status.get("containerStatuses", ())]
+        return ", ".join(sorted({one["reason"] for one in said if one.get("reason")})) or "no reason given"
+
+    async def _clear(self) -> None:
+        for resource in (PODS, NETWORK_POLICIES):
+            for obj in (await self._namespace.list(resource, labels=PodRole.TRIAL.selector))["items"]:
+                await self._namespace.delete(resource, obj["metadata"]["name"])
+
+
+def trial_policies(listener: str, free: str, confined: str, outside: OutsideRules) -> list[Obj]:
+    """Returns the policies of the three pods with these names. Pure."""
+
+    def pod(name: str) -> list[Obj]:
+        return [{"podSelector": {"matchLabels": {PART: name}}}]
+
+    entering = {"from": pod(confined), "ports": ports_of([PortSpan("TCP", ALLOWED, NO_EGRESS)])}
+    leaving = {"to": pod(listener), "ports": ports_of([PortSpan("TCP", NO_INGRESS, ALLOWED)])}
+    return [
+        network_policy(_metadata(listener), ingress=[{"from": pod(free)}, entering], egress=[]),
+        network_policy(_metadata(free), ingress=[], egress=[{"to": pod(listener)}]),
+        network_policy(_metadata(confined), ingress=[], egress=[leaving, *outward(outside, own=False, leaving=None)]),
+    ]
+
+
+def judge(free: Obj, confined: Obj, *, addresses: Sequence[str], outside: OutsideRules) -> TrialVerdict:
+    """Returns the verdict from how the two pods' containers ended, and the addresses of the pods and their machines. Pure."""
+    closed = outside.all_closed
+    if not all(any(one in network for network in closed) for one in map(ip_address, addresses) if one.version == 4):
+        return PUBLIC_ADDRESSES
+    if free["exitCode"] == confined["exitCode"] == 0:
+        return ENFORCED
+    reached = [one for one in confined.get("message", "").split() if one.startswith(f"{knock.CLOSED}=")]
+    if any(one.endswith((f":{NO_INGRESS}", f":{NO_EGRESS}")) for one in reached):
+        return NOT_ENFORCED
+    return PUBLIC_ADDRESSES if reached else NOT_FINISHED
+
+
+def _metadata(name: str) -> Obj:
+    return {"name": name, "labels": {ROLE: PodRole.TRIAL.value, PART: name}}
+
+
+def _ending(pod: Obj) -> Obj | None:
+    return next((one["state"].get("terminated") for one in pod["status"].get("containerStatuses", ())), None)
