@@ -115,8 +115,8 @@ def _prepare_nodes(cluster: Kubernetes) -> None:
         node.run("sysctl", "--write", "net.ipv4.ip_forward=1")
         if not node.run("ip", "route", "show", "default"):  # without one, nothing is sent to a Service
             node.run("ip", "route", "add", "default", "via", cluster.control.wire.address)
-        leaving = [f"--source={pods}", "!", f"--destination={daemons.PODS}", "--out-interface=wire"]
-        node.run("iptables", "--wait", "--table=nat", "--append=POSTROUTING", *leaving, "--jump=MASQUERADE")
+        leaving = ["-s", str(pods), "!", "-d", str(daemons.PODS), "-o", "wire", "-j", "MASQUERADE"]
+        node.run("iptables", "-w", "-t", "nat", "-A", "POSTROUTING", *leaving)
         for other in {cluster.control, *cluster.nodes} - {node}:
             other.run("ip", "route", "add", str(pods), "via", node.wire.address)
         daemons.start_containerd(node, cluster.directory, pods)
