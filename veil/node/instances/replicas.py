@@ -124,7 +124,7 @@ def desired_instances(
             spec=template,
             resources=resources,
             uid=envelope.uid.hex() if envelope else "",
-            public=bool(envelope and envelope.body),
+            public=bool(envelope and envelope.body and not envelope.template),
             own=owns(binding.object_id),
             reserved=binding.state == "reserved",
             starts=permit(key) == "start" and (envelope is not None or not has_data({"template": template})),

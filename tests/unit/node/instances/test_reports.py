@@ -419,6 +419,14 @@ async def test_an_envelope_that_is_none_makes_the_template_a_secret(world: World
     assert not desired.public
 
 
+async def test_a_confidential_template_beside_a_public_strategy_is_a_secret(world: World) -> None:
+    envelope = msgspec.structs.replace(await world.workload(), template=bytes(32))
+    world.anchor("Workload", HELLO, encode(envelope), generation=2)
+    ((_, desired),) = desired_instances([binding()], world.projection, caught_up=True).items()
+    assert envelope.body
+    assert not desired.public
+
+
 async def test_what_is_the_operators_own(world: World) -> None:
     """A namespace that this node's account owns; not one without a name in the registry, and not that of another account."""
     me, other, access = world.identity.peer_id, world.other.peer_id, world.view.access
