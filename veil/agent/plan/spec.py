@@ -13,7 +13,7 @@ from pathlib import Path
 from typing import Any
 
 from veil.agent.plan import addresses
-from veil.agent.plan.expansion import environment, expanded
+from veil.agent.plan.expansion import environment, expanded_words
 from veil.agent.plan.keys import DesiredInstance, container_id, container_labels
 from veil.agent.plan.lifecycle import Hook, HookAction, hook_of
 from veil.agent.plan.network_spec import Network, aliases_of, network_of
@@ -321,8 +321,8 @@ def _planned(container: Mapping[str, Any], shared: _Shared) -> Planned:
     spec = ContainerSpec(
         id=container_id(desired.key, name),
         image=str(container["image"]),
-        command=tuple(expanded(word, variables) for word in _words(container.get("command"))),
-        args=tuple(expanded(word, variables) for word in _words(container.get("args"))),
+        command=expanded_words(_words(container.get("command")), variables),
+        args=expanded_words(_words(container.get("args")), variables),
         env=variables,
         hostname=hostname,
         workdir=str(container.get("workingDir", "")),
