@@ -34,7 +34,7 @@ def _volume(cluster: Kubernetes, name: str) -> Obj:
     spec = {
         "storageClassName": STORAGE_CLASS,
         "capacity": {"storage": "100Gi"},
-        "accessModes": ["ReadWriteOnce", "ReadWriteOncePod", "ReadWriteMany", "ReadOnlyMany"],
+        "accessModes": ["ReadWriteOnce", "ReadWriteMany", "ReadOnlyMany"],
         "local": {"path": str(path)},
         "nodeAffinity": {"required": {"nodeSelectorTerms": [everywhere]}},
     }
