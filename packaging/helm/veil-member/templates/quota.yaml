@@ -33,7 +33,6 @@ spec:
   hard:
     requests.cpu: {{ $.Values.quota.cpu | quote }}
     requests.memory: {{ $.Values.quota.memory | quote }}
-    requests.ephemeral-storage: {{ $.Values.quota.ephemeralStorage | quote }}
     requests.{{ $.Values.gpuResource }}: {{ $.Values.quota.gpus | quote }}
 {{- end }}
 ---
@@ -64,6 +63,9 @@ spec:
   hard:
     {{- $claims := addf (include "veil.amount" .Values.quota.storage) (include "veil.amount" .Values.node.storage.size) }}
     requests.storage: {{ printf "%.0f" $claims | quote }}
+    # Kubernetes counts this for no single class. The node gives Instances half of what its own pods leave.
+    {{- $own := include "veil.twice" (dict "values" .Values "name" "ephemeral-storage") }}
+    requests.ephemeral-storage: {{ include "veil.amount" .Values.quota.ephemeralStorage | mulf 2 | addf $own | printf "%.0f" | quote }}
     services: {{ .Values.network.services | quote }}
     services.nodeports: "0"
     services.loadbalancers: "0"
