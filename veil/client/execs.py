@@ -78,7 +78,9 @@ async def open_channels(
 
 
 @asynccontextmanager
-async def open_socket(config: KubeConfig, path_and_query: str) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
+async def open_socket(
+    config: KubeConfig, path_and_query: str, *, protocol: str = PROTOCOL
+) -> AsyncIterator[aiohttp.ClientWebSocketResponse]:
     """A WebSocket to the API that speaks in channels. Raises what the API answers with, NodeUnavailable, Untrusted."""
     headers = config.authorization
     base = "http://localhost" if config.socket is not None else config.server
@@ -86,7 +88,7 @@ async def open_socket(config: KubeConfig, path_and_query: str) -> AsyncIterator[
     timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S)
     async with aiohttp.ClientSession(connector=connector(config), timeout=timeout) as session:
         try:
-            socket = await session.ws_connect(url, protocols=(PROTOCOL,), headers=headers, max_msg_size=0)
+            socket = await session.ws_connect(url, protocols=(protocol,), headers=headers, max_msg_size=0)
         except aiohttp.WSServerHandshakeError as error:
             raise error_of(error.status, await _said(session, url, headers)) from error
         except (aiohttp.ClientError, OSError) as error:

@@ -1,0 +1,193 @@
+"""The pod agent runs a node's Instances in a Kubernetes namespace, as :mod:`veil.agent.agent` runs them on a machine.
+
+Everything is level-triggered. Another desired state, a change in a mirror or a timer only says *which* Instance to look at; what
+is done follows from what is desired, what the namespace has, and the Instance's record. So a node that was killed adopts its pods
+by doing what it always does. Probes, restarts and the replacement of a pod are Kubernetes' work.
+"""
+
+import asyncio
+import logging
+from collections.abc import Callable, Collection, Iterable, Mapping
+from pathlib import Path
+
+from veil.agent.assignments import Assignments
+from veil.agent.grace import Grace
+from veil.agent.plan.keys import DesiredInstance
+from veil.agent.restarts import RestartRequests
+from veil.agent.status import runtime_unavailable
+from veil.agent.volumes.directories import VolumeKind
+from veil.errors import NotFound, RuntimeUnavailable
+from veil.loops import kept_up
+from veil.pods.instances.claims import prune_claims
+from veil.pods.instances.reconciler import PodReconciler
+from veil.pods.instances.records import PodRecords
+from veil.pods.instances.sessions import PodSessions
+from veil.pods.instances.starts import PodSetup, PodStarts
+from veil.pods.instances.use import PodMeter
+from veil.pods.instances.workloads import InstanceWorkloads
+from veil.pods.namespace import KubernetesNamespace
+from veil.types import Clock, ReplicaKey, SystemRandom
+from veil.wire.placement.rounds import InstanceStatus
+from veil.work_queue import RetryPauses, WorkQueue
+
+log = logging.getLogger(__name__)
+
+RESYNC_S = 30.0
+"""How often the agent looks at everything without a reason."""
+
+SWEEP_S = 600.0
+"""How often it looks for Secrets and records of Instances that are gone. Only a crash leaves any."""
+
+RETRY_MAX_S = 5.0
+"""How long an Instance may still wait after the API server is back."""
+
+PARALLEL = 32
+"""How many Instances are looked at together. An API server slows down a client that asks for more at once."""
+
+
+class PodAgent:
+    """Implements :class:`veil.agent.ports.InstanceRunner`. It keeps its records in ``directory``.
+
+    It calls ``on_status`` with every change of an Instance's status, and ``on_gone`` when no pod of an Instance is left that a
+    machine answers for. It removes nothing before the first :meth:`set_desired`.
+    """
+
+    def __init__(
+        self,
+        namespace: KubernetesNamespace,
+        clock: Clock,
+        directory: Path,
+        on_status: Callable[[ReplicaKey, InstanceStatus], None],
+        *,
+        setup: PodSetup,
+        on_gone: Callable[[ReplicaKey], None] = lambda key: None,
+    ) -> None:
+        self._namespace = namespace
+        self._clock = clock
+        self._networks = setup.networks
+        self._records = PodRecords(directory)
+        self._assignments = Assignments(on_status)
+        self._workloads = InstanceWorkloads(namespace)
+        self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
+            "pod agent", self._look, retry=RetryPauses(most_s=RETRY_MAX_S), parallel=PARALLEL, random=SystemRandom()
+        )
+        self._workloads.subscribe(self._queue.add, lambda: self._queue.add(None))
+        self._starts = PodStarts(self._workloads, clock, setup)
+        restart_requests = RestartRequests()
+        self._reconciler = PodReconciler(
+            self._workloads,
+            self._assignments,
+            clock,
+            starts=self._starts,
+            records=self._records,
+            restart_requests=restart_requests,
+            on_gone=on_gone,
+        )
+        self.sessions = PodSessions(
+            namespace, self._workloads, self._assignments, clock, restart_requests=restart_requests, wake=self._queue.add
+        )
+        self.meter = PodMeter(namespace, self._assignments.all, self._workloads.of)
+        self._has_adopted = False
+        self._swept_s = float("-inf")
+        self._tasks: list[asyncio.Task[None]] = []
+
+    async def start(self) -> None:
+        """Starts the agent's tasks. The API server may be away."""
+        await asyncio.to_thread(self._records.adopt)
+        self._queue.start()
+        self._queue.add(None)
+        self._tasks = [asyncio.create_task(kept_up("pod agent's mirror", mirror.run)) for mirror in self._workloads.mirrors]
+
+    async def close(self) -> None:
+        """Stops the agent's tasks. Pods go on."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+        await self._queue.close()
+
+    def set_desired(
+        self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
+    ) -> None:
+        """Sets exactly which Instances run here from now on; the agent stops and removes every other one in the namespace.
+
+        ``ended`` are reported as gone even if there never was anything of them. ``grace``: how long a removal may take.
+        """
+        before, self._reconciler.grace = self._reconciler.grace, grace or Grace()
+        if not self._assignments.is_known:
+            self._queue.add(None)
+        changed = self._assignments.assign(desired, ended) | (self._reconciler.grace.at_once - before.at_once)
+        for key in sorted(changed | self._assignments.ended):
+            self._queue.add(key)
+
+    @property
+    def given_up(self) -> frozenset[ReplicaKey]:
+        """The Instances that another node may take: see :mod:`veil.pods.instances.hindrances`."""
+        return self._reconciler.given_up
+
+    def statuses(self) -> dict[ReplicaKey, InstanceStatus]:
+        """Returns the last status of each Instance that is here."""
+        return dict(self._assignments.statuses)
+
+    def words(self) -> dict[ReplicaKey, tuple[str, str]]:
+        """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
+        return self._assignments.words()
+
+    async def disk_bytes(self, key: ReplicaKey) -> int:
+        """Raises NotFound: only an account with rights on machines learns what a pod holds of the disk."""
+        raise NotFound("this node does not measure what its instances hold of the disk")
+
+    async def keep_claims(self, present: Collection[str]) -> None:
+        """Removes, after a while, the claims of all but the ``present`` owners and those of Instances here. Raises VeilError."""
+        volumes = [volume for plan in self._reconciler.plans() for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
+        await prune_claims(self._namespace, {*present, *(volume.source.parent.name for volume in volumes)}, self._clock.now_s())
+
+    async def _look(self, key: ReplicaKey | None) -> float | None:
+        """Brings one Instance closer to what is desired (None: finds out which there are). Returns when to look again."""
+        if not self._assignments.is_known:
+            return None
+        if key is None:
+            return await self._resync()
+        if not self._workloads.is_current:
+            if self._workloads.is_away:
+                self._report_away(key)
+            return None if self._workloads.is_away else RETRY_MAX_S
+        try:
+            desired = self._assignments.get(key)
+            return await (self._reconciler.remove(key) if desired is None else self._reconciler.run(desired))
+        except RuntimeUnavailable:
+            self._report_away(key)
+            raise
+
+    def _report_away(self, key: ReplicaKey) -> None:
+        desired = self._assignments.get(key)
+        if desired is None or desired.reserved:
+            return
+        record = self._records.of(key)
+        if record.end is not None:
+            self._assignments.publish(key, record.end, said=record.end_said)
+        else:
+            self._assignments.publish(key, runtime_unavailable(self._assignments.statuses.get(key), self._clock.now_s()))
+
+    async def _resync(self) -> float:
+        for key in self._keys():
+            self._queue.add(key)
+        if not self._workloads.is_current:
+            return RESYNC_S
+        if not self._has_adopted:
+            for key in self._keys():
+                await self._starts.tell_address(key, self._workloads.of(key))
+            await self._networks.remove_others(self._keys())
+            self._has_adopted = True
+        if self._clock.monotonic_s() - self._swept_s >= SWEEP_S:
+            await self._sweep()
+            self._swept_s = self._clock.monotonic_s()
+        return RESYNC_S
+
+    def _keys(self) -> set[ReplicaKey]:
+        assignments = self._assignments
+        return self._workloads.keys() | assignments.all().keys() | assignments.statuses.keys() | assignments.ended
+
+    async def _sweep(self) -> None:
+        """Has what is left removed of Instances that are not here: an agent was killed between their controller and the rest."""
+        for key in (await self._workloads.with_secrets() | self._records.keys()) - self._keys():
+            self._queue.add(key)

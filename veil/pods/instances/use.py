@@ -1,0 +1,64 @@
+"""Asks the cluster's metrics server what the containers of Instances use, only when a client asks."""
+
+import logging
+from collections.abc import Callable, Collection, Mapping
+from decimal import Decimal
+
+from veil.agent.machine.use import Used
+from veil.agent.plan.keys import DesiredInstance
+from veil.errors import RuntimeUnavailable, VeilError
+from veil.manifest.sidecars import lasting
+from veil.manifest.values.quantity import parse_bytes
+from veil.pods.instances.views import InstanceView
+from veil.pods.kinds import POD_METRICS
+from veil.pods.marks import PodRole
+from veil.pods.namespace import NamespaceObjects
+from veil.types import ObjectId, ReplicaKey
+
+log = logging.getLogger(__name__)
+
+_MILLI_PER = {"n": Decimal("1e-6"), "u": Decimal("1e-3"), "m": Decimal(1)}
+
+
+class PodMeter:
+    """Implements :class:`veil.agent.ports.UseMeter`. The figures are some 15 s old, and have no processor time since the start.
+
+    ``desired`` returns the Instances that are here, ``view`` the pods of one.
+    """
+
+    def __init__(
+        self,
+        namespace: NamespaceObjects,
+        desired: Callable[[], Mapping[ReplicaKey, DesiredInstance]],
+        view: Callable[[ReplicaKey], InstanceView],
+    ) -> None:
+        self._namespace = namespace
+        self._desired = desired
+        self._view = view
+
+    async def used(self, objects: Collection[ObjectId]) -> list[Used]:
+        """Returns what the running containers of these workloads use, if they were measured yet. Raises RuntimeUnavailable."""
+        asked = [one for key, one in self._desired().items() if key.object_id in objects]
+        pods = {pod.name: one for one in asked for pod in self._view(one.key).pods if pod.is_live}
+        if not pods:
+            return []
+        try:
+            measured = await self._namespace.list(POD_METRICS, labels=PodRole.INSTANCE.selector)
+        except VeilError as error:
+            log.info("the cluster has no metrics server that answers (metrics.k8s.io): %s", error.message)
+            raise RuntimeUnavailable(
+                "this node does not measure what its instances use", hint="its operator finds the reason in the node's log"
+            ) from error
+        return [
+            Used(desired.key, one["name"], _cpu_milli(one["usage"]["cpu"]), parse_bytes(one["usage"]["memory"]), 0)
+            for pod in measured["items"] or ()
+            if (desired := pods.get(pod["metadata"]["name"])) is not None
+            for one in pod["containers"]
+            if any(container["name"] == one["name"] for container in lasting(desired.spec))
+        ]
+
+
+def _cpu_milli(quantity: str) -> int:
+    """A metrics server counts in nanocores, which no manifest may."""
+    unit = _MILLI_PER.get(quantity[-1])
+    return round(Decimal(quantity) * 1000 if unit is None else Decimal(quantity[:-1]) * unit)
