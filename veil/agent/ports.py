@@ -47,17 +47,6 @@ class InstanceRunner(Protocol):
     @property
     def sessions(self) -> SessionSource: ...
 
-    @property
-    def given_up(self) -> frozenset[ReplicaKey]:
-        """The Instances that another node may take, because this one cannot run them."""
-        ...
-
-    async def start(self) -> None: ...
-
-    async def close(self) -> None:
-        """Stops its own tasks. Instances go on."""
-        ...
-
     def set_desired(
         self, desired: Mapping[ReplicaKey, DesiredInstance], ended: Iterable[ReplicaKey] = (), *, grace: Grace | None = None
     ) -> None:

@@ -84,7 +84,7 @@ async def _join_mesh(parts: NodeParts) -> None:
     if settings.otlp_endpoint:
         traces.begin(settings.otlp_endpoint, settings.name)
     await mesh.start()
-    if not mesh.published:
+    if not mesh.published and settings.runtime != "kubernetes":
         log.warning("no other machine can dial this node: %s", HOW_TO_BE_DIALLED)
 
 

@@ -10,7 +10,7 @@ from veil.agent.network.networks import Networks, RuntimeNetworks, networks_in
 from veil.agent.plan.runtime_classes import RUNC_ALONE, RuntimeClasses
 from veil.config import NodeSettings, docker_files
 from veil.errors import ConfigInvalid
-from veil.runtime.classes import offered_classes
+from veil.runtime.classes import MACHINE_OVERHEAD_BYTES, RuntimeClass, offered_classes
 from veil.runtime.containerd.driver import Confinement, ContainerdRuntime
 from veil.runtime.containerd.isolation.limits import SharedLimits, limit_together
 from veil.runtime.docker import DockerRuntime
@@ -33,8 +33,17 @@ WEIGHT_LEAST_PERCENT = 25
 def make_classes(settings: NodeSettings) -> RuntimeClasses:
     """Returns the runtime classes that this node offers. Raises ConfigInvalid."""
     if settings.runtimes and settings.runtime != "containerd":
-        raise ConfigInvalid(f"VEIL_RUNTIMES: the {settings.runtime} runtime has no classes", hint="set VEIL_RUNTIME=containerd")
+        in_cluster = settings.runtime == "kubernetes"
+        hint = "name the cluster's in VEIL_KUBERNETES_RUNTIME_CLASSES" if in_cluster else "set VEIL_RUNTIME=containerd"
+        raise ConfigInvalid(f"VEIL_RUNTIMES: the {settings.runtime} runtime has no classes", hint=hint)
+    if settings.runtime == "kubernetes":
+        return RuntimeClasses(tuple(_class_in_cluster(*one) for one in settings.kubernetes.runtime_classes))
     return RuntimeClasses(offered_classes(settings.runtimes, settings.runtime_least, settings.directory / "runtimes"))
+
+
+def _class_in_cluster(name: str, of_cluster: str) -> RuntimeClass:
+    """A node may not read a RuntimeClass, so it sets aside what a virtual machine takes."""
+    return RuntimeClass(name=name, overhead_bytes=MACHINE_OVERHEAD_BYTES if of_cluster else 0)
 
 
 def registries_of(settings: NodeSettings) -> Registries:
@@ -47,7 +56,12 @@ def registries_of(settings: NodeSettings) -> Registries:
 
 
 def make_runtime(settings: NodeSettings, classes: RuntimeClasses = RUNC_ALONE, *, for_containers: bool = True) -> Runtime:
-    """Returns the driver, not started yet. One that is not ``for_containers`` makes none."""
+    """Returns the driver, not started yet. One that is not ``for_containers`` makes none. Raises ConfigInvalid."""
+    if settings.runtime == "kubernetes":
+        raise ConfigInvalid(
+            "this node runs pods, and has no access to the container runtimes of its cluster",
+            hint="push images to a registry that the cluster's machines reach",
+        )
     if settings.runtime == "process":
         return ProcessRuntime(settings.directory / "processes")
     if settings.runtime == "docker":

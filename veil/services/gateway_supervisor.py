@@ -21,7 +21,7 @@ NO_ENTRANCE = "its home node is a Kubernetes cluster, which accepts no connectio
 class GatewaySupervisor(CarrierSupervisor):
     """Writes the state of a gateway (:mod:`veil.services.carrier.gateway`), and reads its report."""
 
-    def __init__(self, directory: Path, clock: Clock, *, on_served: Callable[[], None] = lambda: None) -> None:
+    def __init__(self, directory: Path, clock: Clock, *, on_served: Callable[[], object] = lambda: None) -> None:
         super().__init__(directory, address="", listen="", cgroup="", on_served=on_served)
         self._clock = clock
 

@@ -37,11 +37,14 @@ PULLING = ("containerd", "docker")
 
 
 class Builds:
-    """Asks registries what a template's tags stand for. ``registries``: what the node's operator has set for them."""
+    """Asks registries what a template's tags stand for. ``registries``: what the node's operator has set for them.
 
-    def __init__(self, runtime: Runtime, registries: Registries) -> None:
+    ``runtime`` is None in a Kubernetes cluster, whose machines pull all images.
+    """
+
+    def __init__(self, runtime: Runtime | None, registries: Registries) -> None:
         self._runtime = runtime
-        self._runtime_pulls = runtime.name in PULLING
+        self._runtime_pulls = runtime is None or runtime.name in PULLING
         self._registries = registries
 
     async def of(self, template: Obj, contents: Objects, *, confidential: bool, own: bool) -> dict[str, str]:
@@ -54,7 +57,8 @@ class Builds:
         try:
             logins = Logins(tuple(_login_files(in_place(template, contents))))
             async with asyncio.timeout(ASK_TIMEOUT_S):
-                loaded = {image.name for image in await self._runtime.images() if not image.pulled}
+                images = await self._runtime.images() if self._runtime is not None else ()
+            loaded = {image.name for image in images if not image.pulled}
             wanted = {image: reference for image, reference in _moving(template) if str(reference) not in loaded}
         except (VeilError, TimeoutError, KeyError, TypeError, ValueError, AttributeError) as error:
             log.warning("image tags cannot be resolved here, so each node resolves them itself: %s", error)

@@ -15,6 +15,7 @@ from veil.node.conditions.health import ConditionVerdict
 from veil.node.controllers import ControllersChild
 from veil.node.peers.reachability import Reachability
 from veil.placement.ports import EpochParts
+from veil.pods.namespace import KubernetesNamespace
 from veil.runtime.ports import Runtime
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.projection import Projection
@@ -66,7 +67,7 @@ def joined(mesh: Mesh, peer: PeerId) -> str:
     return "" if alive or not others else f"none of {len(others)} other members answers"
 
 
-async def answers(runtime: Runtime) -> str:
+async def answers(runtime: Runtime | KubernetesNamespace) -> str:
     """Checks that the runtime answers. Raises what the runtime raises if it does not."""
     await runtime.version()
     return ""

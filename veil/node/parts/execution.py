@@ -12,9 +12,11 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.hosting import Hosting
 from veil.node.parts.key_epochs import KeyEpochs
 from veil.node.parts.machine_hosting import MachineHosting
+from veil.node.parts.pod_hosting import PodHosting
 from veil.placement.rules.policies import Traits
 from veil.placement.service import Participant, PlacementService, PlacementStorage
 from veil.placement.settings import PRESETS
+from veil.pods.namespace import KubernetesNamespace
 from veil.store.pads import PadFiles
 from veil.store.transcripts import Transcripts
 
@@ -45,7 +47,7 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
         clock=base.clock,
         belongs=state.viewpoint.belongs_to_nodes,
         astray=state.viewpoint.is_astray,
-        given_up=lambda: hosting.agent.given_up,
+        given_up=hosting.given_up,
     )
     return Execution(
         transcripts=transcripts,
@@ -57,6 +59,8 @@ def make_execution(base: Foundation, state: ClusterState, keys: KeyEpochs, circl
 
 
 def _hosting(base: Foundation, state: ClusterState, images: AllowedImages, circles: Circles) -> Hosting:
+    if isinstance(base.runtime, KubernetesNamespace):
+        return PodHosting(base, base.runtime, state, images, circles)
     return MachineHosting(base, base.runtime, state, images, circles)
 
 

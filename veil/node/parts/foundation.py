@@ -14,6 +14,7 @@ from veil.mesh.addresses import check_peer_id, parse_announce, parse_bootstrap, 
 from veil.node.access.listeners import Endpoint
 from veil.node.conditions.faults import Faults
 from veil.node.runtimes import make_classes, make_runtime
+from veil.pods.namespace import KubernetesNamespace, account_config
 from veil.runtime.ports import Runtime
 from veil.store.journal import Journal
 from veil.types import Address, Clock, PeerId, Random, SystemClock, SystemRandom
@@ -33,7 +34,7 @@ class Foundation:
     random: Random
     journal: Journal
     classes: RuntimeClasses
-    runtime: Runtime
+    runtime: Runtime | KubernetesNamespace
     chain: RegistryChain
     endpoint: Endpoint
     faults: Faults
@@ -48,6 +49,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
     announce = parse_announce(settings.announce, identity.peer_id)
     bootstrap = parse_bootstrap(settings.bootstrap)
     signer = open_signer(settings.operator_keystore or directory / "operator.key", passphrase_file=settings.passphrase_file)
+    account = account_config() if settings.runtime == "kubernetes" else None
     journal = Journal(directory / "journal.db")
     classes = make_classes(settings)
     chain = RegistryChain(
@@ -70,7 +72,7 @@ def make_foundation(settings: NodeSettings) -> Foundation:
         random=SystemRandom(),
         journal=journal,
         classes=classes,
-        runtime=make_runtime(settings, classes),
+        runtime=make_runtime(settings, classes) if account is None else KubernetesNamespace(account),
         chain=chain,
         endpoint=Endpoint(settings),
         faults=Faults(),

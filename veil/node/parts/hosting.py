@@ -8,7 +8,7 @@ from veil.agent.ports import InstanceRunner, UseMeter
 from veil.node.conditions.health import Condition
 from veil.placement.ports import CapacityPort
 from veil.services.supervisor import CarrierSupervisor
-from veil.types import ObjectId
+from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
 from veil.wire.offers import NodeOffers
 
@@ -58,6 +58,10 @@ class Hosting(Protocol):
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         """True if the workload would have here all that it asks of the machine."""
+        ...
+
+    def given_up(self) -> frozenset[ReplicaKey]:
+        """Returns the Instances that another node may take, because this one cannot run them."""
         ...
 
     async def keep_claims(self, present: Collection[str]) -> None:

@@ -25,7 +25,7 @@ from veil.node.parts.foundation import Foundation
 from veil.node.parts.hosting import Periodic
 from veil.node.runtimes import daemon_socket, leave_room, make_networks, make_services, most_given, registries_of
 from veil.runtime.ports import Runtime
-from veil.types import ObjectId
+from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
 
 
@@ -83,6 +83,9 @@ class MachineHosting:
 
     def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
         return self._grants.has(workload, needs)
+
+    def given_up(self) -> frozenset[ReplicaKey]:
+        return self.agent.given_up
 
     async def keep_claims(self, present: Collection[str]) -> None:
         await asyncio.to_thread(self._claims.sync, {*present, *self.agent.warnings.claims()})

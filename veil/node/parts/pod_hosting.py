@@ -1,0 +1,123 @@
+"""These parts hold room in one namespace of a Kubernetes cluster, and run Instances there as pods."""
+
+import asyncio
+from collections.abc import Collection
+
+from veil.agent.machine.consent import Consent
+from veil.agent.machine.image_pulls import ImagePolicy
+from veil.agent.plan.builds import Builds
+from veil.loops import kept_up
+from veil.node.conditions.health import Condition, ConditionVerdict
+from veil.node.offers import offers_of
+from veil.node.parts.circles import Circles
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.hosting import Periodic
+from veil.node.runtimes import registries_of
+from veil.placement.settings import PRESETS
+from veil.pods import installation
+from veil.pods.guard import heartbeat
+from veil.pods.instances.agent import PodAgent
+from veil.pods.instances.starts import PodSetup
+from veil.pods.kinds import PODS, QUOTAS
+from veil.pods.mirror import Mirror
+from veil.pods.namespace import KubernetesNamespace
+from veil.pods.network.networks import PodNetworks
+from veil.pods.network.trial import NOT_ENFORCED, PUBLIC_ADDRESSES, PolicyTrial
+from veil.pods.objects.refusal import refusal
+from veil.pods.objects.surroundings import PodSurroundings
+from veil.pods.room import keeper
+from veil.pods.room.capacity import HeldCapacity
+from veil.services.gateway_supervisor import GatewaySupervisor
+from veil.types import ObjectId, ReplicaKey
+from veil.wire.needs import MachineNeeds
+
+RECORDS = "pods"
+"""The agent keeps its records in this folder of the node's directory."""
+
+
+class PodHosting:
+    """Implements :class:`veil.node.parts.hosting.Hosting` in ``namespace``. It gives nothing of the cluster's machines."""
+
+    def __init__(
+        self, base: Foundation, namespace: KubernetesNamespace, state: ClusterState, images: ImagePolicy, circles: Circles
+    ) -> None:
+        settings, clock, cluster = base.settings, base.clock, base.settings.kubernetes
+        self._settings, self._state = settings, state
+        self._pods, self._quotas = Mirror(namespace, PODS), Mirror(namespace, QUOTAS)
+        self._heartbeat = heartbeat.Heartbeat(namespace, clock, PRESETS[settings.preset].lease_s)
+        self.capacity = HeldCapacity(
+            clock,
+            cluster,
+            pods=self._pods,
+            quotas=self._quotas,
+            closed=lambda: not self._heartbeat.is_heard,
+            instances_max=settings.instances,
+        )
+        self._keeper = keeper.PlaceholderKeeper(namespace, self.capacity, clock, cluster)
+        self._installation = installation.InstallationCheck(namespace, namespace.name)
+        self._trial = PolicyTrial(namespace, base.random, settings=cluster)
+        self.offers = offers_of(settings, Consent(), base.classes)
+        self.builds = Builds(None, registries_of(settings))
+        self.services = GatewaySupervisor(settings.directory, clock, on_served=circles.services_waker())
+        self._networks = PodNetworks(namespace, self.services, clock, settings=cluster, allowed=settings.network_allow)
+        surroundings = PodSurroundings(
+            node=settings.name, settings=cluster, grace_max_s=settings.grace_max_s, registry_hosts=settings.registry_hosts
+        )
+        self.agent = PodAgent(
+            namespace,
+            clock,
+            settings.directory / RECORDS,
+            circles.status_changed,
+            setup=PodSetup(surroundings=surroundings, networks=self._networks, image_policy=images),
+            on_gone=circles.instance_gone,
+        )
+        self.meter = self.agent.meter
+        self._tasks: list[asyncio.Task[None]] = []
+
+    def accepts(self, workload: ObjectId) -> bool:
+        return self._trial.is_isolating or self._state.viewpoint.owns(workload)
+
+    def gives(self, workload: ObjectId, needs: MachineNeeds) -> bool:
+        own = self._state.viewpoint.owns(workload)
+        return not refusal(needs, self._settings.kubernetes, own=own, registry_hosts=self._settings.registry_hosts)
+
+    def given_up(self) -> frozenset[ReplicaKey]:
+        """Strangers' Instances stay while a trial is open, as after each start, and go when one has failed."""
+        if self._trial.verdict not in (NOT_ENFORCED, PUBLIC_ADDRESSES) or not self._state.follower.caught_up:
+            return self.agent.given_up
+        return self.agent.given_up.union(key for key in self.agent.statuses() if not self.accepts(key.object_id))
+
+    async def keep_claims(self, present: Collection[str]) -> None:
+        await self.agent.keep_claims(present)
+
+    def conditions(self) -> list[Condition]:
+        return [
+            Condition("RightsGiven", "Given", "RightMissing", lambda: self._installation.rights_problem),
+            Condition("Guarded", "GuardRuns", "GuardAway", lambda: self._installation.guard_problem),
+            Condition("RoomHeld", "Held", "NotHeld", lambda: self._keeper.problem),
+            Condition("Isolated", "Enforced", "NotEnforced", lambda: ConditionVerdict(*self._trial.verdict)),
+        ]
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("heartbeat", self._beat, heartbeat.PERIOD_S),
+            Periodic("placeholders", self._keeper.sync, keeper.PERIOD_S),
+            Periodic("rights and guard", self._installation.sync, installation.PERIOD_S),
+        ]
+
+    async def start(self) -> None:
+        work = {"pods": self._pods.run, "quotas": self._quotas.run, "networks": self._networks.run, "trial": self._trial.run}
+        self._tasks = [asyncio.create_task(kept_up(f"cluster's {name}", one)) for name, one in work.items()]
+        await self.agent.start()
+
+    async def close(self) -> None:
+        await self.agent.close()
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+    async def _beat(self) -> None:
+        """A node that keeps restarting before it has read the chain ends no replica, so its guard has to."""
+        if self._state.follower.caught_up:
+            await self._heartbeat.sync()
