@@ -12,6 +12,8 @@ from veil.pods.room.amounts import amount, resource_names
 from veil.types import Figures, Obj
 
 PODS_FIELD = "pods"
+DISK_ANNOTATION = "veil.dev/ephemeral-storage"
+"""A quota with a scope cannot name ephemeral storage, so the chart writes that figure here, in bytes."""
 _OTHER_SCOPES = {"NotTerminating", "NotBestEffort"}
 """These scopes choose by something else than the PriorityClass, and choose Veil's pods."""
 
@@ -77,13 +79,18 @@ def given_quota(quotas: Iterable[Obj], others: Sequence[tuple[str, Figures]], se
         spec = quota.get("spec") or {}
         instances, placeholders = _counts(spec, settings.instance_priority), _counts(spec, settings.placeholder_priority)
         counted = [figures for priority, figures in others if _counts(spec, priority)]
-        for name, quantity in (spec.get("hard") or {}).items():
+        for name, quantity in _hard(quota).items():
             if name in fields and (instances or placeholders):
                 field = fields[name]
                 taken = len(counted) if field == PODS_FIELD else sum(getattr(figures, field) for figures in counted)
                 room = max(0, amount(field, quantity) - taken)
                 lines.append(QuotaLine(field=field, room=room, counts_instances=instances, counts_placeholders=placeholders))
     return GivenQuota(tuple(lines))
+
+
+def _hard(quota: Obj) -> dict[str, str]:
+    disk = ((quota.get("metadata") or {}).get("annotations") or {}).get(DISK_ANNOTATION, "")
+    return ({"ephemeral-storage": disk} if disk.isdecimal() else {}) | ((quota.get("spec") or {}).get("hard") or {})
 
 
 def _counts(spec: Obj, priority: str) -> bool:

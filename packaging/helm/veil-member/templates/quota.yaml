@@ -26,6 +26,9 @@ kind: ResourceQuota
 metadata:
   name: veil-{{ $role }}s
   labels: {{- include "veil.labels" "node" | nindent 4 }}
+  annotations:
+    # Kubernetes allows no ephemeral storage in a quota with a scope. The node keeps to this figure, and veil-objects bounds it.
+    veil.dev/ephemeral-storage: {{ include "veil.amount" $.Values.quota.ephemeralStorage | float64 | printf "%.0f" | quote }}
 spec:
   scopeSelector:
     matchExpressions:
@@ -63,8 +66,8 @@ spec:
   hard:
     {{- $claims := addf (include "veil.amount" .Values.quota.storage) (include "veil.amount" .Values.node.storage.size) }}
     requests.storage: {{ printf "%.0f" $claims | quote }}
-    # Kubernetes counts this for no single class. The node gives Instances half of what its own pods leave.
-    {{- $own := include "veil.twice" (dict "values" .Values "name" "ephemeral-storage") }}
+    # The quota once for each class, and what the chart's own pods ask for.
+    {{- $own := include "veil.twice" (dict "values" .Values "name" "ephemeral-storage") | addf 1073741824 }}
     requests.ephemeral-storage: {{ include "veil.amount" .Values.quota.ephemeralStorage | mulf 2 | addf $own | printf "%.0f" | quote }}
     services: {{ .Values.network.services | quote }}
     services.nodeports: "0"

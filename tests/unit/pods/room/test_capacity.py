@@ -18,13 +18,14 @@ from veil.pods.mirror import RETRY_MAX_S, Mirror
 from veil.pods.room import keeper
 from veil.pods.room.capacity import HeldCapacity
 from veil.pods.room.keeper import ENDED_PAUSE_S, PERIOD_S, TROUBLE_S, UNSCHEDULABLE_S, PlaceholderKeeper
+from veil.pods.room.quotas import DISK_ANNOTATION
 from veil.types import Figures, Generation, Obj, ObjectId, ReplicaKey
 
 pytestmark = pytest.mark.looptime
 
 SETTINGS = KubernetesSettings(image="veil:1", image_pull_secrets=("login",), gpu_resource="amd.com/gpu")
 QUOTA = Figures(cpu_milli=2000, memory_bytes=8 << 30, disk_bytes=16 << 30, gpu_count=0)
-HARD = {"requests.cpu": "2", "requests.memory": "8Gi", "requests.ephemeral-storage": "16Gi"}
+HARD = {"requests.cpu": "2", "requests.memory": "8Gi"}
 FIRST, SECOND = (ReplicaKey(ObjectId(bytes(32)), Generation(1), replica) for replica in range(2))
 READY = {"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}
 UNSCHEDULABLE = {"conditions": [{"type": "PodScheduled", "status": "False", "reason": "Unschedulable"}]}
@@ -46,7 +47,8 @@ class Scene:
     def give(self, hard: dict[str, str]) -> None:
         for name in (SETTINGS.instance_priority, SETTINGS.placeholder_priority):
             scope = {"matchExpressions": [{"scopeName": "PriorityClass", "operator": "In", "values": [name]}]}
-            self.namespace.put(QUOTAS, {"metadata": {"name": name}, "spec": {"hard": hard, "scopeSelector": scope}})
+            metadata = {"name": name, "annotations": {DISK_ANNOTATION: str(QUOTA.disk_bytes)}}
+            self.namespace.put(QUOTAS, {"metadata": metadata, "spec": {"hard": hard, "scopeSelector": scope}})
 
     async def settle(self, for_s: float = 3 * PERIOD_S) -> None:
         for _ in range(round(for_s / PERIOD_S)):
@@ -247,9 +249,10 @@ async def test_placeholders_that_an_instance_cannot_replace_are_made_anew_once(s
     scene.pod(FIRST, 500, **UNSCHEDULABLE)
     await scene.settle(UNSCHEDULABLE_S - 1)
     assert scene.uids == before
-    await scene.run("other")
+    await scene.settle(2 * PERIOD_S)
     after = scene.uids
     assert before & after == small
+    await scene.run("other")
     await scene.settle(3 * UNSCHEDULABLE_S)
     assert scene.uids == after
 
