@@ -9,7 +9,7 @@ from pathlib import Path
 
 from docs.reference import cli_page, kind_pages
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
-from veil.cli.diagnosis.explanations import EXPLANATIONS, gitops, instances, network, placement
+from veil.cli.diagnosis.explanations import EXPLANATIONS, clusters, gitops, instances, network, placement
 from veil.config import KubernetesSettings, MeshLimits, NodeSettings
 
 FOLDER = Path(__file__).parent
@@ -66,6 +66,7 @@ def _reasons() -> dict[str, list[list[str]]]:
         "Service": {*network.SERVICES},
         "Ingress": {*network.SITES},
         "GitSource": {*gitops.SOURCES},
+        "A member that is a Kubernetes cluster": {*clusters.CLUSTERS},
         "Inside a placement round": {*placement.DECLINED, *placement.WITHHELD, *placement.NOT_FINAL} - waiting,
     }
     subjects["Phases, endings and successes"] = set(EXPLANATIONS).difference(*subjects.values())

@@ -9,6 +9,7 @@ from veil.cli.diagnosis.node_checks import CheckResult, Level
 from veil.config import KubernetesSettings
 from veil.pods.installation import InstallationCheck
 from veil.pods.kinds import SECRETS
+from veil.pods.marks import OWNER_NAME
 from veil.pods.namespace import KubernetesNamespace
 from veil.pods.rights import RIGHTS, missing_rights
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
@@ -33,7 +34,8 @@ async def doctor(given: GivenNamespace, settings: KubernetesSettings = SETTINGS)
 async def test_the_charts_role_and_quota_are_enough(given: GivenNamespace, namespace: KubernetesNamespace) -> None:
     await give_role(given, namespace)
     assert await missing_rights(namespace, namespace.name) == []
-    assert [one.check for one in await doctor(given)] == ["quota", "guard"]
+    assert [one.check for one in await doctor(given)] == ["quota", "owner", "guard"]
+    given.kubectl("create", "configmap", OWNER_NAME)
     given.apply(*rendered(given, "quota.yaml"))
     given.kubectl("label", "namespace", namespace.name, "--overwrite", "pod-security.kubernetes.io/enforce=restricted")
     assert [one.check for one in await doctor(given)] == ["guard"]

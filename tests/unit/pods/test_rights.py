@@ -17,7 +17,7 @@ from veil.client.kinds import Resource
 from veil.config import KubernetesSettings, load_settings
 from veil.errors import Forbidden
 from veil.pods.installation import InstallationCheck
-from veil.pods.kinds import ACCESS_REVIEWS, DEPLOYMENTS, QUOTAS, RULES_REVIEWS
+from veil.pods.kinds import ACCESS_REVIEWS, CONFIG_MAPS, DEPLOYMENTS, QUOTAS, RULES_REVIEWS
 from veil.pods.marks import GUARD_NAME, LEASE_NAME, OWNER_NAME
 from veil.pods.rights import RIGHTS, missing_rights
 from veil.types import Obj
@@ -49,6 +49,7 @@ class Reviewing(StoredNamespace):
         self.rules = rules
         self.unlisted_are_allowed = False
         self.classes: dict[str, Obj | str] = {"veil-instance": {"priority": 0}, "veil-placeholder": {"priority": -11}}
+        self.put(CONFIG_MAPS, {"metadata": {"name": OWNER_NAME}})
         self.put(QUOTAS, {"metadata": {"name": "given"}, "spec": {"hard": {"cpu": "1", "memory": "1Gi"}}})
         self.put(DEPLOYMENTS, {"metadata": {"name": GUARD_NAME}, "status": {"readyReplicas": 1}})
 
@@ -136,11 +137,12 @@ async def test_a_quota_that_is_used_up_is_no_failure() -> None:
     assert await namespace.doctor() == []
 
 
-async def test_a_missing_quota_and_a_guard_that_does_not_run_are_named() -> None:
+async def test_what_is_missing_of_the_chart_is_named() -> None:
     namespace = Reviewing()
     namespace.drop(QUOTAS, "given")
+    namespace.drop(CONFIG_MAPS, OWNER_NAME)
     namespace.put(DEPLOYMENTS, {"metadata": {"name": GUARD_NAME}, "status": {"readyReplicas": 0}})
-    assert [(one.check, one.level) for one in await namespace.doctor()] == [("quota", Level.FAIL), ("guard", Level.FAIL)]
+    assert [one.check for one in await namespace.doctor() if one.level is Level.FAIL] == ["quota", "owner", "guard"]
 
 
 def test_outside_of_a_pod_the_doctor_says_where_to_run_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -12,7 +12,8 @@ from veil.client.kubeconfig import KubeConfig
 from veil.config import KubernetesSettings
 from veil.errors import ConfigInvalid, Forbidden, InvalidInput, VeilError
 from veil.pods.installation import guard_problem
-from veil.pods.kinds import PODS, QUOTAS
+from veil.pods.kinds import CONFIG_MAPS, PODS, QUOTAS
+from veil.pods.marks import OWNER_NAME
 from veil.pods.namespace import KubernetesNamespace, NamespaceObjects, account_config
 from veil.pods.rights import missing_rights
 from veil.pods.room.keeper import NO_QUOTA
@@ -28,6 +29,7 @@ AUTOSCALER_CUTOFF = -10
 
 PLACEHOLDER_OPTIONS = "--value=-1000000 --preemption-policy=Never"
 INSTANCE_OPTIONS = "--value=0"
+API_SERVER_AWAY = "ask the cluster's administrators whether its API server runs, accepts this pod's account, and may be reached"
 RESTORE = "run `helm upgrade` with the chart of this version"
 
 
@@ -45,28 +47,29 @@ async def findings(settings: KubernetesSettings, account: Callable[[], KubeConfi
                 found.append(result)
     except (VeilError, TimeoutError) as error:
         said = f"the cluster's API server does not serve this pod: {str(error.__cause__ or error) or 'no answer in time'}"
-        todo = "ask the cluster's administrators whether it runs, accepts the service account, and a NetworkPolicy allows it"
-        found.append(CheckResult("runtime", Level.FAIL, said, todo))
+        found.append(CheckResult("runtime", Level.FAIL, said, API_SERVER_AWAY))
     finally:
         await namespace.close()
     return found
 
 
 async def of_namespace(namespace: NamespaceObjects, name: str, settings: KubernetesSettings) -> AsyncIterator[CheckResult]:
-    """Yields the checks of rights, PriorityClasses, quota and guard. One that lacks its own right is left out."""
+    """Yields the checks of rights, PriorityClasses, quota, owner and guard. One that lacks its own right is left out."""
     missing = await missing_rights(namespace, name)
     for right in missing:
         level, said = Level.WARN if right.optional else Level.FAIL, f"the node needs to {right.text}, to {right.purpose}"
         yield CheckResult("rights", level, said, ADVICE["RightsGiven"])
     if not missing:
         yield CheckResult("rights", Level.OK, "the node has all that it needs")
-    lacking = {(right.path, verb) for right in missing if right.resource in (PODS, QUOTAS) for verb in right.verbs}
-    if (PODS.plural, "create") not in lacking:
+    lacking = {(right.resource, verb) for right in missing if not right.subresource for verb in right.verbs}
+    if (PODS, "create") not in lacking:
         yield await _priority(namespace, settings, settings.instance_priority, INSTANCE_OPTIONS, _of_instances)
         yield await _priority(namespace, settings, settings.placeholder_priority, PLACEHOLDER_OPTIONS, _of_placeholders)
-    if (QUOTAS.plural, "list") not in lacking:
+    if (QUOTAS, "list") not in lacking:
         is_given = given_quota((await namespace.list(QUOTAS))["items"], (), settings).is_given
         yield CheckResult("quota", Level.OK, "given") if is_given else CheckResult("quota", Level.FAIL, NO_QUOTA, RESTORE)
+    if (CONFIG_MAPS, "get") not in lacking and await namespace.find(CONFIG_MAPS, OWNER_NAME) is None:
+        yield CheckResult("owner", Level.FAIL, f"the ConfigMap {OWNER_NAME} is missing, so the node makes no pod", RESTORE)
     problem = await guard_problem(namespace)
     yield CheckResult("guard", Level.FAIL, problem, ADVICE["Guarded"]) if problem else CheckResult("guard", Level.OK, "runs")
 

@@ -91,6 +91,10 @@ ADVICE_BY_REASON = {
     "`veil rollout restart`, or drain the node",
     "LoginNotShared": "nothing, if these images are public; else set VEIL_REGISTRY_CREDENTIALS_SHARED=yes, or have their owners "
     "bring a login (docs/how-to/run-a-workload.md)",
+    "Trying": "wait: the trial takes some seconds",
+    "NotEnforced": "nothing, if this node is for your own work alone; else ask the cluster's administrators for such a plugin",
+    "ClusterReachable": "add these networks to the chart's value network.closed, and run `helm upgrade`",
+    "TrialNotFinished": "see the node's log, and `kubectl get events`; the node tries again",
     "JournalLost": "rotate the keys: a key share works only with the journal that accepted it",
 }
 """Holds the advice for conditions that have several reasons to be False."""
@@ -100,6 +104,10 @@ _UNTRUSTED = tuple(f"{kind.__name__}:" for kind in _KINDS)
 _DIALLED = "Dialled"
 _DISPENSABLE = (_DIALLED, "KeyHolders")
 """Holds conditions without which a node does its part all the same."""
+
+_IN_CLUSTER = "RoomHeld"
+"""Only a node that runs in a Kubernetes cluster has this condition."""
+_ISOLATED = "Isolated"
 
 _IN_PART = ("BySome", "LoginNotShared")
 """With these reasons a condition is True, and should not be left so."""
@@ -129,6 +137,8 @@ def findings(nodes: Sequence[Obj]) -> Iterator[CheckResult]:
 
 
 def _of_conditions(own: Obj) -> Iterator[CheckResult]:
+    """A node in a Kubernetes cluster is meant to dial out only, and runs its operator's work also where it cannot isolate."""
+    in_cluster = _IN_CLUSTER in _conditions(own)
     for kind, entry in _conditions(own).items():
         if kind in (_OTHERS, _MARKS):
             continue
@@ -136,8 +146,12 @@ def _of_conditions(own: Obj) -> Iterator[CheckResult]:
         said = f"{entry.get('reason', '')}: {message}" if message else str(entry.get("reason", ""))
         if entry["status"] == "True" and entry.get("reason") not in _IN_PART:
             yield CheckResult(kind, Level.OK, said)
+        elif in_cluster and (kind, entry.get("reason")) == (_DIALLED, "NotPublished"):
+            yield CheckResult(kind, Level.OK, "NotPublished: a node in a Kubernetes cluster dials out only")
+        elif in_cluster and kind == "RuntimeReady":
+            yield CheckResult(kind, Level.FAIL, said, "run `veil doctor` in the node's pod, which asks the cluster's API server")
         else:
-            level = Level.WARN if kind in _DISPENSABLE else Level.FAIL
+            level = Level.WARN if kind in _DISPENSABLE or (in_cluster and kind == _ISOLATED) else Level.FAIL
             untrusted = message.startswith(_UNTRUSTED)
             yield CheckResult(kind, level, said, _advice(kind, str(entry.get("reason")), message), untrusted)
 

@@ -12,6 +12,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.diagnosis.explanations import EXPLANATIONS, Cause, explanation
+from veil.cli.diagnosis.explanations.clusters import cluster_notes
 from veil.cli.examples import examples
 from veil.cli.output import dump
 from veil.types import Obj
@@ -215,6 +216,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
             *mark_notes(nodes),
         ]
         return diagnosis._replace(notes=tuple(notes))
+    if diagnosis.cause is Cause.NONE_FITS:
+        return diagnosis._replace(notes=tuple(cluster_notes(client.list(NODES)["items"])))
     if diagnosis.cause is Cause.LEAVE_NEEDED:
         placement, owner = _placement_of(client, where, diagnosis), _owner_of(client, where)
         return diagnosis._replace(notes=tuple(leave_notes(placement, owner, client.list(NODES)["items"])))

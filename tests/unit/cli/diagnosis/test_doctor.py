@@ -65,6 +65,19 @@ def told(*nodes: dict[str, Any]) -> dict[str, CheckResult]:
 # what a node says
 
 
+def test_a_node_in_a_cluster_need_not_be_dialled_or_isolate() -> None:
+    unwell = [condition("Dialled", "False", "NotPublished"), condition("Isolated", "False", "NotEnforced")]
+    unwell += [condition("RuntimeReady", "False", "Away"), condition("Registered")]
+    machine, cluster = told(a_node("n1", *unwell)), told(a_node("n1", *unwell, condition("RoomHeld")))
+    assert [found[kind].level for found in (machine, cluster) for kind in ("Dialled", "Isolated")] == [
+        Level.WARN,
+        Level.FAIL,
+        Level.OK,
+        Level.WARN,
+    ]
+    assert ["containerd" in found["RuntimeReady"].todo for found in (machine, cluster)] == [True, False]
+
+
 def test_every_condition_of_a_node_has_advice() -> None:
     source = (ROOT / "veil" / "node" / "parts" / "conditions.py").read_text()
     named = set(re.findall(r'Condition\("(\w+)"', source))

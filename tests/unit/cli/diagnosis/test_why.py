@@ -332,6 +332,21 @@ async def test_why_says_class_reason_meaning_and_what_to_do(veil: Veil, served: 
     assert said["notes"] == ["no Active node has the label disk=ssd"]
 
 
+async def test_why_says_what_keeps_this_cluster_from_offering_its_room(veil: Veil, served: FakeNode) -> None:
+    unwell = [condition("RoomHeld", "NotHeld", message="no quota"), condition("Guarded", "GuardAway")]
+    served.store.put(a_node("n1") | {"status": {"conditions": unwell}})
+    served.store.put(waiting("hello-1-0", "NoNodeFits"))
+    (said,) = json.loads((await veil("why", "hello-1-0", "-o", "json")).out)
+    assert said["notes"] == ["n1: RoomHeld is False (NotHeld): no quota"]
+
+
+def test_every_trouble_of_a_node_in_a_cluster_is_explained() -> None:
+    hosting, trial = ((ROOT / "veil" / name).read_text() for name in ("node/parts/pod_hosting.py", "pods/network/trial.py"))
+    found = {*re.findall(r'Condition\("\w+", "\w+", "(\w+)"', hosting), *re.findall(r'Verdict\(\s*False,\s*"(\w+)"', trial)}
+    assert len(found) >= 7
+    assert found - set(EXPLANATIONS) == set()
+
+
 async def test_why_explains_a_reason_from_a_log_without_a_node(veil: Veil, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("VEIL_KUBECONFIG", "/nonexistent")
     code, out, _ = await veil("why", "--reason", "candidateomitted")

@@ -137,7 +137,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "RuntimeUnavailable": (
         Cause.RUNTIME,
         "The container runtime on its node does not answer. Running containers continue.",
-        "Start containerd on that node, and check RuntimeReady in `veil doctor` there.",
+        "Start containerd on that node, or the API server of its Kubernetes cluster. Check RuntimeReady in `veil doctor` there.",
     ),
 }
 
