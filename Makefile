@@ -230,8 +230,17 @@ bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to runn
 	@micromamba create --quiet --yes --prefix $@ --channel conda-forge kubernetes-server=1.34.3 kubernetes-node=1.34.3 \
 		kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4 || { rm -rf $@; exit 1; }
 
+# The test cluster's network enforces no NetworkPolicy by itself.
+.setup/enforcer: bench/kubernetes/enforcer.txt | .setup .setup/kube-router/bin/kube-router
+	@SUDO="$(SUDO)" packaging/install-debian $<
+	@touch $@
+
+.setup/kube-router/bin/kube-router: | .setup
+	@echo "==> kube-router in $(@D)"
+	$(GO_INSTALL) github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
+
 .PHONY: test-kubernetes
-test-kubernetes: setup .setup/kubernetes .setup/clients image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
+test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
 

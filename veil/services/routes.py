@@ -72,8 +72,6 @@ class GatewayState(msgspec.Struct, frozen=True, kw_only=True):
 class GatewayReport(msgspec.Struct, frozen=True, kw_only=True):
     """What the gateway tells the node."""
 
-    open: tuple[str, ...] = ()
-    """The addresses of the routes that Kubernetes has put into effect."""
     asked: dict[str, tuple[str, ...]] = {}
     """The names without a route that each Instance has asked for."""
 

@@ -17,6 +17,7 @@ NONE_READY = "NoneReady"
 HOMES_SILENT = "HomesSilent"
 PORTS_OPEN = "PortsOpen"
 ENTRANCE_TAKEN = "EntranceTaken"
+HOME_DIALS_OUT = "HomeDialsOut"
 
 
 class NameCondition(NamedTuple):

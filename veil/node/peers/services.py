@@ -201,7 +201,7 @@ class ServiceDirectory:
             status: Obj = {"loadBalancer": {"ingress": hosts}} if is_open and hosts else {}
             said = {name_conditions.REACHABLE: self._reached(obj), name_conditions.ENTRANCE: None}
             if is_entered and wanted and self._carrier is not None and self._carrier.port == DIALS_OUT:
-                said[name_conditions.ENTRANCE] = name_conditions.NameCondition(False, name_conditions.ENTRANCE_TAKEN, NO_ENTRANCE)
+                said[name_conditions.ENTRANCE] = name_conditions.NameCondition(False, name_conditions.HOME_DIALS_OUT, NO_ENTRANCE)
             elif is_entered and wanted and (wanted <= ports or now_s - self._entered_s[called] > OPENED_S):
                 said[name_conditions.ENTRANCE] = name_conditions.of_entrance(
                     wanted, ports, {one: taken[one] for one in wanted & taken.keys()}

@@ -2,7 +2,7 @@
 
 ``listen PORT...`` accepts connections. ``expect SECONDS open=HOST:PORT closed=HOST:PORT...`` ends with 0 once each place is as
 it says, and with 1 after SECONDS (0 waits without end). It then names the places that are otherwise in the pod's termination
-message. It starts before each stranger's pod, so it imports nothing but the standard library.
+message. ``await`` does the same, but always ends with 0. It starts before each Instance, so it imports only the standard library.
 """
 
 import contextlib
@@ -75,4 +75,5 @@ def listen(ports: Sequence[int]) -> None:
 if __name__ == "__main__":
     if sys.argv[1] == "listen":
         listen([int(port) for port in sys.argv[2:]])
-    sys.exit(expect(float(sys.argv[2]), sys.argv[3:]))
+    code = expect(float(sys.argv[2]), sys.argv[3:])
+    sys.exit(0 if sys.argv[1] == "await" else code)

@@ -47,8 +47,6 @@ REFRESH_S = 30.0
 """How soon the node writes again what others changed or deleted, and what the cluster refused."""
 
 RETRY_S = 2.0
-DNS_OPEN_S = 8.0
-"""How long the first pod of a namespace waits for the gateway to confirm its DNS. It starts without that afterwards."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,7 +75,7 @@ class PodNetworks:
     ) -> None:
         self._gateway = gateway
         self._clock = clock
-        self._image = settings.image
+        self._settings = settings
         self._outside = OutsideRules(closed=settings.closed, allowed=tuple(allowed))
         self._shares = ServiceShares(settings.services)
         self._policies = KeptObjects(namespace, NETWORK_POLICIES, PodRole.INSTANCE.selector)
@@ -89,8 +87,8 @@ class PodNetworks:
         self._told: tuple[ServedInstance, ...] | None = None
         self._staying: set[str] | None = None
         """Instances that were there before the node's start; None until :meth:`remove_others` has said which."""
-        self._confirmed: set[str] = set()
-        """The addresses for DNS that no pod has to wait for."""
+        self._inherited = {one.namespace for one in gateway.gateway.routes}
+        """The namespaces of these."""
         self._asked: dict[str, tuple[str, ...]] = {}
         self._overruled: dict[str, str] = {}
         """Why an Instance reaches nothing outside."""
@@ -119,9 +117,7 @@ class PodNetworks:
             log.warning("the network of %s cannot be made: %s", desired.key.text, error)
             raise ContainerFailed("its network cannot be made now", hint="the node's log says why") from error
         self._changed.set()
-        if network is not None and desired.own:  # a stranger's pod waits at its gate
-            await self._wait_for(dns.address)
-        return pod_network(network, own=desired.own, gateway=dns.address, image=self._image)
+        return pod_network(network, self._settings, own=desired.own, gateway=dns.address)
 
     async def set_address(self, key: ReplicaKey, address: str) -> None:
         """Notes the address of an Instance's pod; empty for none. Any other Instance loses it. Raises OSError."""
@@ -203,14 +199,6 @@ class PodNetworks:
             await self._services.refresh()
             self._refreshed_s, self._done = self._clock.monotonic_s(), None
 
-    async def _wait_for(self, address: str) -> None:
-        """Waits until the gateway has reached itself at this address: programs ask for names as soon as they start."""
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(DNS_OPEN_S):
-                while address not in self._confirmed and address not in self._gateway.report().open:  # noqa: ASYNC110 - a file
-                    await asyncio.sleep(LOOK_S)
-        self._confirmed.add(address)
-
     async def _put_policies(self) -> None:
         routes = {one.called: one for one in self._gateway.gateway.routes}
         for member in [*self._members.values()]:
@@ -239,8 +227,8 @@ class PodNetworks:
         before = self._gateway.gateway.routes
         namespaces = {one.namespace: one.own for one in self._served.values()}
         namespaces |= {one.namespace: one.own for one in self._members.values()}
-        if self._staying - self._members.keys() - self._served.keys():  # their namespaces are not known yet
-            namespaces = {one.namespace: False for one in before} | namespaces
+        if self._staying - self._members.keys() - self._served.keys():  # without a network, and not prepared again
+            namespaces = dict.fromkeys(self._inherited, False) | namespaces
         asked = {called for names in self._asked.values() for called in names}
         wanted = WantedNames(namespaces=namespaces, services=self._gateway.services, names=self._gateway.addresses, asked=asked)
         planned, refused = plan_routes(wanted, before, self._shares)
@@ -269,7 +257,6 @@ class PodNetworks:
 
     async def _route(self, routes: list[GatewayRoute], refused: dict[str, str]) -> None:
         state = GatewayState(routes=tuple(routes), refused=refused, closed=tuple(map(str, self._outside.closed)))
-        self._confirmed &= {one.address for one in routes}
         if state != self._gateway.gateway:
             await asyncio.to_thread(self._gateway.route, state)
 

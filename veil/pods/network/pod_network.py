@@ -8,6 +8,7 @@ from pathlib import Path
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.network_spec import Network, network_of
 from veil.agent.plan.resolvers import names_conf
+from veil.config import KubernetesSettings
 from veil.errors import InvalidInput
 from veil.pods.network import knock
 from veil.rollout.names import instance_name
@@ -15,24 +16,38 @@ from veil.services.routes import CLOSED_PORT, OPEN_PORT
 from veil.types import Obj
 
 GATE = "veil-gate"
-"""This init container of a stranger's pod ends once the pod's NetworkPolicy holds. Some network plugins start a pod before."""
+"""This init container ends once the pod reaches the gateway and, for a stranger's, once its NetworkPolicy holds. Some network
+plugins start a pod before either, and programs ask for names as soon as they start."""
+
+OWN_GATE_S = 10
+"""How long a pod of the operator's own waits for the gateway. It may need no name at all."""
 
 NOBODY = 65534
 KNOCK_MEMORY = "128Mi"
 """Python needs some 10 MiB; the rest is for the files that it maps."""
+
+_NOTHING = dict.fromkeys(("cpu", "memory", "ephemeral-storage"), "0")
+"""The gate runs in the room of the Instance's own containers."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class PodNetwork:
     """Holds the fields of a pod that are about its network."""
 
+    address: str
+    """The gateway's address for the pod's namespace, which stands for the node's."""
     dns_config: Obj
     gate: Obj | None = None
+    pull_secrets: tuple[str, ...] = ()
+    """The Secrets for the gate's image. A kubelet tries them for all images of a pod, so a stranger's gets none."""
 
     def applied(self, spec: Obj) -> Obj:
         """Returns a pod's ``spec`` with these fields."""
         first = {"initContainers": [self.gate, *spec.get("initContainers", ())]} if self.gate else {}
-        return spec | {"dnsPolicy": "None", "dnsConfig": self.dns_config} | first
+        logins = [*spec.get("imagePullSecrets", ()), *({"name": one} for one in self.pull_secrets)]
+        return (
+            spec | {"dnsPolicy": "None", "dnsConfig": self.dns_config} | first | ({"imagePullSecrets": logins} if logins else {})
+        )
 
 
 def asked_network(desired: DesiredInstance) -> Network | None:
@@ -44,15 +59,20 @@ def asked_network(desired: DesiredInstance) -> Network | None:
         raise InvalidInput("the template's network settings are invalid") from error
 
 
-def pod_network(network: Network | None, *, own: bool, gateway: str, image: str) -> PodNetwork:
+def pod_network(network: Network | None, settings: KubernetesSettings, *, own: bool, gateway: str) -> PodNetwork:
     """Returns the fields for a pod whose namespace reaches the gateway at the address ``gateway``."""
-    expected = [f"{knock.OPEN}={gateway}:{OPEN_PORT}", f"{knock.CLOSED}={gateway}:{CLOSED_PORT}"]
-    gate = None if own else knocking(GATE, image, ["expect", "0", *expected], requests={"cpu": "0", "memory": "0"})
-    if network is None:
-        return PodNetwork(dns_config={"nameservers": ["127.0.0.1"]}, gate=gate)
+    if network is None and own:
+        return PodNetwork(address=gateway, dns_config=_dns_config(""))
+    is_open, is_closed = f"{knock.OPEN}={gateway}:{OPEN_PORT}", f"{knock.CLOSED}={gateway}:{CLOSED_PORT}"
+    arguments = ["await", str(OWN_GATE_S), is_open] if own else ["expect", "0", is_open, is_closed]
     # The node's own search domains are the cluster's, so no namespace gets them.
-    text = network.wishes.applied(names_conf(IPv4Address(gateway), network.namespace, own=False))
-    return PodNetwork(dns_config=_dns_config(text), gate=gate)
+    text = network.wishes.applied(names_conf(IPv4Address(gateway), network.namespace, own=False)) if network else ""
+    return PodNetwork(
+        address=gateway,
+        dns_config=_dns_config(text),
+        gate=knocking(GATE, settings.image, arguments, requests=_NOTHING),
+        pull_secrets=settings.image_pull_secrets if own else (),
+    )
 
 
 def knocking(name: str, image: str, arguments: Sequence[str], *, requests: Obj) -> Obj:

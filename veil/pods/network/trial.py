@@ -144,6 +144,7 @@ class PolicyTrial:
     async def _start(self, name: str, arguments: Sequence[str]) -> None:
         spec = {
             "containers": [knocking("knock", self._settings.image, arguments, requests={"cpu": "10m", "memory": "32Mi"})],
+            "imagePullSecrets": [{"name": one} for one in self._settings.image_pull_secrets],
             "restartPolicy": "Never",
             "activeDeadlineSeconds": DEADLINE_S,
             "terminationGracePeriodSeconds": 0,

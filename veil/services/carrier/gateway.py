@@ -80,7 +80,7 @@ class GatewayView:
             self._is_alone = is_alone
             self._look()
         lookups = self()
-        self._checks.sync(lookups.routes.values())
+        self._checks.sync([one for one in lookups.routes.values() if not one.is_dns])
         here = {one.instance for one in lookups.state.served}
         self._asked = {
             instance: missing
@@ -88,8 +88,7 @@ class GatewayView:
             if instance in here
             and (missing := tuple(one for one in names if one in lookups.state.addresses and one not in lookups.routes))
         }
-        opened = tuple(one.address for one in lookups.routes.values() if self._checks.is_open(one))
-        report, (last, written_s) = GatewayReport(open=opened, asked={**self._asked}), self._reported
+        report, (last, written_s) = GatewayReport(asked={**self._asked}), self._reported
         if report != last or abs(self._now_s() - written_s) >= TOUCH_S:
             new = self._directory / f".{REPORT}.new"
             new.write_bytes(msgspec.json.encode(report))

@@ -87,7 +87,7 @@ class _GatewayNames(Names):
     def may_come(self, question: Message, address: str) -> bool:
         """A pod runs before Kubernetes reports its address, and a name exists before its route."""
         if address not in self._by_address:
-            return self._lookups.asker(address) is None
+            return True
         if not (called := self._without_route(question, address)):
             return super().may_come(question, address)
         if called not in self._lookups.routes:

@@ -3,8 +3,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: veil-closed
-  labels:
-    {{- include "veil.labels" "node" | nindent 4 }}
+  labels: { veil.dev/role: node }
 spec:
   podSelector:
     matchExpressions:
@@ -17,8 +16,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: veil-node
-  labels:
-    {{- include "veil.labels" "node" | nindent 4 }}
+  labels: { veil.dev/role: node }
 spec:
   podSelector:
     matchLabels: {veil.dev/role: node}
@@ -37,8 +35,7 @@ apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
   name: veil-guard
-  labels:
-    {{- include "veil.labels" "node" | nindent 4 }}
+  labels: { veil.dev/role: node }
 spec:
   podSelector:
     matchLabels: {veil.dev/role: guard}

@@ -13,7 +13,7 @@ from veil.node.peers.callbacks import MEETING, TOKENS_MAX, WANTED, WANTED_S, Cal
 from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import ADDRESS_S, Reachability
 from veil.services.meeting import TOKEN_S, read_token
-from veil.services.state import ServiceAddress, StateFile
+from veil.services.state import DIALS_OUT, ServiceAddress, StateFile
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.rows import NodeRow
 from veil.types import PeerId
@@ -34,11 +34,15 @@ class Site:
         self.directory, self.identity = directory, identity
         self.mesh = world.network.mesh(identity.peer_id)
         self.running = CarrierSupervisor(directory, address="10.88.0.1", listen="", cgroup="")
+        self.dialled: list[str] = []
 
         async def answers(host: str, port: int) -> bool:
+            self.dialled.append(host)
             return host in open_ and port == PORT
 
-        self.reachability = Reachability(self.mesh, world.projection, LoopClock(), port=lambda: PORT, answers=answers)
+        self.reachability = Reachability(
+            self.mesh, world.projection, LoopClock(), port=lambda: self.running.port, answers=answers
+        )
         self.calling = Calling(
             LocalMember(self.identity, world.chain.cluster, self.mesh, world.projection, LoopClock()),
             reachability=self.reachability,
@@ -113,6 +117,20 @@ async def test_two_that_cannot_meet_at_a_third(three: Three) -> None:
     assert pair == (seeker.identity.peer_id, waiter.identity.peer_id)
     back = await found(waiter, seeker)
     assert back.token != address.token, "either way has its own"
+
+
+async def test_a_kubernetes_cluster_is_never_dialled_and_is_no_place_to_meet(three: Three) -> None:
+    machine, cluster, other = three.sites
+    (cluster.directory / "services.port").write_text(str(DIALS_OUT))
+    three.open |= {"10.0.0.0", "10.0.0.1"}
+    address = await found(machine, cluster)
+    assert address.hosts == ()
+    assert cluster.meetings() == [(machine.identity.peer_id, ("10.0.0.0",), PORT, address.token)]
+    assert (await found(cluster, machine)).hosts == ("10.0.0.0",)
+    assert (await found(cluster, other)).hosts == ("10.0.0.0",), "they meet at the third"
+    assert "10.0.0.1" not in machine.dialled + other.dialled
+    asked = encode(ServiceMeetingAsked(waiter=other.identity.peer_id))
+    assert decode(await machine.mesh.request(cluster.identity.peer_id, MEETING, asked, deadline_s=1), MeetingPlaces).places == ()
 
 
 async def test_a_place_is_kept_until_its_token_grows_old_and_left_when_its_port_closes(three: Three) -> None:

@@ -16,7 +16,7 @@ from veil.node.peers.member import LocalMember
 from veil.node.peers.reachability import Reachability
 from veil.node.peers.services import LISTED_S, OPENED_S, SERVICES, TRIES_MAX, ServiceDirectory
 from veil.services.policies import policies_of
-from veil.services.state import CarrierState, ServedInstance, StateFile
+from veil.services.state import DIALS_OUT, CarrierState, ServedInstance, StateFile
 from veil.services.supervisor import CarrierSupervisor
 from veil.store.objects import ObjectStore
 from veil.types import Address, Generation, Obj, PeerId
@@ -241,6 +241,13 @@ async def test_a_taken_port_is_told_at_its_service(scene: Scene) -> None:
     await scene.home.sync()
     assert scene.said("Service", "first", "EntranceOpen")[:2] == ("True", "PortsOpen")
     assert "used by Service default/first" in scene.said("Service", "second", "EntranceOpen")[2]
+
+
+async def test_a_home_node_that_only_dials_out_says_that_it_has_no_entrance(scene: Scene) -> None:
+    scene.put("Service", "front", {"type": "LoadBalancer", "selector": {"app": "hello"}, "ports": [{"port": 80}]})
+    (scene.directory / "home" / "services.port").write_text(str(DIALS_OUT))
+    await scene.home.sync()
+    assert scene.said("Service", "front", "EntranceOpen")[:2] == ("False", "HomeDialsOut")
 
 
 async def test_a_node_that_hears_from_no_home_node_says_so(scene: Scene) -> None:

@@ -23,6 +23,11 @@ SERVICES: dict[str, tuple[Cause, str, str]] = {
         "Outside clients cannot reach it at this node, because another Service or program uses the port.",
         "Use another port, or stop the other program. The node opens the port once it is free.",
     ),
+    "HomeDialsOut": (
+        Cause.SERVICE,
+        "Outside clients cannot reach it at this home node, which is a Kubernetes cluster and accepts no connections.",
+        "Add a machine of the owner to the namespace's homePeers.",
+    ),
     "HomesSilent": (
         Cause.NODE_LOST,
         "No home node of its namespace answers this node. Names keep leading to the last known replicas for an hour.",

@@ -1,0 +1,81 @@
+"""The fields that a pod gets for its network, and the gate's judgement."""
+
+from collections.abc import Callable
+
+import pytest
+
+from tests.unit.pods.network.doubles import instance
+from veil.agent.plan.keys import DesiredInstance
+from veil.config import KubernetesSettings
+from veil.errors import InvalidInput
+from veil.manifest.features import RESERVED_NAME
+from veil.pods.network.knock import CLOSED, OPEN, unmet
+from veil.pods.network.pod_network import GATE, asked_network, pod_network
+from veil.types import Obj
+
+GATEWAY = "10.96.0.7"
+SETTINGS = KubernetesSettings(image="veil", image_pull_secrets=("the-operators",))
+
+
+def spec_of(desired: DesiredInstance) -> Obj:
+    network = pod_network(asked_network(desired), SETTINGS, own=desired.own, gateway=GATEWAY)
+    return network.applied({"initContainers": [{"name": "theirs"}]})
+
+
+def test_a_pod_asks_the_gateway_and_what_its_template_adds() -> None:
+    wishes = {
+        "nameservers": ["203.0.113.53"],
+        "searches": ["example.org"],
+        "options": [{"name": "ndots", "value": "2"}, {"name": "edns0"}],
+    }
+    spec = spec_of(instance("team-a", dnsConfig=wishes))
+    assert spec["dnsPolicy"] == "None"
+    assert spec["dnsConfig"] == wishes | {
+        "nameservers": [GATEWAY, "203.0.113.53"],
+        "searches": ["team-a.veil.internal", "example.org"],
+    }
+    assert spec_of(instance("team-a", dnsConfig=wishes, dnsPolicy="None"))["dnsConfig"] == wishes
+
+
+def test_a_pod_without_a_network_asks_nobody() -> None:
+    assert spec_of(instance("team-a", network="none"))["dnsConfig"] == {"nameservers": ["127.0.0.1"]}
+
+
+@pytest.mark.parametrize("network", ["bridge", "none"])
+def test_nothing_of_a_stranger_runs_before_the_gate(network: str) -> None:
+    spec = spec_of(instance("team-a", network=network))
+    assert [one["name"] for one in spec["initContainers"]] == [GATE, "theirs"]
+    assert spec["initContainers"][0]["command"][3:] == ["expect", "0", f"open={GATEWAY}:10240", f"closed={GATEWAY}:10241"]
+    assert "imagePullSecrets" not in spec
+    assert GATE == RESERVED_NAME
+
+
+def test_the_operators_own_wait_a_while_for_the_gateway_and_only_if_they_have_a_network() -> None:
+    spec = spec_of(instance("ours", own=True))
+    assert spec["initContainers"][0]["command"][3:] == ["await", "10", f"open={GATEWAY}:10240"]
+    assert spec["imagePullSecrets"] == [{"name": "the-operators"}]
+    assert spec_of(instance("ours", own=True, network="none"))["initContainers"] == [{"name": "theirs"}]
+
+
+def test_a_malformed_template_is_invalid() -> None:
+    with pytest.raises(InvalidInput):
+        asked_network(instance("team-a", dnsConfig={"nameservers": ["none"]}))
+
+
+def answering(*answers: str) -> Callable[[str], str]:
+    left = iter(answers)
+    return lambda place: next(left)
+
+
+@pytest.mark.parametrize(
+    ("answers", "failing"),
+    [
+        ((OPEN, CLOSED, OPEN), []),
+        ((OPEN, OPEN), ["closed=b:2"]),
+        ((OPEN, ""), ["closed=b:2"]),
+        ((CLOSED,), ["open=a:1"]),
+        ((OPEN, CLOSED, CLOSED), ["open=a:1"]),
+    ],
+)
+def test_a_closed_port_counts_only_between_two_open_ones(answers: tuple[str, ...], failing: list[str]) -> None:
+    assert unmet(["closed=b:2", "open=a:1"], answering(*answers)) == failing
