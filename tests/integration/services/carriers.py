@@ -171,6 +171,7 @@ def echo(end: Wire) -> None:
                 with connection, suppress(ConnectionResetError):  # a node that gave it up asks again
                     while data := connection.recv(65536):
                         connection.sendall(data)
+                    listener.close()  # before the client sees the end, since the test may then listen here again
                     return
 
     threading.Thread(target=run, daemon=True).start()

@@ -49,35 +49,41 @@ class WaitingConnections:
         self.sync(())
 
     async def _keep(self, meeting: Meeting) -> None:
-        """Keeps as many connections waiting as are needed, each in place of one that was used or has waited long."""
+        """Keeps as many connections waiting as are needed, each in place of one that was used or has waited long.
+
+        A failure begins a pause in which none is made. Further failures do not lengthen it, and a connection that works ends it.
+        """
         used, again_s = deque[float](), AGAIN_S[0]
-        ready = set[asyncio.Task[Stream | None]]()
+        ready, pause = set[asyncio.Task[bool]](), set[asyncio.Task[bool]]()
         try:
             while True:
                 while used and time.monotonic() - used[0] > LATELY_S:
                     used.popleft()
-                while len(ready) < min(READY_MOST, READY_LEAST + len(used)):
+                while not pause and len(ready) < min(READY_MOST, READY_LEAST + len(used)):
                     ready.add(asyncio.create_task(self._wait(meeting)))
-                done, ready = await asyncio.wait(ready, return_when=asyncio.FIRST_COMPLETED)
-                came = [one for one in done if one.exception() is None]
-                for stream in filter(None, (one.result() for one in came)):
-                    used.append(time.monotonic())
-                    self._begin(stream)
-                if came:
+                done, _ = await asyncio.wait(ready | pause, return_when=asyncio.FIRST_COMPLETED)
+                ended, ready = ready & done, ready - done
+                if worked := [one for one in ended if one.exception() is None]:
+                    used.extend(time.monotonic() for one in worked if one.result())
                     again_s = AGAIN_S[0]
+                    if pause:
+                        pause.pop().cancel()
+                elif pause:
+                    pause -= done
                 else:
-                    error = done.pop().exception()
+                    error = ended.pop().exception()
                     log.info(
                         "no connection is waiting for %s at %s: %s", peer_id_text(PeerId(meeting.peer))[-8:], meeting.hosts, error
                     )
-                    await asyncio.sleep(again_s * random.uniform(0.5, 1))  # noqa: S311 - jitter
+                    pause_s = again_s * random.uniform(0.5, 1)  # noqa: S311 - jitter
+                    pause.add(asyncio.create_task(asyncio.sleep(pause_s, False)))
                     again_s = min(2 * again_s, AGAIN_S[1])
         finally:
-            for one in ready:
+            for one in ready | pause:
                 one.cancel()
 
-    async def _wait(self, meeting: Meeting) -> Stream | None:
-        """Returns the connection once another node has come; None if none came within WAIT_S.
+    async def _wait(self, meeting: Meeting) -> bool:
+        """Keeps one connection waiting, and begins to serve the node that comes on it. False if none came within WAIT_S.
 
         Raises OSError, EOFError, TimeoutError.
         """
@@ -85,9 +91,11 @@ class WaitingConnections:
         await asyncio.get_running_loop().sock_sendall(connection, greeting(WAITS, meeting.token))
         try:
             async with asyncio.timeout(WAIT_S):
-                return await accepted(connection, self._context, 2 * WAIT_S)
+                stream = await accepted(connection, self._context, 2 * WAIT_S)
         except TimeoutError:
-            return None
+            return False
+        self._begin(stream)
+        return True
 
     def _begin(self, stream: Stream) -> None:
         task = asyncio.create_task(self._serve(stream))

@@ -30,6 +30,9 @@ thousand programs here may connect at once."""
 AWAY_S = 5.0
 """How often a machine that has vanished is looked for. No program waits for it meanwhile, as long as there are others."""
 
+NO_ANSWER = "its machine does not answer"
+"""The log has this for each program that has waited for a node in vain."""
+
 YES, NO, NOBODY = b"+", b"-", b"x"
 """The replica's node answers with one of these: go on; you may not; no program listens there."""
 
@@ -60,11 +63,10 @@ class Connections:
             except ConnectionRefusedError:
                 raise
             except TimeoutError:  # its machine has gone, and took all of them along
-                pooled.abort()
                 self._lose(peer)
-                raise
+                raise TimeoutError(NO_ANSWER) from None
             except Failed:
-                pooled.abort()
+                continue
         was_away = self.is_away(peer)
         async with self._gates[peer]:
             if self.is_away(peer) and not was_away:
@@ -73,7 +75,7 @@ class Connections:
                 return await _ask(await self._connect(peer), asked)
             except TimeoutError:
                 self._lose(peer)
-                raise
+                raise TimeoutError(NO_ANSWER) from None
 
     def keep(self, peer: PeerId, shared: Stream) -> None:
         """Keeps an idle connection for the next program."""
@@ -140,10 +142,17 @@ class Connections:
 
 
 async def _ask(shared: Stream, asked: bytes) -> Stream:
-    """Returns ``shared`` once the other end has said yes. Raises ConnectionRefusedError for another word."""
-    async with asyncio.timeout(CONNECT_S):
-        shared.writer.write(len(asked).to_bytes(4) + asked)
-        said = await shared.reader.readexactly(1)
+    """Returns ``shared`` once the other end has said yes. Raises ConnectionRefusedError for another word.
+
+    Any failure ends the connection: a yes that comes late would leave the replica with a client that never speaks or ends.
+    """
+    try:
+        async with asyncio.timeout(CONNECT_S):
+            shared.writer.write(len(asked).to_bytes(4) + asked)
+            said = await shared.reader.readexactly(1)
+    except BaseException:
+        shared.abort()
+        raise
     if said != YES:
         shared.abort()
         raise ConnectionRefusedError("its node refuses the connection" if said == NO else "nothing listens there")

@@ -8,13 +8,16 @@ import pytest
 
 from veil.identity import Identity
 from veil.services import sockets
-from veil.services.carrier.connections import YES, Connections
+from veil.services.carrier.connections import NO_ANSWER, YES, Connections
 from veil.services.carrier.encryption import server_context
 from veil.services.meeting import Meetings
 from veil.services.state import ServiceAddress
 from veil.types import ClusterId, PeerId
 
 SHORT_S = 0.3
+PATIENCE_S = 20.0
+ANSWER_S = "veil.services.carrier.connections.CONNECT_S"
+"""A test shortens this only while no answer can come."""
 
 
 class Far:
@@ -24,6 +27,7 @@ class Far:
         self.identity = Identity.generate()
         self.silent = False
         self.begun = 0
+        self.asked, self.ended = asyncio.Event(), asyncio.Event()
 
     @property
     def peer(self) -> PeerId:
@@ -41,8 +45,10 @@ class Far:
         with contextlib.suppress(OSError, EOFError, asyncio.CancelledError):
             while True:
                 await reader.readexactly(int.from_bytes(await reader.readexactly(4)))
+                self.asked.set()
                 if not self.silent:
                     writer.write(YES)
+        self.ended.set()
         writer.close()
 
 
@@ -52,7 +58,8 @@ def connecting_to(address_of: Callable[[PeerId], ServiceAddress | None]) -> Conn
 
 @pytest.fixture
 async def far(monkeypatch: pytest.MonkeyPatch) -> AsyncIterator[Far]:
-    monkeypatch.setattr("veil.services.carrier.connections.CONNECT_S", SHORT_S)
+    monkeypatch.setattr(sockets, "CONNECT_S", PATIENCE_S)
+    monkeypatch.setattr(ANSWER_S, PATIENCE_S)
     monkeypatch.setattr("veil.services.carrier.connections.AWAY_S", 0.01)
     made = Far()
     await made.start()
@@ -69,20 +76,41 @@ async def test_an_idle_connection_is_used_again(far: Far) -> None:
     assert far.begun == 1
 
 
-async def test_a_silent_machine_costs_one_wait(far: Far) -> None:
+async def test_a_silent_machine_costs_one_wait(far: Far, monkeypatch: pytest.MonkeyPatch) -> None:
     connections = connecting_to(far.address_of)
     for shared in [await connections.open(far.peer, b"asked") for _ in range(3)]:
         connections.keep(far.peer, shared)
     far.silent = True
-    with pytest.raises(TimeoutError):
+    monkeypatch.setattr(ANSWER_S, SHORT_S)
+    with pytest.raises(TimeoutError, match=NO_ANSWER):
         await connections.open(far.peer, b"asked")
+    monkeypatch.setattr(ANSWER_S, PATIENCE_S)
     assert connections.is_away(far.peer)
     far.silent = False
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(PATIENCE_S):
         while connections.is_away(far.peer) or far.begun < 4:
             await asyncio.sleep(0.01)
     (await connections.open(far.peer, b"asked")).abort()
     assert far.begun == 4, "it was found by a connection that waits for the next program"
+
+
+@pytest.mark.parametrize("reason", [TimeoutError, asyncio.CancelledError])
+async def test_a_request_that_is_given_up_ends_its_connection(
+    far: Far, monkeypatch: pytest.MonkeyPatch, reason: type[BaseException]
+) -> None:
+    """Otherwise a late answer would leave the replica with a client that never speaks and never ends."""
+    monkeypatch.setattr("veil.services.carrier.connections.AWAY_S", PATIENCE_S)
+    far.silent = True
+    opening = asyncio.create_task(connecting_to(far.address_of).open(far.peer, b"asked"))
+    if reason is TimeoutError:
+        monkeypatch.setattr(ANSWER_S, SHORT_S)
+    else:
+        await far.asked.wait()
+        opening.cancel()
+    with pytest.raises(reason):
+        await opening
+    async with asyncio.timeout(PATIENCE_S):
+        await far.ended.wait()
 
 
 async def test_another_node_at_its_address_is_not_taken_for_it(far: Far) -> None:
