@@ -24,7 +24,8 @@ from pathlib import Path
 from bench.mesh.wires import Wire, wires
 from bench.services import CLUSTER, DOOR, NAMESPACE, PORT, SUBNET, Node
 from veil.agent.network.firewall import gateway_of
-from veil.services.state import STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
+from veil.services.carrier.connections import NO_ANSWER
+from veil.services.state import LOG, STATE, Replica, Service, ServiceAddress, ServiceBackend, Space
 from veil.services.tickets import give
 from veil.types import ReplicaKey
 from veil.wire.codec import encode
@@ -35,6 +36,7 @@ OPEN = 20
 
 PATIENCE_S = 15.0
 SLOW_S = 1.0
+PRESSURE = Path("/proc/pressure/cpu")
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -44,8 +46,10 @@ class Fared:
     failure: str
     new: int
     lost: int
+    waited: int
+    """How often the client's node waited for another node in vain."""
     slow: int
-    """Took more than SLOW_S until the replica had spoken."""
+    """Took more than SLOW_S until the replica had spoken, without the time in which the machine was short of processors."""
     slowest_s: float
     open_lost: int
     """Of OPEN, those that did not go on; one whose replica has died cannot."""
@@ -59,28 +63,39 @@ class Replying:
         with at.inside():
             self._listener = socket.create_server(("0.0.0.0", PORT), backlog=256)
         self._open: list[socket.socket] = []
-        threading.Thread(target=self._accept, daemon=True).start()
+        self._accepting = threading.Thread(target=self._accept, daemon=True)
+        self._accepting.start()
 
     def die(self) -> None:
-        """As the kernel ends what a killed process had."""
-        for one in (self._listener, *self._open):
-            with suppress(OSError):
-                one.shutdown(socket.SHUT_RDWR)
-            one.close()
+        """Ends all as the kernel does for a killed process, at a moment when each accepted connection has had its word.
+
+        A connection that a program has accepted and closed is no new one: its node cannot tell that from an orderly end.
+        """
+        _end(self._listener)
+        self._accepting.join()
+        for one in list(self._open):
+            _end(one)
 
     def _accept(self) -> None:
         with suppress(OSError):
             while True:
                 connection, _ = self._listener.accept()
+                with suppress(OSError):
+                    connection.sendall(self._word)
                 self._open.append(connection)
                 threading.Thread(target=self._serve, args=(connection,), daemon=True).start()
 
     def _serve(self, connection: socket.socket) -> None:
         with suppress(OSError), connection:
-            connection.sendall(self._word)
             while data := connection.recv(99):
                 connection.sendall(data)
         self._open.remove(connection)
+
+
+def _end(one: socket.socket) -> None:
+    with suppress(OSError):
+        one.shutdown(socket.SHUT_RDWR)
+    one.close()
 
 
 class Carrier(Node):
@@ -111,6 +126,10 @@ class Carrier(Node):
             time.sleep(0.02)
         old.send_signal(signal.SIGTERM)
 
+    def count_waits(self) -> int:
+        """Returns how often this node has waited for another node in vain."""
+        return (self.directory / LOG).read_text().count(NO_ANSWER)
+
     def plug(self) -> None:
         for chain in ("INPUT", "OUTPUT"):
             subprocess.run(["ip", "netns", "exec", self.wire.namespace, "iptables", "-w", "-F", chain], check=True)
@@ -127,6 +146,17 @@ def _listening(at: Wire) -> int:
         ["ip", "netns", "exec", at.namespace, "cat", "/proc/net/tcp"], check=True, capture_output=True, text=True
     )
     return sum(line.split()[1].endswith(f":{DOOR:04X}") and line.split()[3] == "0A" for line in said.stdout.splitlines()[1:])
+
+
+def _crowded_s() -> float:
+    """Returns how long tasks of this machine have waited for a processor; 0 where the kernel does not count it.
+
+    Source: Linux, Documentation/accounting/psi.rst.
+    """
+    try:
+        return int(PRESSURE.read_text().splitlines()[0].rpartition("total=")[2]) / 1e6
+    except OSError:
+        return 0.0
 
 
 class Lab:
@@ -215,15 +245,19 @@ class Lab:
 
 def try_out(lab: Lab, failure: Callable[[int], object], count: int, chance: random.Random) -> Fared:
     """``count`` new connections, with ``failure`` from somewhere in the first half of them to somewhere in the second."""
-    begin, end = chance.randrange(count // 10, count // 2), chance.randrange(count // 2, count)
+    # A connection that is cut after its replica's node has said yes ends only after the mending, which must not wait for it.
+    begin, end = chance.randrange(count // 10, count // 2), chance.randrange(count // 2, count - AT_ONCE)
     lab.until_all_are_reached()
     kept, done = [lab.connect()[0] for _ in range(OPEN)], threading.Semaphore(0)
+    waits, delays_s = lab.client.count_waits(), list[float]()
 
     def one(_: int) -> float:
-        began_s = time.monotonic()
+        crowded_s, began_s = _crowded_s(), time.monotonic()
         try:
             lab.connect()[0].close()
-            return time.monotonic() - began_s
+            took_s = time.monotonic() - began_s
+            delays_s.append(took_s - (_crowded_s() - crowded_s))
+            return took_s
         except OSError as error:
             print(f"lost after {time.monotonic() - began_s:.2f} s: {error}", file=sys.stderr)
             return -1.0
@@ -246,7 +280,8 @@ def try_out(lab: Lab, failure: Callable[[int], object], count: int, chance: rand
         failure=failure.__name__,
         new=count,
         lost=sum(took < 0 for took in took_s),
-        slow=sum(took > SLOW_S for took in took_s),
+        waited=lab.client.count_waits() - waits,
+        slow=sum(delay > SLOW_S for delay in delays_s),
         slowest_s=round(max(took_s), 2),
         open_lost=sum(not _goes_on(connection) for connection in kept),
     )

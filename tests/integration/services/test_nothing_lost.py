@@ -24,5 +24,6 @@ async def test_no_new_connection_is_lost_while_something_fails(tmp_path: Path) -
         for fared in await run(tmp_path, [made.add() for _ in range(3)], 80, seed, most=2):
             print(f"seed {seed}: {fared}")
             assert fared.lost == 0
-            assert fared.slow <= AT_ONCE, "a vanished machine costs its wait once"
+            assert fared.waited <= AT_ONCE, "a vanished machine costs its wait once"
+            assert fared.slow <= AT_ONCE, "only connections that were under way are held up"
             assert fared.open_lost == 0 or "dies" in fared.failure
