@@ -47,6 +47,14 @@ def told(world, figures: Figures) -> bytes:
     return world.encryptor.telemetry(figures, None)
 
 
+def freeze(evaluator: ChildEvaluator) -> int:
+    """Stops the child, so that it cannot answer however fast the machine is, and returns its pid."""
+    pid = evaluator.child_pid
+    os.kill(pid, signal.SIGSTOP)
+    os.waitid(os.P_PID, pid, os.WSTOPPED)
+    return pid
+
+
 async def test_random_figures_are_decided_as_in_clear(world, evaluator: ChildEvaluator) -> None:
     port: Evaluator = evaluator
     rng = random.Random(2026)
@@ -119,20 +127,22 @@ async def test_malformed_bytes_do_not_reach_the_child(world, evaluator: ChildEva
 async def test_a_killed_child_is_replaced_during_and_between_evaluations(world, evaluator: ChildEvaluator) -> None:
     demand, telemetry = world.encryptor.demand(SMALL), [told(world, NODE)]
     before = await evaluator.evaluate(CIRCUIT, demand, telemetry)
+    pid = freeze(evaluator)
     running = asyncio.create_task(evaluator.evaluate(CIRCUIT, demand, telemetry))
     await asyncio.sleep(0.05)
-    os.kill(evaluator.child_pid, signal.SIGKILL)
+    os.kill(pid, signal.SIGKILL)
     assert (await running).result == before.result
     os.kill(evaluator.child_pid, signal.SIGKILL)
     assert (await evaluator.evaluate(CIRCUIT, demand, telemetry)).result == before.result
 
 
 async def test_a_cancelled_caller_does_not_cost_the_child(world, evaluator: ChildEvaluator) -> None:
-    demand, pid = world.encryptor.demand(SMALL), evaluator.child_pid
-    telemetry = [told(world, NODE) for _ in range(4)]  # with empty places only it could be done before it is cancelled
+    demand, telemetry = world.encryptor.demand(SMALL), [told(world, NODE)]
+    pid = freeze(evaluator)
     running = asyncio.create_task(evaluator.evaluate(CIRCUIT, demand, telemetry))
     await asyncio.sleep(0.05)
     running.cancel()
+    os.kill(pid, signal.SIGCONT)
     with pytest.raises(asyncio.CancelledError):
         await running
     await evaluator.evaluate(CIRCUIT, demand, [])
@@ -207,6 +217,7 @@ async def test_memory_time_and_class_are_bounded(world) -> None:
 
     hasty = ChildEvaluator(material, evaluate_deadline_s=0.01)
     await hasty.start()
+    freeze(hasty)
     with pytest.raises(DeadlineExceeded):
         await hasty.evaluate(CIRCUIT, world.encryptor.demand(SMALL), [])
     assert hasty.child_pid is None

@@ -140,10 +140,9 @@ async def test_who_waits_comes_back_after_the_door_was_away() -> None:
 
 async def test_a_member_has_so_much_of_a_third(monkeypatch: pytest.MonkeyPatch) -> None:
     async with nodes(3) as (seeker, waiter, third):
-        assert [third.meetings._pace((seeker.peer, waiter.peer), RELAYED_BYTES_PER_S) for _ in range(2)] == [
-            0,
-            pytest.approx(1, abs=0.01),
-        ]
+        began_s = time.monotonic()
+        pauses_s = [third.meetings._pace((seeker.peer, waiter.peer), RELAYED_BYTES_PER_S) for _ in range(2)]
+        assert pauses_s == [0, pytest.approx(1, abs=time.monotonic() - began_s)]
         monkeypatch.setattr(meeting, "RELAYED_MAX", 2)
         seeker.meets(waiter, at=third)
         first = [await seeker.connections.open(waiter.peer, seeker.peer) for _ in range(2)]
