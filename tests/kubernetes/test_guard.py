@@ -11,7 +11,7 @@ from tests.kubernetes.given import GivenNamespace, eventually
 from tests.kubernetes.rendered import rendered
 from veil.agent.machine.promises import NOTHING
 from veil.config import KubernetesSettings
-from veil.pods.guard.heartbeat import PERIOD_S, Heartbeat
+from veil.pods.guard.heartbeat import PERIOD_S, LeaseHeartbeat
 from veil.pods.installation import guard_problem
 from veil.pods.kinds import CONTROLLERS, DEPLOYMENTS, JOBS, LEASES, PODS, STATEFULSETS
 from veil.pods.marks import FENCED, GUARD_NAME, LEASE_NAME, ROLE, PodRole
@@ -59,7 +59,7 @@ async def test_a_silent_nodes_fenced_instances_stop_and_all_end_with_the_chart(
     chart = rendered(given, "guard.yaml", f"image={image}")
     given.apply(*chart)
     await namespace.start_driver()
-    alive = Heartbeat(namespace, SystemClock(), LONG_LEASE_S)
+    alive = LeaseHeartbeat(namespace, SystemClock(), LONG_LEASE_S)
     await alive.sync()
     assert alive.is_heard
     await namespace.create(DEPLOYMENTS, instance("server"))
@@ -75,7 +75,7 @@ async def test_a_silent_nodes_fenced_instances_stop_and_all_end_with_the_chart(
     guards = (await namespace.list(PODS, labels=PodRole.GUARD.selector))["items"]
     assert (len({pod["spec"]["nodeName"] for pod in guards}), await guard_problem(namespace)) == (2, "")
 
-    await Heartbeat(namespace, SystemClock(), SHORT_LEASE_S).sync()
+    await LeaseHeartbeat(namespace, SystemClock(), SHORT_LEASE_S).sync()
     await until_running(namespace, ["unfenced"])
     await until_running(namespace, [], PodRole.PLACEHOLDER)
     done, work = await namespace.find(JOBS, "done"), await namespace.find(JOBS, "work")

@@ -45,7 +45,7 @@ class PodHosting:
         settings, clock, cluster = base.settings, base.clock, base.settings.kubernetes
         self._settings, self._state = settings, state
         self._pods, self._quotas = Mirror(namespace, PODS), Mirror(namespace, QUOTAS)
-        self._heartbeat = heartbeat.Heartbeat(namespace, clock, PRESETS[settings.preset].lease_s)
+        self._heartbeat = heartbeat.LeaseHeartbeat(namespace, clock, PRESETS[settings.preset].lease_s)
         self.capacity = HeldCapacity(
             clock,
             cluster,

@@ -20,7 +20,7 @@ ANSWER_S = 5.0
 """A renewal that takes longer is sent again, on another connection."""
 
 
-class Heartbeat:
+class LeaseHeartbeat:
     """Renews the node's Lease.
 
     Call :meth:`sync` from the event loop in which placement ends replicas, so that a node that hangs is a silent one.

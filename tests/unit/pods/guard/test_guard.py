@@ -12,7 +12,7 @@ from tests.doubles.clocks import LoopClock
 from tests.unit.pods.stored_namespace import StoredNamespace
 from veil.errors import Forbidden, RuntimeUnavailable
 from veil.pods.guard import heartbeat
-from veil.pods.guard.heartbeat import Heartbeat
+from veil.pods.guard.heartbeat import LeaseHeartbeat
 from veil.pods.guard.silence import LEASE_DEFAULT_S, NodeSilence
 from veil.pods.guard.watch import LOOK_MAX_S, PERIOD_S, LeaseGuard
 from veil.pods.kinds import DEPLOYMENTS, JOBS, LEASES, PODS, STATEFULSETS
@@ -33,7 +33,7 @@ class Scene:
     def __init__(self) -> None:
         self.namespace = namespace = StoredNamespace()
         self.clock = LoopClock()
-        self.heartbeat = Heartbeat(namespace, self.clock, LEASE_S)
+        self.heartbeat = LeaseHeartbeat(namespace, self.clock, LEASE_S)
         self.tasks: list[asyncio.Task[None]] = []
         namespace.put(DEPLOYMENTS, instance("server", {"replicas": 1}))
         namespace.put(DEPLOYMENTS, instance("unfenced", {"replicas": 1}, fenced="false"))
