@@ -62,10 +62,22 @@ class ApiClient:
         return await self.send(requests.listing(resource, namespace, labels=labels, fields=fields))
 
     async def watch(
-        self, resource: Resource, namespace: str = "", *, since: str = "", labels: str = "", fields: str = ""
+        self,
+        resource: Resource,
+        namespace: str = "",
+        *,
+        since: str = "",
+        labels: str = "",
+        fields: str = "",
+        timeout_s: float = 0,
     ) -> AsyncGenerator[Change, None]:
-        """One watch, bookmarks included; ends when the server ends it. Raises Conflict when ``since`` is too old: list again."""
-        call = requests.watching(resource, namespace, since=since, labels=labels, fields=fields, bookmarks=True)
+        """One watch, bookmarks included; ends when the server ends it, which it does after ``timeout_s`` if that is given.
+
+        Raises Conflict when ``since`` is too old: list again.
+        """
+        call = requests.watching(
+            resource, namespace, since=since, labels=labels, fields=fields, bookmarks=True, timeout_s=timeout_s
+        )
         timeout = aiohttp.ClientTimeout(total=None, sock_connect=CONNECT_TIMEOUT_S, sock_read=WATCH_QUIET_MAX_S)
         try:
             async with self._request(call, timeout) as response:

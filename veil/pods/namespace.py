@@ -12,6 +12,7 @@ import msgspec
 from veil.client import requests
 from veil.client.answers import Change
 from veil.client.api import ApiClient
+from veil.client.blocking import WATCH_QUIET_MAX_S
 from veil.client.kinds import Resource
 from veil.client.kubeconfig import KubeConfig
 from veil.errors import ConfigInvalid, Forbidden, NotFound, RuntimeUnavailable, Unavailable, Untrusted, VeilError
@@ -21,6 +22,9 @@ from veil.types import Obj
 
 ACCOUNT = Path("/var/run/secrets/kubernetes.io/serviceaccount")
 FIELD_MANAGER = "veil"
+
+WATCH_S = WATCH_QUIET_MAX_S * 2 / 3
+"""The server ends a watch before the client would take its silence for a failure: a quiet kind gets no bookmarks."""
 
 
 class NamespaceObjects(Protocol):
@@ -117,7 +121,7 @@ class KubernetesNamespace:
 
     async def watch(self, resource: Resource, *, since: str, labels: str = "") -> AsyncIterator[Change]:
         with in_own_words():
-            async with aclosing(self.client.watch(resource, self.name, since=since, labels=labels)) as changes:
+            async with aclosing(self.client.watch(resource, self.name, since=since, labels=labels, timeout_s=WATCH_S)) as changes:
                 async for change in changes:
                     yield change
 
