@@ -10,13 +10,15 @@ from typing import TYPE_CHECKING, Any
 import click
 
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
-from veil.cli.output import columns, dump
+from veil.cli.output import columns, dump, print_warning
 from veil.screen import unguarded
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
 
 REFRESH_S = 3.0
+NAMED_MAX = 3
+"""How many instances without figures the warning names."""
 CLEARED = "\x1b[H\x1b[J"
 """This moves the cursor to the first line, and clears all below it."""
 
@@ -37,16 +39,20 @@ def top(
     with connection.client() as client:
         while True:
             found = sorted(_used(client, where, selector), key=lambda one: (-(one[_FIGURES[sort_by]] or 0), one["name"]))
+            missing = _without_figures(client, where, selector, found)
             if output == "json":
                 click.echo(dump(found, "json"))
+                _warn_of(missing)
                 return
             text = "\n".join(_table(found, all_namespaces))
             if once or not sys.stdout.isatty():
                 click.echo(text)
+                _warn_of(missing)
                 return
             unguarded(sys.stdout).write(CLEARED)
             unguarded(sys.stdout).flush()
             click.echo(text)
+            _warn_of(missing)
             time.sleep(REFRESH_S)
 
 
@@ -74,6 +80,25 @@ def _used(client: "BlockingClient", where: str, selector: str) -> list[dict[str,
         }
         for one in listed
     ]
+
+
+def _without_figures(client: "BlockingClient", where: str, selector: str, found: list[dict[str, Any]]) -> list[str]:
+    """Returns the names of the instances that run and are not among those ``found``."""
+    from veil.client.kinds import INSTANCES
+
+    measured = {(one["namespace"], one["name"]) for one in found}
+    listed = client.list(INSTANCES, where, labels=selector)["items"]
+    running = [one["metadata"] for one in listed if (one.get("status") or {}).get("phase") == "Running"]
+    return sorted(one["name"] for one in running if (one["namespace"], one["name"]) not in measured)
+
+
+def _warn_of(missing: list[str]) -> None:
+    if missing:
+        named = ", ".join(missing[:NAMED_MAX]) + (f" and {len(missing) - NAMED_MAX} more" if len(missing) > NAMED_MAX else "")
+        print_warning(
+            f"no figures for {named}: an instance has none just after its start, or if its node does not answer "
+            "or does not measure (a Kubernetes cluster without a metrics server)"
+        )
 
 
 def _table(found: list[dict[str, Any]], namespaces: bool) -> list[str]:

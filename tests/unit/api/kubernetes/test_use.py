@@ -25,11 +25,11 @@ from veil.wire.peers.use import ContainerFigures, InstanceUse
 class FakeUse:
     """Implements UseSource: what runs uses as many millicores and MiB as its replica's number says, in each of two containers.
 
-    The disk of one is not known yet.
+    The disk of one is not known yet, and the node of the workload `far` does not measure.
     """
 
     async def used(self, instances: Sequence[Obj]) -> dict[tuple[str, str], InstanceUse]:
-        running = [one for one in instances if one["status"]["phase"] == "Running"]
+        running = [one for one in instances if one["status"]["phase"] == "Running" and one["spec"]["workload"] != "far"]
         return {(one["metadata"]["namespace"], one["metadata"]["name"]): _used(one["spec"]["replica"]) for one in running}
 
     def is_own(self, instance: Obj) -> bool:
@@ -92,6 +92,18 @@ async def test_the_largest_comes_first(socket: Path, tmp_path: Path, capsys: pyt
     assert json.loads(capsys.readouterr().out) == [
         {"namespace": "default", "name": "db-1-4", "cpuMilli": 8, "memoryBytes": 8 << 20, "diskBytes": None}
     ]
+
+
+async def test_what_runs_without_figures_is_named_and_gets_no_zeros(
+    served: FakeNode, socket: Path, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
+    await run_top(tmp_path / "config", socket)
+    assert capsys.readouterr().err == ""
+    served.store.put(an_instance("far-1-2", "Running"))
+    await run_top(tmp_path / "config", socket)
+    printed = capsys.readouterr()
+    assert "far-1-2" not in printed.out
+    assert "no figures for far-1-2: " in printed.err
 
 
 async def test_a_node_without_it_is_named_as_the_cause(served: FakeNode, tmp_path: Path) -> None:
