@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -102,6 +102,7 @@ class AgentRig:
 
 @asynccontextmanager
 async def agent_rig(given: GivenNamespace, namespace: KubernetesNamespace, directory: Path) -> AsyncIterator[AgentRig]:
+    sockets = _sockets()
     rules = [right.rule for right in RIGHTS]
     given.apply({"apiVersion": "rbac.authorization.k8s.io/v1", "kind": "Role", "metadata": {"name": "veil"}, "rules": rules})
     given.kubectl("create", "configmap", OWNER_NAME)
@@ -113,3 +114,14 @@ async def agent_rig(given: GivenNamespace, namespace: KubernetesNamespace, direc
         rig.assert_no_machine_in(f"{rig.said} {rig.agent.words()}")
     finally:
         await rig.agent.close()
+        await namespace.close()
+        # A TLS connection takes some turns of the loop to close, and one that is left fails whichever test collects it.
+        await eventually("the connections to close", lambda: _sockets() <= sockets)
+
+
+def _sockets() -> set[str]:
+    found = set()
+    for link in Path("/proc/self/fd").iterdir():
+        with suppress(FileNotFoundError):
+            found.add(str(link.readlink()))
+    return {one for one in found if one.startswith("socket:")}

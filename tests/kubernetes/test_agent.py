@@ -19,7 +19,7 @@ from veil.errors import RuntimeUnavailable
 from veil.pods.instances.claims import LEFT, prune_claims
 from veil.pods.kinds import CLAIMS
 from veil.pods.namespace import KubernetesNamespace
-from veil.types import SystemClock
+from veil.types import Obj, SystemClock
 
 EVERYTHING = "deployments,statefulsets,jobs,pods,secrets"
 DEAF = "trap '' TERM; while true; do sleep 1; done"
@@ -216,11 +216,13 @@ async def test_an_image_that_is_not_allowed_gets_no_pod(rig: AgentRig) -> None:
 async def test_data_outlives_its_instance_and_goes_a_week_after_its_workload(rig: AgentRig) -> None:
     add_storage(rig.given.cluster)
     writing = shell(f"echo run >> /data/runs; cat /data/runs; {SERVING}", volumeMounts=[{"name": "data", "mountPath": "/data"}])
-    template = {"containers": [writing], "volumes": [{"name": "data", "claim": {"size": "1Mi"}}]}
+    template: Obj = {"containers": [writing], "volumes": [{"name": "data", "claim": {"size": "1Mi"}}]}
     first, second = desired("db", **template), desired("db", generation=2, **template)
     rig.want(first)
     await rig.until(first, ready=True)
     await eventually("its output", lambda: _has_said(rig, first, b"run\n"))
+    rig.given.kubectl("create", "quota", "one", "--hard=persistentvolumeclaims=1")
+    await eventually("the quota to count", lambda: rig.given.kubectl("get", "quota", "one", "--output=jsonpath={.status.used}"))
     rig.want(second)
     await rig.until(second, ready=True)
     await eventually("its data", lambda: _has_said(rig, second, b"run\nrun\n"))

@@ -13,9 +13,10 @@ from veil.agent.plan.keys import DesiredInstance
 from veil.errors import VeilError
 from veil.pods.marks import INSTANCE
 from veil.pods.namespace import KubernetesNamespace
+from veil.types import Obj
 
-SHORT = {"terminationGracePeriodSeconds": 2}
-WITH_DATA = {
+SHORT: Obj = {"terminationGracePeriodSeconds": 2}
+WITH_DATA: Obj = {
     "containers": [shell(SERVING, volumeMounts=[{"name": "data", "mountPath": "/data"}])],
     "volumes": [{"name": "data", "claim": {"size": "1Mi"}}],
 }
@@ -59,14 +60,24 @@ async def test_a_drain_moves_the_pods_while_their_instances_stay_running(rig: Ag
     assert not rig.gone
 
 
+async def why_no_command_runs(rig: AgentRig, one: DesiredInstance) -> str:
+    try:
+        session = await rig.agent.sessions.open_exec(one.key, "", ["true"], tty=False)
+        try:
+            await session.wait()
+        finally:
+            await session.close()
+    except VeilError as error:
+        return f"{error.message} {error.hint}"
+    raise AssertionError("a command ran on a dead machine")
+
+
 async def test_what_a_dead_machine_holds_is_given_up_and_its_data_gets_no_second_writer(rig: AgentRig) -> None:
     (server, work, db), machine = await on_the_last_machine(rig), rig.given.cluster.nodes[-1]
     successor = desired("db", generation=2, **WITH_DATA, **SHORT)
     machine.cut_power()
     try:
-        with pytest.raises(VeilError) as raised:
-            await rig.agent.sessions.open_exec(work.key, "", ["true"], tty=False)
-        rig.assert_no_machine_in(f"{raised.value.message} {raised.value.hint}")
+        running = asyncio.create_task(why_no_command_runs(rig, work))
         await rig.until(server, ready=True, restarts=1)
         await eventually("the others to be given up", lambda: rig.agent.given_up == {work.key, db.key})
         assert {status.phase for status in rig.history(server)[-2:]} == {"Running"}
@@ -76,6 +87,7 @@ async def test_what_a_dead_machine_holds_is_given_up_and_its_data_gets_no_second
         await rig.until(successor, reason="VolumeUnavailable")
         assert rig.objects("pods", db)
         assert not rig.objects("statefulsets,pods", successor)
+        rig.assert_no_machine_in(await running)
     finally:
         machine.give_power()
         await eventually("the machine", lambda: not rig.given.kubectl("get", "nodes", "--output=jsonpath={..taints}"))

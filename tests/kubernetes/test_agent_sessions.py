@@ -3,6 +3,7 @@
 import asyncio
 import re
 from collections.abc import AsyncIterator
+from contextlib import suppress
 from pathlib import Path
 
 import pytest
@@ -56,7 +57,8 @@ async def test_a_follower_reads_each_line_once_across_a_restart_and_a_new_pod(ri
     with pytest.raises(NotFound):
         await rig.log(web, container="other")
 
-    await (await rig.agent.sessions.open_exec(web.key, "", ["sh", "-c", "sleep 1; touch /kept/end"], tty=False)).close()
+    with suppress(ContainerFailed):  # the container may end before the command has
+        await output(await rig.agent.sessions.open_exec(web.key, "", ["touch", "/kept/end"], tty=False))
     await rig.until(web, ready=True, restarts=1)
     await eventually("the second run", lambda: followed == b"begins\n1\nbegins\n2\n")
     assert await rig.log(web, previous=True) == b"begins\n1\n"

@@ -41,6 +41,9 @@ SWEEP_S = 600.0
 RETRY_MAX_S = 5.0
 """How long an Instance may still wait after the API server is back."""
 
+AWAY_S = 3.0
+"""How long the mirrors may be behind before statuses say so. A watch that breaks is back sooner."""
+
 PARALLEL = 32
 """How many Instances are looked at together. An API server slows down a client that asks for more at once."""
 
@@ -71,7 +74,7 @@ class PodAgent:
         self._queue: WorkQueue[ReplicaKey | None] = WorkQueue(
             "pod agent", self._look, retry=RetryPauses(most_s=RETRY_MAX_S), parallel=PARALLEL, random=SystemRandom()
         )
-        self._workloads.subscribe(self._queue.add, lambda: self._queue.add(None))
+        self._workloads.subscribe(self._queue.add, self._mirrors_changed)
         self._starts = PodStarts(self._workloads, clock, setup)
         restart_requests = RestartRequests()
         self._reconciler = PodReconciler(
@@ -87,6 +90,7 @@ class PodAgent:
             namespace, self._workloads, self._assignments, clock, restart_requests=restart_requests, wake=self._queue.add
         )
         self.meter = PodMeter(namespace, self._assignments.all, self._workloads.of)
+        self._behind_since_s: float | None = clock.monotonic_s()
         self._has_adopted = False
         self._swept_s = float("-inf")
         self._tasks: list[asyncio.Task[None]] = []
@@ -148,15 +152,19 @@ class PodAgent:
         if key is None:
             return await self._resync()
         if not self._workloads.is_current:
-            if self._workloads.is_away:
+            if self._workloads.is_away and self._clock.monotonic_s() - (self._behind_since_s or 0.0) >= AWAY_S:
                 self._report_away(key)
-            return None if self._workloads.is_away else RETRY_MAX_S
+            return AWAY_S
         try:
             desired = self._assignments.get(key)
             return await (self._reconciler.remove(key) if desired is None else self._reconciler.run(desired))
         except RuntimeUnavailable:
             self._report_away(key)
             raise
+
+    def _mirrors_changed(self) -> None:
+        self._behind_since_s = None if self._workloads.is_current else self._behind_since_s or self._clock.monotonic_s()
+        self._queue.add(None)
 
     def _report_away(self, key: ReplicaKey) -> None:
         desired = self._assignments.get(key)

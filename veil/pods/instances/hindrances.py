@@ -82,7 +82,7 @@ def _of_live(pod: PodView, controller: ControllerView) -> Hindrance | None:
     if pod.silent_since_s is not None:
         patience_s = SILENT_REPLACED_S if controller.kind == DEPLOYMENTS.kind else SILENT_S
         return Hindrance(Obstacle.DEAD_MACHINE, patience_s, pod.silent_since_s)
-    if (gate := pod.containers.get(GATE)) is not None and gate.exit_code != 0:
+    if (gate := pod.containers.get(GATE)) is not None and gate.exit_code != 0 and pod.phase == "Pending":
         return Hindrance(Obstacle.GATE, NO_MACHINE_S if gate.lacks_image else CLAIMS_S if pod.claims else GATE_S)
     return None
 
@@ -92,7 +92,7 @@ def _job_pause_s(controller: ControllerView, record: PodRecord) -> float:
     return min(JOB_PAUSE_MAX_S, JOB_PAUSE_FIRST_S * 2.0 ** min(ended - 1, 16)) if ended else 0.0
 
 
-class Patience:
+class PodPatience:
     """Tracks the hindrances of one Instance over time. Once given up, it stays so until nothing hinders it."""
 
     def __init__(self) -> None:

@@ -19,7 +19,7 @@ from veil.agent.plan.spec import GRACE_MAX_S, InstancePlan, RestartPolicy
 from veil.agent.restarts import RestartRequests
 from veil.errors import InvalidInput
 from veil.pods.instances.decisions import ControllerStep, image_refusal, next_step, template_digest, was_never_tried
-from veil.pods.instances.hindrances import Hindrance, Obstacle, Patience, hindrance_of
+from veil.pods.instances.hindrances import Hindrance, Obstacle, PodPatience, hindrance_of
 from veil.pods.instances.records import PodRecord, PodRecords
 from veil.pods.instances.removal import LOOK_AGAIN_S, Removal
 from veil.pods.instances.starts import PodStarts
@@ -39,7 +39,7 @@ class _Tracked:
     desired: DesiredInstance
     plan: InstancePlan
     template: str
-    patience: Patience = field(default_factory=Patience)
+    patience: PodPatience = field(default_factory=PodPatience)
 
 
 class PodReconciler:
@@ -66,6 +66,8 @@ class PodReconciler:
         self._starts = starts
         self._removal = Removal(workloads, clock)
         self._tracked: dict[ReplicaKey, _Tracked] = {}
+        self._clearing: set[ReplicaKey] = set()
+        """A removal that has begun is finished, whatever is desired by then."""
         self._removed: set[ReplicaKey] = set()
         """Only pods on dead machines are left of these."""
         self.grace = Grace()
@@ -105,7 +107,7 @@ class PodReconciler:
             plan = plan_for_pod(desired, self._setup.surroundings.node)
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             raise InvalidInput(f"its template cannot be run: {type(error).__name__}") from error
-        tracked = _Tracked(desired, plan, template_digest(desired), before.patience if before is not None else Patience())
+        tracked = _Tracked(desired, plan, template_digest(desired), before.patience if before is not None else PodPatience())
         self._tracked[desired.key] = tracked
         return tracked
 
@@ -113,7 +115,7 @@ class PodReconciler:
         """Ends what there is for a restart, or of another binding while this one is only promised. Returns False meanwhile."""
         key, request = desired.key, self._restart_requests.wanted(desired.key)
         is_left = desired.reserved and (not self._workloads.of(key).is_empty or key in self._records)
-        if request is None and not is_left:
+        if request is None and not is_left and key not in self._clearing:
             return True
         if not desired.reserved:
             self._assignments.publish(key, plain.terminating(self._assignments.statuses.get(key), self._clock.now_s()))
@@ -127,14 +129,16 @@ class PodReconciler:
 
         The record goes first: a crash on the way must not leave it to the next Instance of that name.
         """
+        self._clearing.add(key)
         if key in self._records:
             await asyncio.to_thread(self._records.remove, key)
         if (tracked := self._tracked.get(key)) is not None:
-            tracked.patience = Patience()
+            tracked.patience = PodPatience()
         is_over = await self._removal.step(key, self.grace.of(key, asked_s))
         await self._starts.tell_address(key, self._workloads.of(key))
         if is_over:
             await self._workloads.delete_secrets(key)
+            self._clearing.discard(key)
         return is_over
 
     async def _run(self, tracked: _Tracked) -> float | None:
@@ -150,12 +154,13 @@ class PodReconciler:
             return 0.0 if await self._removal.step(key, self.grace.of(key, GRACE_MAX_S)) else LOOK_AGAIN_S
         if was_never_tried(view):
             self._starts.refused(key, tracked.plan, "a kubelet refused its pod")
+            self._look_at(tracked, Hindrance(Obstacle.EVICTED), self._clock.now_s())
             await self._put(key, PodRecord(earlier_restarts=before.restarts))
             await self._removal.step(key, GRACE_MAX_S)
             return LOOK_AGAIN_S
         record = noted(before, tracked.plan, view) if view.controller is not None else before
         if (end := final_report(tracked.plan, view, record, self._clock.now_s())) is not None:
-            tracked.patience = Patience()
+            tracked.patience = PodPatience()
             return await self._report(key, structs.replace(record, end=end.status, end_said=end.said), end, None)
         refusal, is_local = image_refusal(tracked.plan, self._setup.image_policy)
         has_restarted = bool(before.pod) and (record.restarts > before.restarts)
@@ -229,7 +234,7 @@ class PodReconciler:
         is_known = is_there or key in statuses
         if is_there:
             self._assignments.publish(key, plain.terminating(statuses.get(key), self._clock.now_s()))
-        if is_known or key not in self._removed:
+        if is_known or key in self._clearing or key not in self._removed:
             if not await self._clear(key):
                 return LOOK_AGAIN_S
             await self._starts.forget(key)

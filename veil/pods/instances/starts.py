@@ -104,7 +104,9 @@ class PodStarts:
     async def _create(self, desired: DesiredInstance, plan: InstancePlan, template: str, network: PodNetwork) -> StartDelay:
         key = desired.key
         try:
-            objects = objects_of(desired, replace(self.setup.surroundings, with_network=network.applied))
+            objects = objects_of(
+                desired, replace(self.setup.surroundings, with_network=network.applied, node_address=network.address)
+            )
         except Forbidden as error:
             log.warning("%s: %s", key.text, error.message)
             self._fail(key, CONTAINER_ERROR, error.message)

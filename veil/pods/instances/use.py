@@ -35,6 +35,7 @@ class PodMeter:
         self._namespace = namespace
         self._desired = desired
         self._view = view
+        self._has_told = False
 
     async def used(self, objects: Collection[ObjectId]) -> list[Used]:
         """Returns what the running containers of these workloads use, if they were measured yet. Raises RuntimeUnavailable."""
@@ -45,7 +46,9 @@ class PodMeter:
         try:
             measured = await self._namespace.list(POD_METRICS, labels=PodRole.INSTANCE.selector)
         except VeilError as error:
-            log.info("the cluster has no metrics server that answers (metrics.k8s.io): %s", error.message)
+            if not self._has_told:  # monitoring asks again and again
+                log.warning("the cluster has no metrics server that answers (metrics.k8s.io): %s", error.message)
+            self._has_told = True
             raise RuntimeUnavailable(
                 "this node does not measure what its instances use", hint="its operator finds the reason in the node's log"
             ) from error

@@ -2,13 +2,14 @@
 
 import asyncio
 import contextlib
+import logging
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import replace
 
 import msgspec
 
 from veil.client import requests
-from veil.errors import AlreadyExists, Conflict, NotFound
+from veil.errors import AlreadyExists, Conflict, Forbidden, InvalidInput, NotFound
 from veil.pods.instances.views import TEMPLATE, ControllerView, InstanceView, PodView, controller_view, pod_view
 from veil.pods.kinds import CLAIMS, CONTROLLERS, PODS, SECRETS
 from veil.pods.marks import INSTANCE, PodRole, instance_of
@@ -17,6 +18,8 @@ from veil.pods.namespace import KubernetesNamespace
 from veil.pods.objects.controllers import switch
 from veil.pods.objects.instance import InstanceObjects
 from veil.types import Obj, ReplicaKey
+
+log = logging.getLogger(__name__)
 
 OURS = PodRole.INSTANCE.selector
 
@@ -69,8 +72,7 @@ class InstanceWorkloads:
     async def create(self, objects: InstanceObjects, template: str) -> bool:
         """Makes an Instance's objects, and lets it run. Returns False if a controller has that name already."""
         for claim in objects.claims:
-            with contextlib.suppress(AlreadyExists):
-                await self._namespace.create(CLAIMS, claim)
+            await self._put_claim(claim)
         for secret in objects.secrets:
             await self._namespace.apply(SECRETS, secret)
         controller, kind = objects.controller, objects.controller["kind"]
@@ -82,6 +84,17 @@ class InstanceWorkloads:
         except AlreadyExists:
             return False
         return True
+
+    async def _put_claim(self, claim: Obj) -> None:
+        """Enlarges or makes a claim, in this order: a full quota refuses to create even a claim that is there."""
+        name = claim["metadata"]["name"]
+        try:
+            await self._namespace.patch(CLAIMS, name, {"spec": {"resources": claim["spec"]["resources"]}})
+        except NotFound:
+            with contextlib.suppress(AlreadyExists):
+                await self._namespace.create(CLAIMS, claim)
+        except (Forbidden, InvalidInput) as error:
+            log.warning("the claim %s keeps its size: %s", name, error.message)
 
     async def switch(self, controller: ControllerView, *, runs: bool) -> None:
         """Starts or stops a controller, unless it has changed since it was read: the mirror then reports that change."""
