@@ -63,9 +63,14 @@ def init(
         *(f"in {fields['settings']}, {line}" for line in _wrong(directory)),
         f"veil node register --dir {directory}",
         f"have an administrator approve it: veil node approve {fields['peer']}",
-        f"veil node run --dir {directory}",
+        "veil doctor" if _is_in_a_pod() else f"veil node run --dir {directory}",
     ]
     click.echo("next:\n" + "\n".join(f"  {number}. {step}" for number, step in enumerate(steps, 1)), err=True)
+
+
+def _is_in_a_pod() -> bool:
+    """True in the chart's pod, which runs the node already."""
+    return os.environ.get("VEIL_RUNTIME") == "kubernetes"
 
 
 def _settings_in(registry: Path | None) -> dict[str, str]:

@@ -39,6 +39,14 @@ def test_a_node_can_start_with_what_it_makes(tmp_path: Path, capsys: pytest.Capt
     assert settings.network_subnet in SUBNETS, "not podman's"
 
 
+def test_in_a_pod_the_node_runs_already(
+    tmp_path: Path, capsys: pytest.CaptureFixture[str], given: tuple[str, str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("VEIL_RUNTIME", "kubernetes")
+    assert run(["node", "init", "--dir", str(tmp_path), *given]) == 0
+    assert capsys.readouterr().err.endswith("4. veil doctor\n")
+
+
 def test_nothing_that_is_there_is_changed(tmp_path: Path, capsys: pytest.CaptureFixture[str], given: tuple[str, str]) -> None:
     assert run(["node", "init", "--dir", str(tmp_path), *given, "-o", "json"]) == 0
     first = json.loads(capsys.readouterr().out)
