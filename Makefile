@@ -240,9 +240,13 @@ bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to runn
 	$(GO_INSTALL) github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
 
 .PHONY: test-kubernetes
-test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
+test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
+
+.setup/capture: tests/kubernetes/stories/tools.txt | .setup
+	@SUDO="$(SUDO)" packaging/install-debian $<
+	@touch $@
 
 .PHONY: soak-runtime
 soak-runtime: setup ## 500 instances wanted at random for 5 minutes while everything under them is killed; all orders of kills

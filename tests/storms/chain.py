@@ -26,6 +26,8 @@ class Chain:
     def __init__(self, directory: Path, wire: Wire) -> None:
         self.address = wire.address
         self.url = f"http://{wire.address}:{PORT}"
+        self.options: list[str] = []
+        """More options of anvil, for its next start."""
         self._directory = directory
         self._wire = wire
         self._process: subprocess.Popen[bytes] | None = None
@@ -34,7 +36,7 @@ class Chain:
         self._directory.mkdir(parents=True, exist_ok=True)
         command = [find_anvil(), "--host", self._wire.address, "--port", str(PORT), "--accounts", "0", "--silent"]
         command += ["--slots-in-an-epoch", "1", "--mixed-mining", "--block-time", "1", "--prune-history"]
-        command += ["--state", str(self._directory / "anvil.json"), "--state-interval", str(STATE_PERIOD_S)]
+        command += ["--state", str(self._directory / "anvil.json"), "--state-interval", str(STATE_PERIOD_S), *self.options]
         with (self._directory / "anvil.log").open("ab") as log, self._wire.inside():
             self._process = subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
 

@@ -75,6 +75,11 @@ class Cluster:
         """The machine whose disk it is."""
         return self.machines[-1]
 
+    @property
+    def administrator(self) -> Path:
+        """The key of the registry's administrator, once the cluster is founded."""
+        return self.directory / "admin.key"
+
     def others(self, machine: Machine) -> list[str]:
         """The addresses of all other members."""
         return [one.cable.wire.address for one in self.machines if one is not machine]
@@ -169,6 +174,7 @@ def _new_member(machine: Machine) -> _Member:
 
 async def _registry(cluster: Cluster, members: Sequence[_Member]) -> RegistryChain:
     signer = LocalSigner(Secret(os.urandom(32)))
+    signer.save(cluster.administrator)
     for account in (signer.address, *(member.operator.address for member in members)):
         await cluster.chain.fund(account)
     contract, _ = await deploy_registry(cluster.chain.url, signer, signer.address)

@@ -1,0 +1,56 @@
+"""A Kubernetes cluster joins by the how-to."""
+
+import json
+import shlex
+
+import pytest
+
+from bench.kubernetes.enforcement import is_enforcing
+from tests.kubernetes.stories.grounds import PLAIN
+from tests.kubernetes.stories.member import NAME, NAMESPACE, ClusterOperator
+from tests.kubernetes.stories.tenant import Tenant, copies, on, workload
+from tests.kubernetes.stories.waiting import until
+from veil.client.kinds import NODES
+
+
+def test_others_see_one_node_without_an_address(joined: ClusterOperator, tenant: Tenant) -> None:
+    assert sorted(one["metadata"]["name"] for one in tenant.list(NODES)) == sorted([*PLAIN, NAME])
+    assert tenant.node(PLAIN[0])["addresses"]
+    assert not tenant.node(NAME).get("addresses")
+    until("the node sees the others", lambda: {*PLAIN, NAME} <= set(joined.follow("4. Check", only=0).split()))
+
+
+def test_the_node_has_no_right_outside_of_its_namespace(joined: ClusterOperator) -> None:
+    def rights(namespace: str, account: str) -> str:
+        user = f"--as=system:serviceaccount:{NAMESPACE}:{account}"
+        return joined.kubernetes.kubectl("auth", "can-i", "--list", f"--namespace={namespace}", user)
+
+    assert rights("default", "veil") == rights("default", "veil-guard") == rights("default", "default")
+    assert rights(NAMESPACE, "veil") != rights(NAMESPACE, "default")
+
+
+def test_a_stranger_is_refused_until_policies_are_enforced(joined: ClusterOperator, tenant: Tenant) -> None:
+    if is_enforcing(joined.kubernetes):
+        pytest.skip("these grounds enforce policies already")
+    until("the node has tried the policies", lambda: "NotEnforced" in joined.veil(f"describe node {NAME}").out)
+    until("placeholders hold room", joined.held_milli)
+    tenant.apply(workload("stranger", on(NAME)))
+    until("a round has found no node", lambda: tenant.status("stranger").get("reason") == "NoNodeFits")
+    assert not joined.pods_of("stranger")
+
+    own = workload("own", on(NAME)) | {"metadata": {"name": "own", "namespace": NAME}}
+    namespace = {"apiVersion": own["apiVersion"], "kind": "Namespace", "metadata": {"name": NAME}}
+    for one in (namespace | {"spec": {"homePeers": [joined.grounds.peer]}}, own):
+        applied = joined.veil(f"apply -f - <<<{shlex.quote(json.dumps(one))}")
+        assert applied.code == 0, applied
+    until("the operator's own workload runs", lambda: copies("own") == [NAME])
+    assert not joined.pods_of("stranger")
+    assert joined.veil(f"delete -n {NAME} workload/own").code == 0
+
+    joined.enforce_policies()
+    tenant.until_ready("stranger", NAME)
+
+
+def test_doctor_finds_nothing_wrong(member: ClusterOperator) -> None:
+    until("doctor finds nothing", lambda: member.veil("doctor").code == 0)
+    assert "0 failed" in member.follow("4. Check", only=1)
