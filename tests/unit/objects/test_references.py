@@ -12,6 +12,7 @@ from veil.objects.reader import ChainReader
 from veil.objects.resealing import Resealing
 from veil.types import Obj
 from veil.wire.objects import Body
+from veil.wire.policy import NEW_CLUSTER, write_policy
 
 SECRET = "{apiVersion: v1, kind: Secret, metadata: {name: login}, stringData: {password: hunter2}}"
 WEB = """
@@ -87,6 +88,17 @@ async def test_a_claim_needs_room_where_it_is_first_named(world: World) -> None:
     await world.settle()
     named = (await sealed(node)).spec["objects"]["PersistentVolumeClaim"]["files"]
     assert named["uid"] == again["metadata"]["uid"].replace("-", "") != claim["metadata"]["uid"].replace("-", "")
+
+
+async def test_the_needs_say_that_a_claim_begins_with_an_images_files(world: World) -> None:
+    node = world.first
+    await node.chain.set_policy(write_policy(NEW_CLUSTER))
+    await world.settle()
+    await apply(world, CLAIM.replace("spec: {", "spec: {storageClassName: image-files, "))
+    await apply(world, FILES)
+    found = await Contents(node.mesh, node.identity).resources(envelope_of(node))
+    assert found is not None
+    assert found.needs.features == ("claims", "image-files")
 
 
 async def test_what_comes_later_is_brought_by_another_template(world: World) -> None:

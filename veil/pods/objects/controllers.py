@@ -8,13 +8,16 @@ from veil.agent.volumes.directories import VolumeKind
 from veil.pods.marks import FENCED, instance_annotations, instance_labels
 from veil.pods.objects.claims import is_replicas_own
 from veil.pods.objects.jobs import tries_of
+from veil.pods.objects.surroundings import PodSurroundings
 from veil.types import Obj
 
 NAME_MAX_CHARS = 52
 """A StatefulSet adds 11 characters to its name for a label of its pods."""
 
 
-def controller_of(desired: DesiredInstance, plan: InstancePlan, pod: Obj, pod_labels: dict[str, str]) -> Obj:
+def controller_of(
+    desired: DesiredInstance, plan: InstancePlan, surroundings: PodSurroundings, pod: Obj, pod_labels: dict[str, str]
+) -> Obj:
     """Returns the object for a pod with the spec ``pod``."""
     key = desired.key
     labels = instance_labels(key) | ({} if desired.spec.get("fencing") == "none" else {FENCED: "true"})
@@ -28,7 +31,8 @@ def controller_of(desired: DesiredInstance, plan: InstancePlan, pod: Obj, pod_la
         if any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes):
             kind = "StatefulSet"
             fields["ordinals"] = {"start": key.replica}  # programs read their number from the end of their host's name
-            pod = pod | {"hostnameOverride": pod["hostname"]}  # a StatefulSet replaces hostname by the pod's name
+            if surroundings.knows_hostname_override:  # a StatefulSet replaces hostname by the pod's name
+                pod = pod | {"hostnameOverride": pod["hostname"]}
         else:
             kind = "Deployment"
             fields["strategy"] = {"type": "Recreate"}

@@ -5,7 +5,7 @@ from dataclasses import dataclass
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.references import MISSING
 from veil.agent.plan.spec import InstancePlan
-from veil.agent.volumes.directories import VolumeKind
+from veil.agent.volumes.directories import Volume, VolumeKind
 from veil.errors import Forbidden, ImageUnavailable, InvalidInput, Unavailable
 from veil.manifest.machine_needs import needs_of
 from veil.pods.marks import USES_CLAIM
@@ -55,18 +55,24 @@ def _objects(desired: DesiredInstance, plan: InstancePlan, surroundings: PodSurr
         raise Forbidden(f"this node cannot give {lacking}", hint="remove it from the template, or let another node run it")
     data = [volume for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
     shared = sorted({claim_name(volume) for volume in data if not is_replicas_own(volume, desired)})
-    if not desired.uid and any(is_replicas_own(volume, desired) for volume in data):
-        raise Unavailable("the workload's uid, which names its claims, is unknown", hint="wait until the node has read the chain")
-    values = SecretValues(key)
-    pod = PodWriter(desired=desired, plan=plan, surroundings=surroundings, values=values).spec()
+    _check_own_claims(desired, [volume for volume in data if is_replicas_own(volume, desired)])
+    values, logins, logins_name = SecretValues(key), login_file(plan), f"{key.text}-logins"
+    writer = PodWriter(desired=desired, plan=plan, surroundings=surroundings, values=values)
+    pod = writer.spec(logins=logins_name if logins else "")
     secrets = values.secrets()
-    if (logins := login_file(plan)) is not None:
-        name = f"{key.text}-logins"
-        secrets += (secret(key, name, "kubernetes.io/dockerconfigjson", {".dockerconfigjson": logins}),)
-        pod["imagePullSecrets"] = [{"name": name}]
+    if logins:
+        secrets += (secret(key, logins_name, "kubernetes.io/dockerconfigjson", {".dockerconfigjson": logins}),)
     labels = {USES_CLAIM + name: "true" for name in shared}
-    controller = controller_of(desired, plan, pod | _beside_pods_with(labels), labels)
+    controller = controller_of(desired, plan, surroundings, pod | _beside_pods_with(labels), labels)
     return InstanceObjects(controller=controller, secrets=secrets, claims=claims_of(data, settings), plan=plan)
+
+
+def _check_own_claims(desired: DesiredInstance, claims: list[Volume]) -> None:
+    """The node has accepted the sealed figures, not the template, and the operator pays for each claim at its full size."""
+    if sum(claim.limit_bytes for claim in claims) > desired.resources.data_bytes:
+        raise Forbidden("the template's claims are larger than what this node has accepted", hint="apply the manifest again")
+    if claims and not desired.uid:
+        raise Unavailable("the workload's uid, which names its claims, is unknown", hint="wait until the node has read the chain")
 
 
 def _beside_pods_with(labels: dict[str, str]) -> Obj:

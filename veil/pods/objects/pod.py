@@ -40,8 +40,11 @@ class PodWriter:
     surroundings: PodSurroundings
     values: SecretValues
 
-    def spec(self) -> Obj:
-        """Returns the spec without its restart policy and logins. Raises Forbidden; KeyError, TypeError, ValueError."""
+    def spec(self, *, logins: str) -> Obj:
+        """Returns the spec without its restart policy. ``logins`` is the Secret for its images, or empty.
+
+        Raises Forbidden; KeyError, TypeError, ValueError.
+        """
         template, plan, surroundings = self.desired.spec, self.plan, self.surroundings
         volumes = PodVolumes(plan, self.values)
         inits = zip(plan.inits, template.get("initContainers") or (), strict=True)
@@ -51,6 +54,7 @@ class PodWriter:
             "initContainers": [self._container(planned, given, volumes) for planned, given in inits],
             "containers": [self._container(planned, given, volumes) for planned, given in containers],
             "volumes": volumes.all(),
+            "imagePullSecrets": [{"name": logins}] if logins else [],
             "hostname": plan.containers[0].spec.hostname,
             "hostAliases": _aliases(template),
             "dnsPolicy": "None",  # the cluster's own DNS would tell the names of the organisation's services

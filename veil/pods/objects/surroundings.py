@@ -1,5 +1,6 @@
 """Holds what the node gives to the pod of one Instance."""
 
+import re
 from collections.abc import Callable
 from dataclasses import dataclass
 
@@ -7,6 +8,9 @@ from veil.agent.plan.addresses import LOOPBACK
 from veil.agent.plan.spec import GRACE_MAX_S
 from veil.config import KubernetesSettings
 from veil.types import Obj
+
+HOSTNAME_OVERRIDE_SINCE = (1, 34)
+"""An older API server refuses the field. This one drops it unless its feature gate is set, which later ones have by default."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -23,3 +27,9 @@ class PodSurroundings:
     """Returns a pod's spec with the fields for its network. Without them the pod has no DNS server."""
     node_address: str = LOOPBACK.node
     """Programs are told this address as ``status.hostIP``."""
+    version: str = ""
+    """The API server's version, such as ``v1.34.2``; empty if it is unknown."""
+
+    @property
+    def knows_hostname_override(self) -> bool:
+        return tuple(map(int, re.findall(r"[0-9]+", self.version)[:2])) >= HOSTNAME_OVERRIDE_SINCE

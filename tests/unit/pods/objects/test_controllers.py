@@ -57,8 +57,12 @@ def test_a_replica_with_data_keeps_its_name_and_number_over_generations() -> Non
     assert first["metadata"]["name"] == controller(generation=2, replica=2)["metadata"]["name"]
     assert first["metadata"]["name"] not in (one["metadata"]["name"] for one in (controller(), controller("other", replica=2)))
     assert first["spec"]["ordinals"] == {"start": 2}
-    assert first["spec"]["template"]["spec"]["hostnameOverride"] == "db-2"
     assert len(controller(name="d" * 50)["metadata"]["name"]) <= 52
+
+
+@pytest.mark.parametrize(("version", "name"), [("", None), ("v1.33.9-eks-1", None), ("v1.34.0", "web-1"), ("v1.100.0", "web-1")])
+def test_a_replica_with_data_has_its_hostname_where_the_cluster_can_give_it(version: str, name: str | None) -> None:
+    assert pod_of(rendered(DATA, replace(HERE, version=version))).get("hostnameOverride") == name
 
 
 @pytest.mark.parametrize(
