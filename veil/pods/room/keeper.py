@@ -56,7 +56,7 @@ class PlaceholderKeeper:
     def problem(self) -> str:
         """Returns what the operator has to mend; empty for nothing. A full cluster is no problem, and is never reported."""
         if not self._capacity.is_current:
-            return "the node is not in touch with the cluster's API server, so it offers nothing"
+            return "the node offers nothing until it has read the chain, reaches its API server and renews its Lease"
         if not self._capacity.survey.quota.is_given:
             return NO_QUOTA
         return self._trouble if self._clock.monotonic_s() - self._trouble_since_s >= TROUBLE_S else ""
