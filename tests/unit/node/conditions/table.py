@@ -6,10 +6,13 @@ from unittest.mock import MagicMock
 
 from veil.node.conditions.health import ConditionVerdict
 from veil.node.parts.conditions import Health, make_health
+from veil.node.parts.machine_hosting import MachineHosting
 
 
 def health_of(**parts: Any) -> Health:
-    """Returns the health of a node that has ``parts``, and a mock for each other one."""
+    """Returns the health of a node that has ``parts``, and a mock for each other one. It runs on a machine."""
+    work = MagicMock(hosting=MagicMock(conditions=lambda: MachineHosting.conditions(MagicMock())))
+    parts = {"work": work} | parts
     return make_health(**{name: MagicMock() for name in inspect.signature(make_health).parameters} | parts)
 
 
