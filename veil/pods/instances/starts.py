@@ -103,10 +103,11 @@ class PodStarts:
 
     async def _create(self, desired: DesiredInstance, plan: InstancePlan, template: str, network: PodNetwork) -> StartDelay:
         key = desired.key
+        surroundings = replace(self.setup.surroundings, with_network=network.applied, node_address=network.address)
+        if any(volume.kind is VolumeKind.CLAIM for volume in plan.volumes):  # only a StatefulSet depends on the version
+            surroundings = replace(surroundings, version=await self._workloads.version())
         try:
-            objects = objects_of(
-                desired, replace(self.setup.surroundings, with_network=network.applied, node_address=network.address)
-            )
+            objects = objects_of(desired, surroundings)
         except Forbidden as error:
             log.warning("%s: %s", key.text, error.message)
             self._fail(key, CONTAINER_ERROR, error.message)

@@ -65,6 +65,10 @@ class InstanceWorkloads:
         controllers = {kind: (await self._namespace.list(one, labels=labels))["items"] for kind, one in CONTROLLERS.items()}
         return _view(key, controllers, (await self._namespace.list(PODS, labels=labels))["items"])
 
+    async def version(self) -> str:
+        """Returns the API server's version, which changes while the node runs."""
+        return await self._namespace.version()
+
     def deleted_pods(self) -> list[PodView]:
         """Returns the pods of all Instances that are being deleted."""
         return [pod_view(pod) for pod in self._pods.objects.values() if pod["metadata"].get("deletionTimestamp")]
