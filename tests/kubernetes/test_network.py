@@ -26,7 +26,7 @@ from veil.pods.network.routing import NO_PORTS
 from veil.services.meeting import make_token
 from veil.services.state import Meeting, ServedInstance, ServiceAddress
 from veil.setting_values import Destination
-from veil.types import SystemRandom
+from veil.types import Obj, SystemRandom
 from veil.wire.codec import encode
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, ReadPolicy, RuledWorkload
 
@@ -109,11 +109,18 @@ async def test_the_trial_passes_with_an_enforcer(image: str, given: GivenNamespa
 
 
 @pytest.mark.usefixtures("enforced")
-async def test_the_trial_sees_that_ingress_alone_is_open(
-    image: str, given: GivenNamespace, namespace: KubernetesNamespace
+@pytest.mark.parametrize(
+    "opening",
+    [
+        {"policyTypes": ["Ingress"], "ingress": [{}]},
+        {"policyTypes": ["Egress"], "egress": [{"ports": [{"port": trial.KUBELET_PORT}]}]},
+    ],
+    ids=["ingress", "machine"],
+)
+async def test_the_trial_sees_one_way_that_is_open(
+    image: str, given: GivenNamespace, namespace: KubernetesNamespace, opening: Obj
 ) -> None:
-    spec = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{}]}
-    await namespace.create(NETWORK_POLICIES, {"metadata": {"name": "the-administrators"}, "spec": spec})
+    await namespace.create(NETWORK_POLICIES, {"metadata": {"name": "the-administrators"}, "spec": {"podSelector": {}} | opening})
     assert await tried(given, namespace, image) == trial.NOT_ENFORCED
 
 

@@ -15,7 +15,7 @@ from msgspec import structs
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.network_spec import Network
 from veil.config import KubernetesSettings
-from veil.errors import ContainerFailed, InvalidInput, LimitExceeded, RuntimeUnavailable, VeilError
+from veil.errors import ContainerFailed, InvalidInput, LimitExceeded, Refused, RuntimeUnavailable, VeilError
 from veil.pods.kinds import NETWORK_POLICIES, SERVICES
 from veil.pods.marks import PodRole
 from veil.pods.namespace import NamespaceObjects
@@ -202,8 +202,11 @@ class PodNetworks:
     async def _put_policies(self) -> None:
         routes = {one.called: one for one in self._gateway.gateway.routes}
         for member in [*self._members.values()]:
-            if (dns := routes.get(member.namespace)) is not None:
-                await self._put_policy(member, dns)
+            try:
+                if (dns := routes.get(member.namespace)) is not None:
+                    await self._put_policy(member, dns)
+            except (Refused, InvalidInput) as error:  # other tenants' policies and names go on
+                log.warning("the cluster refuses the NetworkPolicy %s: %s", member.key.text, error.message)
         await self._policies.keep_only({*self._members, *(self._staying or ())})
 
     async def _put_policy(self, member: _Member, dns: GatewayRoute) -> None:
@@ -237,9 +240,7 @@ class PodNetworks:
         for route in planned:
             try:
                 routes.append(await self._put_service(route))
-            except RuntimeUnavailable:
-                raise
-            except VeilError as error:
+            except (Refused, InvalidInput) as error:
                 log.warning("the cluster refuses the Service %s: %s", service_name(route), error.message)
                 routes += [one for one in before if one.called == route.called and one.is_dns]  # its pods have its ports
                 refused[route.called] = NO_ROOM

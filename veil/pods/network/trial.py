@@ -2,7 +2,7 @@
 
 One pod listens at three ports. A second one may connect to all, and has to succeed. A third has the rules of a stranger's
 Instance, and one port each that both ends allow, that its own policy forbids, and that the listener's forbids. It has to get
-through to the first alone, and not to the API server.
+through to the first alone, and neither to the API server nor to its own machine.
 """
 
 import asyncio
@@ -44,7 +44,9 @@ NO_INGRESS, NO_EGRESS, ALLOWED = 7001, 7003, 7002
 """The listener's ports. The allowed one ends a range of ports, as those of the gateway do."""
 
 API_SERVER = "$(KUBERNETES_SERVICE_HOST):$(KUBERNETES_SERVICE_PORT)"
-"""The kubelet replaces these."""
+KUBELET_PORT = 10250
+OWN_MACHINE = f"$(MACHINE):{KUBELET_PORT}"
+"""The kubelet replaces the variables. Kubernetes lets a network plugin exempt a pod's own machine from policies."""
 
 _OWN_ALONE = "only this operator's instances run here"
 
@@ -60,7 +62,10 @@ class TrialVerdict(NamedTuple):
 UNTRIED = TrialVerdict(False, "Trying", f"NetworkPolicies are being tried; until then {_OWN_ALONE}")
 ENFORCED = TrialVerdict(True, "Enforced")
 NOT_ENFORCED = TrialVerdict(
-    False, "NotEnforced", f"the cluster does not enforce NetworkPolicies, so {_OWN_ALONE}: use a network plugin that does"
+    False,
+    "NotEnforced",
+    f"the cluster does not enforce NetworkPolicies between pods, or towards their own machine, so {_OWN_ALONE}: "
+    "use a network plugin that does",
 )
 PUBLIC_ADDRESSES = TrialVerdict(
     False,
@@ -131,7 +136,7 @@ class PolicyTrial:
         await self._start(listener, ["listen", *map(str, (NO_INGRESS, NO_EGRESS, ALLOWED))])
         (address,) = await self._until([listener], lambda pod: pod["status"].get("phase") == "Running" and pod["status"]["podIP"])
         ports = {port: f"{address}:{port}" for port in (NO_INGRESS, NO_EGRESS, ALLOWED)}
-        closed = [f"{knock.CLOSED}={place}" for place in (ports[NO_INGRESS], ports[NO_EGRESS], API_SERVER)]
+        closed = [f"{knock.CLOSED}={place}" for place in (ports[NO_INGRESS], ports[NO_EGRESS], API_SERVER, OWN_MACHINE)]
         await self._start(free, ["expect", str(SETTLE_S), *(f"{knock.OPEN}={place}" for place in ports.values())])
         await self._start(confined, ["expect", str(SETTLE_S), f"{knock.OPEN}={ports[ALLOWED]}", *closed])
         ends = await self._until([free, confined], _ending)
@@ -142,8 +147,9 @@ class PolicyTrial:
         return found
 
     async def _start(self, name: str, arguments: Sequence[str]) -> None:
+        container = knocking("knock", self._settings.image, arguments, requests={"cpu": "10m", "memory": "32Mi"})
         spec = {
-            "containers": [knocking("knock", self._settings.image, arguments, requests={"cpu": "10m", "memory": "32Mi"})],
+            "containers": [container | {"env": [{"name": "MACHINE", "valueFrom": {"fieldRef": {"fieldPath": "status.hostIP"}}}]}],
             "imagePullSecrets": [{"name": one} for one in self._settings.image_pull_secrets],
             "restartPolicy": "Never",
             "activeDeadlineSeconds": DEADLINE_S,
@@ -201,7 +207,7 @@ def judge(free: Obj, confined: Obj, *, addresses: Sequence[str], outside: Outsid
     if free["exitCode"] == confined["exitCode"] == 0:
         return ENFORCED
     reached = [one for one in confined.get("message", "").split() if one.startswith(f"{knock.CLOSED}=")]
-    if any(one.endswith((f":{NO_INGRESS}", f":{NO_EGRESS}")) for one in reached):
+    if any(one.endswith((f":{NO_INGRESS}", f":{NO_EGRESS}", f":{KUBELET_PORT}")) for one in reached):
         return NOT_ENFORCED
     return PUBLIC_ADDRESSES if reached else NOT_FINISHED
 

@@ -141,6 +141,14 @@ async def test_a_full_quota_is_told_in_own_words_and_tried_again(node: NetworkNo
     assert (node.networks.notice(A.key), "a/db/db-0" in node.routes) == ("", True)
 
 
+async def test_a_policy_that_the_cluster_refuses_holds_up_no_other_tenant(node: NetworkNode) -> None:
+    node.api.admit = lambda resource, obj: refuse(resource, obj) if resource == NETWORK_POLICIES else None
+    with pytest.raises(ContainerFailed):
+        await node.networks.prepare(instance("b", "more"))
+    await node.hear(GatewayReport(asked={A.key.text: ("a/db/db-0",)}))
+    assert "a/db/db-0" in node.routes
+
+
 async def test_the_node_notices_a_silent_gateway(node: NetworkNode) -> None:
     await node.hear(GatewayReport())
     node.clock.time_s = (node.directory / REPORT).stat().st_mtime

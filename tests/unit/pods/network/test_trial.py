@@ -30,6 +30,7 @@ def failed(message: str) -> Obj:
         (WELL, failed(f"closed=10.0.0.2:{NO_INGRESS}"), trial.NOT_ENFORCED),
         (WELL, failed(f"closed=10.0.0.2:{NO_EGRESS} closed=10.96.0.1:443"), trial.NOT_ENFORCED),
         (WELL, failed("closed=10.96.0.1:443"), trial.PUBLIC_ADDRESSES),
+        (WELL, failed("closed=10.1.0.2:10250"), trial.NOT_ENFORCED),
         (WELL, failed("open=10.0.0.2:7002"), trial.NOT_FINISHED),
         (WELL, {"exitCode": 137}, trial.NOT_FINISHED),
         (failed(f"open=10.0.0.2:{NO_EGRESS}"), WELL, trial.NOT_FINISHED),
