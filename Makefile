@@ -56,7 +56,7 @@ PARTS := $(filter-out fhe __pycache__,$(notdir $(patsubst %/,%,$(wildcard tests/
 # Go builds geth and containerd meanwhile, on idle processor time; their short parts come last.
 test: setup ## every test but the slow proofs; at the end what failed, what needed a second try, and what took longest
 	@$(SUITE) --beside tools e2e upgrade storms chain cli $(filter-out chain cli agent mesh runtime geth,$(PARTS)) \
-		agent mesh runtime fhe unit lint --meanwhile go --then geth containerd
+		agent mesh runtime fhe unit lint --meanwhile go --then kubernetes geth containerd
 
 lint: setup ## ruff, mypy strict, the layers
 	@$(BIN)/ruff check .
@@ -243,6 +243,11 @@ bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to runn
 test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
+
+.PHONY: short-kubernetes
+short-kubernetes: setup
+	@$(MAKE) --no-print-directory .setup/kubernetes || echo "==> no Kubernetes: its tests are skipped"
+	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories -m short
 
 .setup/capture: tests/kubernetes/stories/tools.txt | .setup
 	@SUDO="$(SUDO)" packaging/install-debian $<

@@ -31,6 +31,7 @@ async def rig(given: GivenNamespace, namespace: KubernetesNamespace, tmp_path: P
         yield made
 
 
+@pytest.mark.short
 async def test_a_server_is_adopted_and_leftovers_go_once_the_node_has_said_what_stays(rig: AgentRig) -> None:
     secret = [shell(SERVING, env=[{"name": "WORD", "value": "secret"}])]
     stays, left, bare = desired("stays"), desired("left", containers=secret), desired("bare", containers=secret)

@@ -71,6 +71,7 @@ async def test_a_follower_reads_each_line_once_across_a_restart_and_a_new_pod(ri
     await following
 
 
+@pytest.mark.short
 async def test_a_command_has_input_streams_a_terminal_and_an_exit_code(rig: AgentRig) -> None:
     rig.want(web := desired("web", containers=[shell(SERVING), shell(SERVING, "other")]))
     await rig.until(web, ready=True)

@@ -23,6 +23,7 @@ def secret(name: str, text: str = "", **labels: str) -> Obj:
     return {"metadata": {"name": name, "labels": labels}, "stringData": {"text": text}}
 
 
+@pytest.mark.short
 async def test_a_mirror_follows_what_its_labels_choose(namespace: KubernetesNamespace) -> None:
     await namespace.create(SECRETS, secret("before", mine="yes"))
     mirror = Mirror(namespace, SECRETS, "mine=yes")
@@ -50,6 +51,7 @@ async def test_refusals_have_their_class(namespace: KubernetesNamespace) -> None
     await namespace.delete(SECRETS, "none")
 
 
+@pytest.mark.short
 async def test_a_token_that_is_replaced_is_read_again(given: GivenNamespace, tmp_path: Path) -> None:
     assert given.config.token_file is not None
     token = tmp_path / "token"

@@ -43,6 +43,7 @@ _SPECIAL = (
     Part(name="tools", program=("make", "--no-print-directory", "tools"), again=False),
     Part(name="go", program=("sh", "-c", _WHEN_IDLE, "sh", "make", "--no-print-directory", "go-tools"), again=False),
     Part(name="containerd", program=("make", "--no-print-directory", "short-containerd"), again=False),
+    Part(name="kubernetes", program=("make", "--no-print-directory", "short-kubernetes"), again=False),
     Part(name="unit", tests=("tests/unit",), options=_several("logical")),
     Part(name="e2e", tests=("tests/e2e", "tests/organisations/test_members.py")),
     Part(name="upgrade", tests=("tests/upgrade",), options=_several(2, "loadgroup")),
