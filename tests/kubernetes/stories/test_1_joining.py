@@ -1,15 +1,19 @@
 """A Kubernetes cluster joins by the how-to."""
 
+import asyncio
 import json
 import shlex
+import tarfile
 
 import pytest
 
 from bench.kubernetes.enforcement import is_enforcing
 from tests.kubernetes.stories.grounds import PLAIN
-from tests.kubernetes.stories.member import NAME, NAMESPACE, ClusterOperator
+from tests.kubernetes.stories.member import NAME, NAMESPACE, PAGE_DEADLINE_S, ClusterOperator
 from tests.kubernetes.stories.tenant import Tenant, copies, on, workload
 from tests.kubernetes.stories.waiting import until
+from veil.chain.transactions.keystore import save_keystore
+from veil.chain.transactions.signer import LocalSigner
 from veil.client.kinds import NODES
 
 
@@ -54,3 +58,30 @@ def test_a_stranger_is_refused_until_policies_are_enforced(joined: ClusterOperat
 def test_doctor_finds_nothing_wrong(member: ClusterOperator) -> None:
     until("doctor finds nothing", lambda: member.veil("doctor").code == 0)
     assert "0 failed" in member.follow("4. Check", only=1)
+
+
+def test_the_backup_has_the_keys(joined: ClusterOperator) -> None:
+    joined.follow("Back up")
+    with tarfile.open(joined.grounds.operator.home / "node-backup.tar.gz") as backup:
+        assert {one.name: one.mode for one in backup} == dict.fromkeys(("peer.key", "operator.key", "node.env"), 0o600)
+
+
+def test_a_node_signs_with_an_account_from_a_secret(joined: ClusterOperator) -> None:
+    """A second node, in a namespace of its own, which never registers."""
+    home, signer = joined.grounds.operator.home, LocalSigner.generate()
+    (home / "keystore").unlink(missing_ok=True)
+    save_keystore(signer, home / "keystore", "open sesame")
+    script = """
+        kubectl create namespace second
+        trap 'helm uninstall veil -n second; kubectl delete namespace second --wait=false' EXIT
+        kubectl label namespace second pod-security.kubernetes.io/enforce=restricted
+        kubectl -n second create secret generic operator --from-file=key=keystore --from-literal=passphrase='open sesame'
+        helm install veil $CHART -n second -f member.yaml --set-file registry=node.env --wait --timeout 5m \\
+            --set name=second,operator.secret=operator,quota.cpu=0
+        kubectl -n second exec deploy/veil -- sh -c 'veil node init && ls $VEIL_DIR'
+    """
+    typed = asyncio.run(joined.grounds.operator.types(script, timeout_s=PAGE_DEADLINE_S))
+    assert typed.code == 0, typed
+    assert signer.address in typed.out
+    assert "peer.key" in typed.out
+    assert "operator.key" not in typed.out

@@ -50,7 +50,7 @@ def test_a_site_has_a_replica_on_a_machine_and_one_in_the_cluster(tenant: Tenant
     assert tenant.veil("exec", instances[NAME], "--", "sh", "-c", "echo in $VEIL_NODE; exit 7", code=7) == f"in {NAME}\n"
 
     def answer_by_name(asker: str, other: str) -> bool:
-        fetch = "for try in 1 2 3 4 5 6; do wget -qO- -T 5 http://web:8080/; done"
+        fetch = "for try in 1 2 3 4 5 6; do timeout 5 wget -qO- http://web:8080/; done"
         return other in tenant.veil("exec", instances[asker], "--", "sh", "-c", fetch, code=None).split()
 
     for asker, other in ((NAME, PLAIN[0]), (PLAIN[0], NAME)):

@@ -17,10 +17,9 @@ def test_a_drain_moves_the_pod_without_a_new_round(member: ClusterOperator, tena
     with member.cordoned(other):
         member.drain(other)
         until("the pod runs on the other machine", lambda: member.machines_of("moved") == [own.name])
-        after = tenant.until_ready("moved", NAME)
-        assert after["placement"]["leaf"] == before["placement"]["leaf"]
-        fetch = ("exec", "workload/moved", "--", "wget", "-qO-", "-T", "5", "http://moved:8080/")
+        fetch = ("exec", "workload/moved", "--", "timeout", "5", "wget", "-qO-", "http://moved:8080/")
         until("its name leads to the new pod", lambda: tenant.veil(*fetch, code=None).strip() == NAME)
+        assert tenant.until_ready("moved", NAME)["placement"]["leaf"] == before["placement"]["leaf"]
 
 
 def test_a_server_outlives_its_machine_and_a_job_goes_to_another_member(member: ClusterOperator, tenant: Tenant) -> None:
@@ -35,8 +34,8 @@ def test_a_server_outlives_its_machine_and_a_job_goes_to_another_member(member: 
     try:
         assert not copies("server")
         until("the server runs on the other machine", lambda: member.machines_of("server") == [own.name])
-        assert tenant.until_ready("server", NAME)["placement"]["leaf"] == before["placement"]["leaf"]
         tenant.until_ready("work", *PLAIN)
+        assert tenant.until_ready("server", NAME)["placement"]["leaf"] == before["placement"]["leaf"]
         assert NAME not in copies("work")
     finally:
         other.give_power()

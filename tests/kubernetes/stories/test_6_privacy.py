@@ -33,7 +33,7 @@ def test_nothing_that_left_the_router_tells_of_machines(member: ClusterOperator)
 
 def test_nothing_that_other_members_hold_tells_of_machines(member: ClusterOperator, tenant: Tenant) -> None:
     """The mesh is encrypted, so the capture cannot show what arrives: their answers, logs and files do."""
-    tenant.apply(workload("planted", on(NAME), script=f"printf '%s ' {' '.join(map(split, PLANTED))}; sleep 3600"))
+    tenant.apply(workload("planted", on(NAME), script=f"echo {' '.join(map(split, PLANTED))}; sleep 3600"))
     tenant.until_ready("planted", NAME)
     until("its output has arrived", lambda: "node-9" in tenant.veil("logs", "workload/planted"))
     tenant.look_around()

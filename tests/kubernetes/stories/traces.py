@@ -35,8 +35,11 @@ def traces_in(data: bytes) -> set[str]:
 
 
 def inner_packets(capture: Path) -> list[str]:
-    """Returns the packets that have an address of the cluster's own networks in their header."""
-    return packets(capture, " or ".join(f"net {network}" for network in _INNER))
+    """Returns the packets that have the address of a machine or of a pod in their header.
+
+    A Service's address names neither. Kubernetes sends a packet for it along the default route until kube-proxy has its rule.
+    """
+    return packets(capture, f"net {PRIVATE} or net {PODS}")
 
 
 def packets(capture: Path, which: str) -> list[str]:

@@ -1,0 +1,76 @@
+"""What Helm makes of the chart's values. It needs no cluster."""
+
+import base64
+import subprocess
+from pathlib import Path
+
+import pytest
+import yaml
+
+from tests.kubernetes.rendered import HELM, ROOT
+from veil.config import NO_SETTINGS, load_settings, settings_by_variable
+from veil.types import Obj
+
+pytestmark = pytest.mark.skipif(HELM is None, reason="there is no helm: `make .setup/clients` fetches it")
+
+REGISTRY = f"# sent\r\nVEIL_CHAIN_RPC=https://a.example/?key=1,https://b.example\r\nVEIL_CONTRACT_ADDRESS=0x{'11' * 20}\r\n"
+
+
+def helm(folder: Path, **values: object) -> subprocess.CompletedProcess[str]:
+    file = folder / "values.yaml"
+    file.write_text(yaml.safe_dump({"name": "campus", "image": "veil:1", "registry": REGISTRY} | values))
+    command = [str(HELM), "template", "veil", str(ROOT / "packaging/helm/veil-member"), f"--values={file}"]
+    return subprocess.run(command, capture_output=True, text=True)
+
+
+def objects(folder: Path, **values: object) -> dict[str, Obj]:
+    made = helm(folder, **values)
+    assert made.returncode == 0, made.stderr
+    return {f"{one['kind']}/{one['metadata']['name']}": one for one in yaml.safe_load_all(made.stdout) if one}
+
+
+def environment(made: dict[str, Obj]) -> dict[str, str]:
+    """Returns the node's, as a kubelet puts it together."""
+    given = {name: base64.b64decode(value).decode() for name, value in made["Secret/veil-settings"]["data"].items()}
+    node = made["Deployment/veil"]["spec"]["template"]["spec"]["containers"][0]
+    return given | {one["name"]: one["value"] for one in node["env"]}
+
+
+def test_values_arrive_as_settings(tmp_path: Path) -> None:
+    more = {"VEIL_CONTRACT_BLOCK": 21_000_000, "VEIL_NODE_LABELS": "a=b,c=d"}
+    given = environment(objects(tmp_path, settings=more, storageClasses=["fast", "slow"], operator={"secret": "own"}))
+    assert not given.keys() - settings_by_variable().keys() - set(NO_SETTINGS)
+    settings = load_settings(tmp_path, given)
+    assert (settings.name, settings.runtime, settings.contract_block) == ("campus", "kubernetes", 21_000_000)
+    assert settings.rpc_urls == ("https://a.example/?key=1", "https://b.example")
+    assert settings.labels == (("a", "b"), ("c", "d"))
+    assert settings.kubernetes.storage_classes == ("fast", "slow")
+
+
+def test_no_setting_makes_the_node_publish_an_address(tmp_path: Path) -> None:
+    wished = {"VEIL_LIBP2P_LISTEN": "/ip4/0.0.0.0/tcp/4001", "VEIL_LIBP2P_ANNOUNCE": "/ip4/192.0.2.1/tcp/4001"}
+    settings = load_settings(tmp_path, environment(objects(tmp_path, settings=wished)))
+    assert (settings.listen, settings.announce) == ("/ip4/127.0.0.1/tcp/4001", ())
+
+
+def test_a_new_setting_restarts_the_node_and_a_new_quota_does_not(tmp_path: Path) -> None:
+    before = objects(tmp_path)["Deployment/veil"]
+    assert objects(tmp_path, settings={"VEIL_NODE_COST": 3})["Deployment/veil"] != before
+    assert objects(tmp_path, quota={"cpu": 1})["Deployment/veil"] == before
+
+
+def test_nothing_belongs_to_the_whole_cluster(tmp_path: Path) -> None:
+    namespaced = {"ServiceAccount", "Role", "RoleBinding", "Secret", "ConfigMap", "PersistentVolumeClaim", "Deployment"}
+    namespaced |= {"ResourceQuota", "LimitRange", "NetworkPolicy", "Lease", "PodDisruptionBudget"}
+    assert {one["kind"] for one in objects(tmp_path).values()} <= namespaced
+
+
+@pytest.mark.parametrize(
+    ("key", "value"),
+    [("name", ""), ("name", "Campus 1"), ("image", ""), ("registry", ""), ("qouta", {}), ("settings", {"PATH": "/"})],
+)
+def test_a_wrong_value_is_named(tmp_path: Path, key: str, value: object) -> None:
+    made = helm(tmp_path, **{key: value})
+    assert made.returncode != 0
+    assert "schema" in made.stderr
+    assert ("PATH" if key == "settings" else key) in made.stderr
