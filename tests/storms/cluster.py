@@ -36,7 +36,7 @@ from veil.types import Address, PeerId, Secret
 from veil.wire.codec import encode
 from veil.wire.nodes import prove_possession
 from veil.wire.objects import object_id
-from veil.wire.policy import DECISIONS_PER_CANDIDATE_MAX, changed, read_policy
+from veil.wire.policy import DECISIONS_PER_CANDIDATE_MAX, ClusterPolicy, changed, read_policy, write_policy
 
 COMMITTEE = 3
 """The first machines; a majority of them decrypts, and they are the home nodes."""
@@ -138,15 +138,18 @@ class _Member:
     operator: LocalSigner
 
 
-async def found(cluster: Cluster, *, preset: str) -> None:
-    """From bare machines to members that are ready, with a namespace that all of them may write in."""
+async def found(cluster: Cluster, *, preset: str, policy: ClusterPolicy | None = None) -> None:
+    """From bare machines to members that are ready, with a namespace that all of them may write in.
+
+    Without ``policy`` the registry has the rules of the first release.
+    """
     members = [_new_member(machine) for machine in cluster.machines]
     peers = [member.identity.peer_id for member in members[:COMMITTEE]]
     ceremony = asyncio.create_task(run_dev_ceremony(peers))
     try:
         cluster.chain.start()
         await cluster.chain.until_it_answers()
-        admin = await _registry(cluster, members)
+        admin = await _registry(cluster, members, policy)
         await asyncio.gather(*(_containerd(cluster, machine) for machine in cluster.machines))
         for member in members:
             await _join(cluster, member, admin)
@@ -172,7 +175,7 @@ def _new_member(machine: Machine) -> _Member:
     return _Member(machine, identity, operator)
 
 
-async def _registry(cluster: Cluster, members: Sequence[_Member]) -> RegistryChain:
+async def _registry(cluster: Cluster, members: Sequence[_Member], policy: ClusterPolicy | None) -> RegistryChain:
     signer = LocalSigner(Secret(os.urandom(32)))
     signer.save(cluster.administrator)
     for account in (signer.address, *(member.operator.address for member in members)):
@@ -182,7 +185,8 @@ async def _registry(cluster: Cluster, members: Sequence[_Member]) -> RegistryCha
     await admin.start()
     # An hour of storms places more than a namespace is given, and than an epoch's keys are for.
     most = {"decisions_per_candidate": DECISIONS_PER_CANDIDATE_MAX, "replicas_per_hour": 0}
-    await admin.set_policy(encode(changed(read_policy(await admin.get_policy()), most)))
+    first = encode(changed(read_policy(await admin.get_policy()), most))
+    await admin.set_policy(write_policy(changed(policy, most)) if policy else first)
     return admin
 
 

@@ -61,7 +61,7 @@ def member(joined: ClusterOperator) -> ClusterOperator:
     """The cluster is a member that has room, and accepts strangers' work."""
     joined.enforce_policies()
     until("placeholders hold room", joined.held_milli)
-    until("the node has tried the policies", lambda: not joined.pods(PodRole.TRIAL))
+    until("doctor finds nothing", lambda: joined.veil("doctor").code == 0)
     return joined
 
 

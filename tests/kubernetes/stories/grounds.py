@@ -18,6 +18,7 @@ from bench.mesh.wires import Wire
 from tests.organisations.reader import PATH, Reader
 from tests.storms.chain import Chain
 from tests.storms.cluster import Cluster, found, machines
+from veil.wire.policy import NEW_CLUSTER
 
 PLAIN = ("anna", "ben")
 """The fewest that still place a replica while the third member is away. The first owns the namespace `default`."""
@@ -64,7 +65,7 @@ def grounds() -> Iterator[Grounds]:
         plain.chain.options = ["--chain-id", str(CHAIN_ID)]
         for machine in plain.machines:
             machine.service = ["env", f"VEIL_NODE_LABELS={ASK_FREELY},site={machine.name == PLAIN[0]}", *machine.service]
-        asyncio.run(found(plain, preset="dev"))
+        asyncio.run(found(plain, preset="dev", policy=NEW_CLUSTER))
         yield Grounds(plain, cluster, _operator(cluster), capture, image)
 
 

@@ -56,7 +56,6 @@ def test_a_stranger_is_refused_until_policies_are_enforced(joined: ClusterOperat
 
 
 def test_doctor_finds_nothing_wrong(member: ClusterOperator) -> None:
-    until("doctor finds nothing", lambda: member.veil("doctor").code == 0)
     assert "0 failed" in member.follow("4. Check", only=1)
 
 

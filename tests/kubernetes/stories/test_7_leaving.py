@@ -13,10 +13,10 @@ def test_an_uninstall_leaves_no_pod_and_keeps_the_keys(member: ClusterOperator, 
     try:
         until("no pod is left", lambda: not member.kubectl("get", "pods", "--output=name"))
         assert not member.kubectl("get", "deployments,services,networkpolicies,secrets", "--output=name")
+        tenant.until_ready("left", *PLAIN)
     finally:
         said = member.install()
     assert member.grounds.peer in said
-    tenant.until_ready("left", *PLAIN)
 
 
 def test_leaving_moves_the_replicas_first(member: ClusterOperator, tenant: Tenant) -> None:
