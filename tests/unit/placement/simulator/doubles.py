@@ -296,7 +296,8 @@ class Workload:
         resources = Resources(containers={"main": ContainerResources(**{n: getattr(self.figures, n) for n in Figures.__slots__})})
         key = new_content_key()
         published = [{"containerPort": port, "hostPort": port} for port in self.ports]
-        resources = Resources(containers=resources.containers, needs=needs_of({"containers": [{"ports": published}]}))
+        needs = needs_of({"containers": [{"name": "main", "image": "busybox", "ports": published}]})
+        resources = Resources(containers=resources.containers, needs=needs)
         self.asked, self.key = resources, key
         self.resources = self._seal("resources", encode(resources), key)
         body = Body(spec={"template": {"containers": [{"name": "main", "image": "busybox"}]}})
