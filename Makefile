@@ -21,9 +21,9 @@ setup: .setup/debian .setup/venv .setup/npm ## install what is missing (Debian p
 .setup:
 	@mkdir -p $@
 
+# Without root it goes on with the packages that are there, but not in CI.
 .setup/debian: packaging/debian.txt packaging/install-debian | .setup
-	@SUDO="$(SUDO)" packaging/install-debian packaging/debian.txt
-	@touch $@
+	@SUDO="$(SUDO)" packaging/install-debian packaging/debian.txt && touch $@ || [ "$$?$${CI:-}" = 77 ]
 
 .setup/venv: requirements.txt packaging/uv.txt pyproject.toml | .setup .setup/debian
 	@echo "==> Python environment in $(VENV)"
@@ -47,16 +47,23 @@ demo: setup ## a 3-node cluster on this machine, a workload placed under encrypt
 
 # ------------------------------------------------------------------ proving it
 PYTEST := $(BIN)/python -m pytest -q
-# What fails runs once more, which only tells a race from a fault: the run has failed. With SECOND_TRY=counts such a pass counts.
+# Its parts, and the tools that it installs for each, are in tests/suite/parts.py.
 SUITE := $(BIN)/python -m tests.suite
-PARTS := $(filter-out fhe __pycache__,$(notdir $(patsubst %/,%,$(wildcard tests/integration/*/))))
+# For the soaks: a fresh seed, unless SEED= replays one.
+FRESH = export SEED=$${SEED:-$$((RANDOM << 15 | RANDOM))}; echo "SEED=$$SEED";
 
-.PHONY: test lint unit integration parts circuits e2e test-upgrade storms tools parts-tools e2e-tools
-# Two at a time, one from the front and one from the end: what takes long first, and short parts where they meet.
-# Go builds geth and containerd meanwhile, on idle processor time; their short parts come last.
-test: setup ## every test but the slow proofs; at the end what failed, what needed a second try, and what took longest
-	@$(SUITE) --beside tools e2e upgrade storms chain cli $(filter-out chain cli agent mesh runtime geth,$(PARTS)) \
-		agent mesh runtime fhe unit lint --meanwhile go --then kubernetes geth containerd
+.PHONY: test test-rest test-all soak-seeds lint unit integration e2e test-upgrade storms
+test: setup ## lint, types, the unit tests, and one real path through everything (five minutes at most)
+	@$(SUITE) quick
+
+test-rest: setup ## what `make test-all` adds to that: long simulations, each part against the real thing, clusters, upgrades
+	@$(SUITE) rest
+
+test-all: setup ## every test but the slow proofs below (50 minutes at most; root, Go and micromamba)
+	@$(SUITE) quick rest
+
+soak-seeds: setup ## the same with a fresh seed (SEED= replays)
+	@$(FRESH) $(SUITE) quick rest
 
 lint: setup ## ruff, mypy strict, the layers
 	@$(BIN)/ruff check .
@@ -64,31 +71,11 @@ lint: setup ## ruff, mypy strict, the layers
 	@$(BIN)/mypy
 	@$(BIN)/lint-imports --no-logo 2>/dev/null || $(BIN)/lint-imports
 
-unit: setup ## no process, no socket, no sleep
-	@$(SUITE) unit
+unit: setup ## all logic in virtual time, long simulations too
+	@$(SUITE) unit long
 
-integration: parts-tools ## each part against the real thing: anvil, libp2p, Concrete, containerd, kubectl
-	@$(SUITE) $(PARTS) fhe
-
-parts: parts-tools
-	@$(SUITE) $(PARTS)
-
-circuits: setup
-	@EVERY_TURN=1 $(SUITE) fhe
-
-# What has tests of its own, and is no part of Veil. Where it cannot be had, they are skipped.
-tools: parts-tools e2e-tools
-
-parts-tools: setup
-	@$(MAKE) --no-print-directory .setup/cosign/bin/cosign || echo "==> no cosign: the tests of signed images are skipped"
-	@$(MAKE) --no-print-directory .setup/runsc || echo "==> no runsc: the tests with gVisor are skipped"
-	@$(MAKE) --no-print-directory .setup/kustomize/bin/kustomize || echo "==> no kustomize: the tests beside it are skipped"
-	@$(MAKE) --no-print-directory .setup/restic/bin/restic .setup/minio/bin/minio || echo "==> no current restic, or no S3 server: their tests are skipped"
-
-e2e-tools: setup
-	@$(MAKE) --no-print-directory .setup/cosign/bin/cosign || echo "==> no cosign: the tests of signed images are skipped"
-	@$(MAKE) --no-print-directory .setup/clients || echo "==> no clients of Kubernetes: their tests are skipped"
-	@$(MAKE) --no-print-directory .setup/browser || echo "==> no browser: the tests of the console are skipped"
+integration: setup ## each part against the real thing: anvil, libp2p, Concrete, containerd, kubectl
+	@$(SUITE) integration
 
 # Copies are tested with a current restic beside that of Debian, and against a real S3 server.
 .setup/restic/bin/restic: | .setup
@@ -149,16 +136,6 @@ $(CONTAINERD)/%: | .setup
 
 CONTAINERD_PROGRAMS := $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2
 
-.PHONY: go-tools short-containerd
-go-tools:
-	@$(MAKE) --no-print-directory $(GETH) || echo "==> no geth: its tests are skipped"
-	@$(MAKE) --no-print-directory $(CONTAINERD_PROGRAMS) || echo "==> no containerd 2.4: its tests are skipped"
-
-short-containerd: setup
-	@if ls $(CONTAINERD_PROGRAMS) >/dev/null 2>&1; then \
-		VEIL_TEST_CONTAINERD="$(CURDIR)/$(CONTAINERD)" $(PYTEST) tests/integration/runtime -m short; \
-	else echo "==> skipped: no containerd in $(CONTAINERD); \`make test-containerd\` builds it with Go"; fi
-
 .PHONY: test-geth
 test-geth: setup $(GETH) ## the chain's conformance suite, the released registries' upgrade and the organisations' story on geth (Go builds it first; root)
 	@VEIL_TEST_GETH=yes $(PYTEST) --timeout 600 -n 3 tests/integration/geth tests/upgrade/test_released_registry.py
@@ -186,19 +163,19 @@ SOAK_FHE_joint := sizes malformed flooded joint_circuits top
 soak-fhe: $(SOAK_FHE_KEYS:%=soak-fhe-%) ## every circuit 30 times on real ciphertexts, every malformed digit (an hour; SOAK_FHE_KEYS=dealer or joint: half)
 
 soak-fhe-dealer soak-fhe-joint: soak-fhe-%: setup
-	@SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)
+	@$(FRESH) SOAK_FHE_CASES=30 SOAK_FHE_KEYS=$* nice $(PYTEST) -s $(SOAK_FHE_$*:%=tests/integration/fhe/test_%.py)
 
 bench-joint: setup ## one run of 2 to 5 dealers in one process; evaluation under their keys beside a single dealer's (ten minutes)
 	@$(BIN)/python -m bench.joint
 
 .PHONY: soak-chain
-soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a fresh replay (30 seeds); every client in every case
-	@STORM_SEEDS=$${STORM_SEEDS:-$$(seq -s, 30)} $(PYTEST) -s tests/integration/chain/test_storms.py \
+soak-chain: setup ## reorgs of every depth, pauses and bad endpoints against a fresh replay (30 seeds from SEED=); every client in every case
+	@$(FRESH) STORM_SEEDS=$${STORM_SEEDS:-$$(seq -s, $$SEED $$((SEED + 29)))} $(PYTEST) -s tests/integration/chain/test_storms.py \
 		tests/integration/chain/test_conformance.py
 
 .PHONY: soak-rounds
 soak-rounds: setup ## thousands of histories of placement rounds, in virtual time (half an hour; SEED= replays, HISTORIES= fewer)
-	@seed=$${SEED:-$$RANDOM$$RANDOM}; echo "SEED=$$seed"; VEIL_SIM_SEED=$$seed VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s --timeout 0 \
+	@$(FRESH) VEIL_SIM_SEED=$$SEED VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s --timeout 0 \
 		tests/unit/placement/histories/test_simulated.py tests/unit/placement/histories/test_liars.py \
 		tests/unit/placement/histories/test_bindings.py tests/unit/placement/histories/test_marks.py tests/unit/placement/histories/test_rotation.py \
 		tests/unit/placement/histories/test_groups.py tests/unit/placement/histories/test_trials.py tests/unit/placement/histories/test_apart.py
@@ -269,22 +246,17 @@ test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/c
 	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories
 	@$(PYTEST) -s tests/kubernetes/stories
 
-.PHONY: short-kubernetes
-short-kubernetes: setup
-	@$(MAKE) --no-print-directory .setup/kubernetes || echo "==> no Kubernetes: its tests are skipped"
-	@$(PYTEST) tests/kubernetes --ignore tests/kubernetes/stories -m short
-
 .setup/capture: tests/kubernetes/stories/tools.txt | .setup
 	@SUDO="$(SUDO)" packaging/install-debian $<
 	@touch $@
 
 .PHONY: soak-runtime
 soak-runtime: setup ## 500 instances wanted at random for 5 minutes while everything under them is killed; all orders of kills
-	@SOAK_RUNTIME_S=300 SOAK_RUNTIME_INSTANCES=500 SOAK_RUNTIME_ORDERS=24 nice $(PYTEST) -s \
+	@$(FRESH) SOAK_RUNTIME_S=300 SOAK_RUNTIME_INSTANCES=500 SOAK_RUNTIME_ORDERS=24 nice $(PYTEST) -s \
 		tests/integration/agent/test_soak.py tests/integration/agent/test_kill_orders.py
 
-e2e: e2e-tools ## a whole cluster, and machines that become members by the manual alone (EVERY_TURN=1: also what takes turns)
-	@$(SUITE) e2e
+e2e: setup ## a whole cluster, and machines that become members by the manual alone
+	@$(SUITE) smoke e2e
 
 # Helm comes from conda-forge, where micromamba is; Debian has none.
 .setup/clients: tests/e2e/clients/requirements.txt | .setup
@@ -314,19 +286,15 @@ test-organisations: setup ## by the manual alone: three machines found a cluster
 test-nat: setup ## three organisations that others cannot simply dial: a router, a firewall, IPv6 alone (a minute; root)
 	@$(PYTEST) tests/organisations/test_behind_nat.py
 
-.PHONY: soak-gitops
-soak-gitops: setup ## a node that follows a repository is killed in each phase of a sync; `make e2e` tries one (five minutes)
-	@$(PYTEST) tests/e2e/test_gitops.py
-
 # It needs the repository's history: a shallow clone has to get it first (`git fetch --unshallow`).
 test-upgrade: setup ## a cluster of each released version, opened and gone on with by this one (three minutes)
-	@EVERY_TURN=1 $(SUITE) upgrade
+	@$(SUITE) upgrade
 
 .PHONY: test-side-by-side
 test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)
 	@VEIL_TEST_SIDE_BY_SIDE=yes $(PYTEST) tests/upgrade/test_side_by_side.py
 
-storms: setup ## random faults under a cluster for less than three minutes, judged by what runs (SEED= replays; root)
+storms: setup ## random faults under a cluster for less than three minutes, judged by what runs (SEED= gives others; root)
 	@$(SUITE) storms
 
 .PHONY: fire
@@ -336,7 +304,7 @@ fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its la
 
 .PHONY: soak-storms
 soak-storms: setup ## the same with four organisations for an hour (MINUTES=, SEED= replays; root)
-	@STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py
+	@$(FRESH) STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py
 
 # ------------------------------------------------------------------ building it
 .PHONY: contracts docs format

@@ -294,14 +294,14 @@ def _goes_on(connection: socket.socket) -> bool:
     return False
 
 
-async def run(directory: Path, ends: Sequence[Wire], count: int, seed: int, most: int | None = None) -> list[Fared]:
-    """Beside each failure, or ``most`` of them."""
+async def run(directory: Path, ends: Sequence[Wire], count: int, seed: int) -> list[Fared]:
+    """Beside each failure."""
     lab, chance = Lab(directory, ends), random.Random(seed)
     failures = [lab.an_instance_dies, lab.a_node_dies, lab.a_cable_is_pulled, lab.all_processes_are_replaced]
     chance.shuffle(failures)
     try:
         await lab.start()
-        return [await asyncio.to_thread(try_out, lab, failure, count, chance) for failure in failures[:most]]
+        return [await asyncio.to_thread(try_out, lab, failure, count, chance) for failure in failures]
     finally:
         await lab.close()
 

@@ -1,4 +1,4 @@
-"""For every test: what it makes on this machine goes with the run, slow ones take turns, and no event loop is made unasked.
+"""For every test: what it makes on this machine goes with the run, examples follow from the seed, no event loop is made unasked.
 
 pytest-asyncio asks for the current loop after each test; where none was ever set, asyncio makes one that nobody closes,
 and the collector's ResourceWarning then fails some later, innocent test.
@@ -11,9 +11,10 @@ from typing import TYPE_CHECKING
 
 import hypothesis
 import pytest
+from hypothesis.internal.conjecture import providers
 
 import veil.chain.accounts  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
-from tests import turns
+from tests import seeds
 from tests.guardian.runs import Run, begin
 
 if TYPE_CHECKING:
@@ -23,9 +24,20 @@ RUN = pytest.StashKey[Run]()
 
 asyncio.set_event_loop(None)
 
-# How long an example takes depends on the machine's load.
-hypothesis.settings.register_profile("untimed", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow])
-hypothesis.settings.load_profile("untimed")
+# How long an example takes depends on the machine's load, and a database would bring the examples of earlier runs.
+hypothesis.settings.register_profile(
+    "seeded", deadline=None, suppress_health_check=[hypothesis.HealthCheck.too_slow], database=None, derandomize=False
+)
+hypothesis.settings.load_profile("seeded")
+if seeds.GIVEN is None:
+    # Hypothesis also draws constants from all modules that happen to be imported, which differ with the tests that ran before.
+    providers._get_local_constants = lambda: providers._local_constants
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_configure(config: pytest.Config) -> None:
+    if config.option.hypothesis_seed is None:
+        config.option.hypothesis_seed = seeds.SEED
 
 
 @pytest.hookimpl(tryfirst=True)
@@ -33,10 +45,6 @@ def pytest_sessionstart(session: pytest.Session) -> None:
     """Workers of xdist are started later, and belong to the run of the process that starts them."""
     if not hasattr(session.config, "workerinput"):
         session.config.stash[RUN] = begin(session.config._tmp_path_factory.getbasetemp())
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    turns.choose(items)
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:

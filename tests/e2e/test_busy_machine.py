@@ -1,7 +1,7 @@
 """Twice as many busy programs as cores, neighbours that die and come back, and a user for whom everything goes well.
 
 No command may fail. Afterwards what was wanted last runs, each replica once, nothing else does, and ten new workloads are taken
-at once. The seed is printed; BUSY_SEED replays it.
+at once.
 """
 
 import os
@@ -19,6 +19,7 @@ import pytest
 import yaml
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
+from tests.seeds import SEED
 from veil.agent.plan.keys import container_id
 from veil.types import Generation, ReplicaKey
 from veil.wire.objects import object_id
@@ -136,11 +137,9 @@ def is_reachable(cluster: Cluster, name: str) -> bool:
     return any((one["type"], one["status"]) == ("Reachable", "True") for one in conditions)
 
 
-@pytest.mark.turn("faults")
 def test_nothing_fails_on_a_busy_machine_whose_neighbours_die(cluster: Cluster, tmp_path: Path) -> None:
-    seed = os.environ.get("BUSY_SEED") or str(random.SystemRandom().randrange(10**6))
-    print(f"BUSY_SEED={seed}")
-    chance = random.Random(seed)
+    print(f"SEED={SEED}")
+    chance = random.Random(SEED)
     user = User(cluster, tmp_path, chance)
     faults = [(chance.choice(NEIGHBOURS), process) for process in chance.sample(("node", "meshd"), 2)]
     with busy_cores():

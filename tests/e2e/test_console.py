@@ -72,7 +72,6 @@ def page(browser: Any, address: str) -> Iterator[Any]:
     assert not wrong
 
 
-@pytest.mark.turn("use")
 def test_a_day_in_the_console(cluster: Cluster, page: Any, manifest: Callable[..., Path]) -> None:
     if cluster.runtime == "process":
         pytest.skip("plain processes have no images, and no commands to speak with")

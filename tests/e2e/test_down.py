@@ -28,7 +28,6 @@ def lonely() -> Iterator[Cluster]:
         shutil.rmtree(directory.parent, ignore_errors=True)
 
 
-@pytest.mark.turn("cluster")
 def test_a_running_cluster_is_removed_without_a_trace(lonely: Cluster, manifest: Callable[..., Path]) -> None:
     lonely.veil("apply", "-f", str(manifest("left", replicas=2)))
     lonely.veil("wait", "workload/left", "--for=condition=Available", "--timeout", "60s")

@@ -19,7 +19,6 @@ def node_is_ready(cluster: Cluster, name: str) -> bool:
     return found.returncode == 0 and not any(bad in found.stdout for bad in ('"status": "False"', '"status": "Unknown"'))
 
 
-@pytest.mark.turn("faults")
 def test_a_killed_nodes_containers_are_adopted(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     """Also when its projection is lost: it is rebuilt from the chain."""
     cluster.veil("apply", "-f", str(manifest("adopted")))
@@ -38,7 +37,6 @@ def test_a_killed_nodes_containers_are_adopted(cluster: Cluster, manifest: Calla
     eventually(lambda: not any(cluster.all_containers().values()), what="no container left")
 
 
-@pytest.mark.turn("faults")
 def test_a_killed_coordinators_round_ends_with_one_binding(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     """Every node but the user's own is killed once in the middle of placing; which of them coordinates is not asked."""
     cluster.veil("apply", "-f", str(manifest("raced", replicas=3)))
@@ -57,7 +55,6 @@ def test_a_killed_coordinators_round_ends_with_one_binding(cluster: Cluster, man
     eventually(lambda: not any(cluster.all_containers().values()), timeout_s=60, what="no container left")
 
 
-@pytest.mark.turn("faults")
 def test_without_the_chain_containers_stay_and_the_user_is_told(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     cluster.veil("apply", "-f", str(manifest("kept")))
     cluster.veil("wait", "workload/kept", "--for=condition=Available", "--timeout", "60s")

@@ -109,7 +109,6 @@ def followed(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iter
     eventually(lambda: not made.containers(), timeout_s=60, what="no container left")
 
 
-@pytest.mark.turn("followed")
 def test_what_is_in_git_is_what_runs(followed: Followed) -> None:
     work = followed.work
     followed.applies(work.git("rev-parse", "HEAD"))
@@ -166,7 +165,6 @@ def _fetches(node: psutil.Process) -> bool:
     return False
 
 
-@pytest.mark.turn("followed")
 @pytest.mark.parametrize("phase", PHASES)
 def test_the_next_home_node_goes_on_where_one_was_killed(followed: Followed, phase: str) -> None:
     """Killed while it changes one object, makes two and removes two: nothing is applied twice, no removal is forgotten."""

@@ -48,7 +48,6 @@ def opened_by_identity_keys(cluster: Cluster, number: int) -> int:
     return opened
 
 
-@pytest.mark.turn("cluster")
 def test_keys_are_rotated_under_running_workloads(cluster: Cluster, manifest: Callable[..., Path], tmp_path: Path) -> None:
     """From an epoch as 0.4.0 makes them to one that seals its marks."""
 

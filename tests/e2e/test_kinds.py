@@ -88,7 +88,6 @@ spec:
 """
 
 
-@pytest.mark.turn("use")
 def test_kubernetes_own_kinds_do_what_they_say(cluster: Cluster, tmp_path: Path) -> None:
     environment = {**os.environ, "HOME": str(tmp_path), "KUBECONFIG": str(cluster.directory / "kubeconfig")}
 

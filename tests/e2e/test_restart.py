@@ -37,7 +37,6 @@ def comes_back(cluster: Cluster, before: dict[str, set[str]], address: str) -> N
     assert cluster.all_containers() == before
 
 
-@pytest.mark.turn("cluster")
 def test_a_stopped_cluster_comes_back(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     with workload(cluster, manifest("resting", replicas=3, extra=SPREAD), "resting"):
         before, address = cluster.all_containers(), cluster.status()["chain"]["rpc"]
@@ -51,7 +50,6 @@ def test_a_stopped_cluster_comes_back(cluster: Cluster, manifest: Callable[..., 
         comes_back(cluster, before, address)
 
 
-@pytest.mark.turn("cluster")
 def test_a_cluster_comes_back_from_a_power_cut(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     with workload(cluster, manifest("lit", replicas=3, extra=SPREAD), "lit"):
         before, address = cluster.all_containers(), cluster.status()["chain"]["rpc"]

@@ -16,7 +16,7 @@ from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
 from veil.config import load_settings
 from veil.node.runtimes import make_image_store
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400), pytest.mark.turn("use", "services")]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(400)]
 
 READERS = """\
 apiVersion: apps/v1

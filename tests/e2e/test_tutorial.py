@@ -22,7 +22,6 @@ def reader(cluster: Cluster, tmp_path: Path) -> Reader:
     return Reader(tmp_path, Path(sys.executable).parent)
 
 
-@pytest.mark.turn("manual")
 def test_the_tutorial(cluster: Cluster, reader: Reader) -> None:
     asyncio.run(_tutorial(reader))
     eventually(lambda: not any(cluster.all_containers().values()), timeout_s=60, what="no container left")

@@ -1,6 +1,7 @@
 """The main job, seen from the outside: a manifest becomes containers, a leaf on chain, and later nothing."""
 
 import os
+import shutil
 import subprocess
 from collections.abc import Callable
 from pathlib import Path
@@ -9,6 +10,7 @@ from typing import Any
 import pytest
 
 from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from veil.runtime.daemon import available
 
 pytestmark = pytest.mark.e2e
 
@@ -50,6 +52,20 @@ def test_hello_runs_and_goes(cluster: Cluster) -> None:
     assert cluster.veil("get", "workload", "hello", check=False).returncode == 1
 
 
+@pytest.mark.skipif(available() is not None, reason=f"plain processes ran in place of containers: {available()}")
+def test_containerd_runs_a_replica_apart_from_the_machine(cluster: Cluster, manifest: Callable[..., Path]) -> None:
+    cluster.veil("apply", "-f", str(manifest("apart")))
+    cluster.veil("wait", "workload/apart", "--for=condition=Available", "--timeout", "60s")
+    (pid,) = running(cluster).values()
+    shared = [
+        kind for kind in ("pid", "mnt", "net") if os.readlink(f"/proc/{pid}/ns/{kind}") == os.readlink(f"/proc/self/ns/{kind}")
+    ]
+    assert not shared
+    cluster.veil("delete", "workload", "apart")
+    eventually(lambda: not any(cluster.all_containers().values()), what="no container left")
+
+
+@pytest.mark.skipif(shutil.which("kubectl") is None, reason="kubectl is not installed")
 def test_kubectl_lists_and_scales(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     kubectl = ["kubectl", "--kubeconfig", str(cluster.directory / "kubeconfig")]
     environment = {**os.environ, "HOME": str(cluster.directory)}

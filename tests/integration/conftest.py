@@ -19,7 +19,8 @@ def _given_containerd() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         if given := os.environ.get("VEIL_TEST_CONTAINERD"):
             for program in ("containerd", "containerd-shim-runc-v2"):
-                assert Path(given, program).is_file(), f"{given} has no {program}: `make test-containerd` builds it"
+                if not Path(given, program).is_file():
+                    pytest.skip(f"VEIL_TEST_CONTAINERD has no {program}: `make test-containerd` builds it with Go")
             patch.setenv("PATH", str(Path(given).absolute()), prepend=os.pathsep)
         yield
 

@@ -10,7 +10,6 @@ from tests.organisations.organisations import UPKEEP, Organisations
 from tests.storms.cluster import machines
 
 
-@pytest.mark.turn("manual")
 @pytest.mark.timeout(300)
 def test_machines_become_members_by_the_manual_alone(programs: Path) -> None:
     with machines("abc") as cluster:

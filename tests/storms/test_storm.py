@@ -1,8 +1,7 @@
-"""Everything under a cluster breaks, and it keeps its promises: a short storm in `make test`, an hour in `make soak-storms`."""
+"""Everything under a cluster breaks, and it keeps its promises: briefly in `make test-all`, for an hour in `make soak-storms`."""
 
 import asyncio
 import os
-import secrets
 import shutil
 import tempfile
 from dataclasses import replace
@@ -10,13 +9,13 @@ from pathlib import Path
 
 import pytest
 
+from tests.seeds import SEED
 from tests.storms.cluster import Cluster, machines
 from tests.storms.figures import LONG, SHORT, Figures
 from tests.storms.storm import Storms
 from veil.runtime.daemon import available
 
 MINUTES = float(os.environ.get("STORM_MINUTES", "0"))
-SEED = int(os.environ.get("SEED") or secrets.randbelow(10**6))
 FIGURES = replace(LONG, lasts_s=60 * MINUTES) if MINUTES else SHORT
 
 pytestmark = [

@@ -1,5 +1,5 @@
-"""The whole suite: parts with a process each, two at a time, and one last word on all of them.
+"""Runs the test suite in parts with a process each, and ends with one true line on all of them.
 
-`python -m tests.suite PART…` runs parts. What fails in one runs once more, and the other parts go on. The end lists tests that
-failed, those that needed a second try, and the slowest.
+`python -m tests.suite quick` is `make test`, and `python -m tests.suite quick rest` is `make test-all`. A part's name runs that
+part alone. `parts.py` says what the parts are, `lanes.py` runs them, `progress.py` reports meanwhile, and `verdict.py` judges.
 """

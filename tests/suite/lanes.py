@@ -2,119 +2,106 @@
 
 import asyncio
 import os
-import shutil
 import signal
-import sys
-import time
-from collections import deque
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from contextlib import suppress
-from dataclasses import dataclass
 from pathlib import Path
 
-from tests.suite.notes import Notes, read_notes
+from tests.suite.notes import read_notes
 from tests.suite.parts import Part
+from tests.suite.progress import Progress
+from tests.suite.runs import Attempt, PartRun
+
+LANES = 2
+"""So many parts run at a time. Most have several processes, so two of them keep two cores busy."""
 
 TEARDOWN_S = 120.0
 """How long a part that is told to end has to take down its clusters."""
 
 
-@dataclass(frozen=True, slots=True)
-class Attempt:
-    """One run of a part's process. ``code`` is as subprocess has it: negative for a signal."""
-
-    code: int
-    notes: Notes
-
-
-@dataclass(frozen=True, slots=True)
-class PartRun:
-    """What became of a part: its first run, and that of what failed in it. A part that never began has none."""
-
-    part: Part
-    attempts: Sequence[Attempt] = ()
-    took_s: float = 0.0
-
-
 class Lanes:
-    """One lane takes parts from the front of the list; with ``beside`` a second one takes them from its end, until they meet.
+    """Each lane takes the first waiting part whose tools are installed. One more lane installs the tools, in the parts' order.
 
-    ``meanwhile`` has a lane of its own, for what builds programs. The parts of ``then`` begin when all others have ended.
-
-    With one lane parts print as they go. With two the output of a part comes in one piece when it is over.
+    If a tool cannot be installed, its tests skip themselves. With ``tools_required`` the parts that need it fail instead.
     """
 
-    def __init__(
-        self, parts: Sequence[Part], directory: Path, *, beside: bool, meanwhile: Sequence[Part] = (), then: Sequence[Part] = ()
-    ) -> None:
-        self._waiting = deque(parts)
-        self._meanwhile = deque(meanwhile)
-        self._then = deque(then)
+    def __init__(self, parts: Sequence[Part], directory: Path, progress: Progress, *, tools_required: bool) -> None:
+        self._waiting = list(parts)
         self._directory = directory
-        self._beside = beside
+        self._progress = progress
+        self._tools_required = tools_required
+        self._installed: dict[Part, bool] = {}
+        """Whether each tool that was tried is there."""
+        self._changed = asyncio.Event()
         self._runs: list[PartRun] = []
-        self._running: dict[str, asyncio.subprocess.Process] = {}
+        self._running: set[asyncio.subprocess.Process] = set()
         self._stopped = False
 
     async def run(self) -> list[PartRun]:
-        """What became of each part."""
-        await asyncio.gather(self._lanes(self._waiting), self._lane(self._meanwhile, deque.popleft))
-        await self._lanes(self._then)
-        return [*self._runs, *map(PartRun, (*self._waiting, *self._meanwhile, *self._then))]
+        """Returns what became of each part."""
+        await asyncio.gather(self._install(), *(self._lane() for _ in range(LANES)))
+        return [*self._runs, *(PartRun(part, why_not="the whole run was ended before") for part in self._waiting)]
 
     def stop(self) -> None:
         """No further part begins, and those that run are told to end as a terminal does it: the whole group is."""
         self._stopped = True
-        for process in self._running.values():
+        self._changed.set()
+        self._signal(signal.SIGINT)
+        asyncio.get_running_loop().call_later(TEARDOWN_S, self._signal, signal.SIGKILL)
+
+    def _signal(self, number: signal.Signals) -> None:
+        for process in self._running:
             with suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGINT)
-        asyncio.get_running_loop().call_later(TEARDOWN_S, self._kill)
+                os.killpg(process.pid, number)
 
-    def _kill(self) -> None:
-        for process in self._running.values():
-            with suppress(ProcessLookupError):
-                os.killpg(process.pid, signal.SIGKILL)
+    async def _install(self) -> None:
+        for tool in dict.fromkeys(tool for part in self._waiting for tool in part.tools):
+            if self._stopped:
+                return
+            self._installed[tool] = (await self._attempt(tool, tool.name)).code == 0
+            self._changed.set()
 
-    async def _lanes(self, waiting: deque[Part]) -> None:
-        takes = [deque.popleft, deque.pop] if self._beside else [deque.popleft]
-        await asyncio.gather(*(self._lane(waiting, take) for take in takes))
+    async def _lane(self) -> None:
+        while part := await self._next():
+            lacking = [tool.name for tool in part.tools if not self._installed[tool]]
+            if lacking and self._tools_required:
+                self._runs.append(PartRun(part, why_not=f"{', '.join(lacking)} failed"))
+                continue
+            attempts = [await self._attempt(part, part.name)]
+            if attempts[0].code and not part.program and not self._stopped:
+                attempts.append(await self._attempt(part, f"{part.name}-again", after=self._notes(part.name)))
+            self._runs.append(PartRun(part, attempts))
 
-    async def _lane(self, waiting: deque[Part], take: Callable[[deque[Part]], Part]) -> None:
-        while waiting and not self._stopped:
-            part, began_s = take(waiting), time.monotonic()
-            first = await self._attempt(part, None)
-            attempts = [first]
-            if first.code and part.again and not self._stopped:
-                self._say(f"{part.name}: once more, what failed")
-                attempts.append(await self._attempt(part, self._notes(part)))
-            self._runs.append(PartRun(part, attempts, time.monotonic() - began_s))
+    async def _next(self) -> Part | None:
+        while self._waiting and not self._stopped:
+            for part in self._waiting:
+                if self._installed.keys() >= set(part.tools):
+                    self._waiting.remove(part)
+                    return part
+            self._changed.clear()
+            await self._changed.wait()
+        return None
 
-    def _notes(self, part: Part, *, again: bool = False) -> Path:
-        return self._directory / f"{part.name}{'.again' if again else ''}.notes"
+    def _notes(self, name: str) -> Path:
+        return self._directory / f"{name}.notes"
 
-    async def _attempt(self, part: Part, after: Path | None) -> Attempt:
-        notes, output = self._notes(part, again=after is not None), self._directory / f"{part.name}.output"
-        self._say(f"{part.name} begins")
-        with output.open("wb") as file:
+    async def _attempt(self, part: Part, name: str, *, after: Path | None = None) -> Attempt:
+        notes, log = self._notes(name), self._directory / f"{name}.log"
+        notes.unlink(missing_ok=True)
+        self._progress.begins(name, notes)
+        with log.open("wb") as file:
             process = await asyncio.create_subprocess_exec(
                 *part.command(notes, after=after),
+                env={**os.environ, **dict(part.environment)},
                 stdin=asyncio.subprocess.DEVNULL,
-                stdout=file if self._beside else None,
-                stderr=asyncio.subprocess.STDOUT if self._beside else None,
+                stdout=file,
+                stderr=asyncio.subprocess.STDOUT,
                 start_new_session=True,
             )
-            self._running[part.name] = process
-            if self._stopped:
-                process.send_signal(signal.SIGINT)
-            code = await process.wait()
-            del self._running[part.name]
-        if self._beside:
-            self._say(f"{part.name}: what it printed")
-            with output.open("rb") as file:
-                shutil.copyfileobj(file, sys.stdout.buffer)
-            sys.stdout.flush()
-        return Attempt(code, read_notes(notes))
-
-    @staticmethod
-    def _say(text: str) -> None:
-        print(f"==> {text}", flush=True)
+        self._running.add(process)
+        if self._stopped:
+            process.send_signal(signal.SIGINT)
+        attempt = Attempt(await process.wait(), read_notes(notes))
+        self._running.remove(process)
+        self._progress.ends(name, attempt, log)
+        return attempt

@@ -13,12 +13,14 @@ PHASES = ("setup", "call", "teardown")
 class Note(msgspec.Struct, frozen=True, omit_defaults=True):
     """One line. ``ends`` is pytest's own end, after everything else."""
 
-    event: Literal["begins", "collect", "setup", "call", "teardown", "crash", "ends"]
+    event: Literal["selected", "begins", "collect", "setup", "call", "teardown", "crash", "ends"]
     test: str = ""
     outcome: Literal["", "passed", "failed", "skipped"] = ""
     took_s: float = 0.0
     reason: str = ""
-    """Of a failure: one line."""
+    """Of a failure or a skip: one line."""
+    count: int = 0
+    """Of the tests that were selected."""
 
 
 @dataclass(slots=True)
@@ -28,8 +30,10 @@ class Test:
     name: str
     seconds: dict[str, float] = field(default_factory=dict)
     """By phase. A fixture that several tests share counts for the first of them."""
-    reason: str = ""
-    """Of its first failure; empty if it has none."""
+    failure: str = ""
+    """The reason of its first failure; empty if it has none."""
+    skip: str = ""
+    """The reason why it was skipped; empty if it ran."""
     over: bool = False
 
     @property
@@ -37,9 +41,9 @@ class Test:
         return sum(self.seconds.values())
 
     @property
-    def passed(self) -> bool:
-        """Also of a test that was skipped."""
-        return self.over and not self.reason
+    def settled(self) -> bool:
+        """True if it passed or was skipped, and so needs no second try."""
+        return self.over and not self.failure
 
 
 @dataclass(slots=True)
@@ -47,17 +51,19 @@ class Notes:
     """All that one process said."""
 
     tests: dict[str, Test] = field(default_factory=dict)
+    selected: int = 0
+    """How many tests the process set out to run."""
     complete: bool = False
     """Whether pytest came to its end."""
     unreadable: bool = False
     """Whether it could not collect all tests, and therefore ran none."""
 
     def failed(self) -> Iterator[Test]:
-        return (test for test in self.tests.values() if test.reason)
+        return (test for test in self.tests.values() if test.failure)
 
     def running(self) -> list[str]:
         """Tests that the process did not finish."""
-        return [test.name for test in self.tests.values() if not test.over and not test.reason]
+        return [test.name for test in self.tests.values() if not test.over and not test.failure]
 
 
 def read_notes(path: Path) -> Notes:
@@ -69,11 +75,16 @@ def read_notes(path: Path) -> Notes:
         if note.event == "ends":
             notes.complete = True
             continue
-        notes.unreadable |= note.event == "collect"
+        if note.event == "selected":
+            notes.selected = note.count
+            continue
+        notes.unreadable |= (note.event, note.outcome) == ("collect", "failed")
         test = notes.tests.setdefault(note.test, Test(note.test))
         if note.event in PHASES:
             test.seconds[note.event] = note.took_s
         if note.outcome == "failed":
-            test.reason = test.reason or note.reason or "no reason given"
+            test.failure = test.failure or note.reason or "no reason given"
+        if note.outcome == "skipped":
+            test.skip = note.reason or "no reason given"
         test.over = note.event not in ("begins", "setup", "call")
     return notes

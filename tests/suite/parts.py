@@ -1,13 +1,12 @@
-"""The parts of the suite: each has a process of its own."""
+"""The parts of the suite, the tools that each needs, and the two stages that have every test once: `quick` and `rest`."""
 
 import sys
 from dataclasses import dataclass
 from pathlib import Path
 
+from tests.seeds import SEED
 
-def _several(processes: int | str, how: str = "worksteal") -> tuple[str, ...]:
-    """Options of xdist."""
-    return "-n", str(processes), "--dist", how
+ROOT = Path(__file__).parents[2]
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -16,21 +15,25 @@ class Part:
 
     name: str
     tests: tuple[str, ...] = ()
-    options: tuple[str, ...] = ()
-    """Of pytest."""
+    """The arguments that select them."""
+    workers: tuple[str, ...] = ()
+    """Options of xdist."""
     program: tuple[str, ...] = ()
-    """What runs instead of pytest."""
-    again: bool = True
-    """Whether what fails is run once more."""
+    """What runs instead of pytest. It gets no second try."""
+    environment: tuple[tuple[str, str], ...] = ()
+    tools: tuple["Part", ...] = ()
+    """The programs that install what these tests need beyond `make setup`."""
 
     def command(self, notes: Path, *, after: Path | None = None) -> tuple[str, ...]:
         """Writes ``notes``. With those of an earlier run, ``after``, it runs what has not passed there, one test at a time."""
         if self.program:
             return self.program
-        options = self.options if after is None else ("-n", "0", "--not-passed-in", str(after))
+        options = self.workers if after is None else ("--not-passed-in", str(after))
         noting = ("-p", "no:cacheprovider", "-p", "tests.suite.plugin", "--notes", str(notes))
-        return (sys.executable, "-m", "pytest", "-q", *noting, *options, *self.tests)
+        return (sys.executable, "-m", "pytest", "-q", "-rN", "-o", "console_output_style=classic", *noting, *options, *self.tests)
 
+
+_MAKE = ("make", "--no-print-directory")
 
 _WHEN_IDLE = """
 { echo 19 >/proc/self/autogroup; chrt --idle --pid 0 $$; } 2>/dev/null
@@ -38,29 +41,87 @@ exec nice -n 19 "$@"
 """
 """Runs a program on processor time that no test wants. Linux shares time between sessions first, and each part has its own."""
 
-_SPECIAL = (
-    Part(name="lint", program=("make", "--no-print-directory", "lint"), again=False),
-    Part(name="tools", program=("make", "--no-print-directory", "tools"), again=False),
-    Part(name="go", program=("sh", "-c", _WHEN_IDLE, "sh", "make", "--no-print-directory", "go-tools"), again=False),
-    Part(name="containerd", program=("make", "--no-print-directory", "short-containerd"), again=False),
-    Part(name="kubernetes", program=("make", "--no-print-directory", "short-kubernetes"), again=False),
-    Part(name="unit", tests=("tests/unit",), options=_several("logical")),
-    Part(name="e2e", tests=("tests/e2e", "tests/organisations/test_members.py")),
-    Part(name="upgrade", tests=("tests/upgrade",), options=_several(2, "loadgroup")),
-    Part(name="storms", tests=("tests/storms",), options=("-s",)),
+
+def _fetched(name: str, target: str) -> Part:
+    return Part(name=f"get-{name}", program=(*_MAKE, f".setup/{target}"))
+
+
+def _built(name: str, *targets: str) -> Part:
+    return Part(name=f"build-{name}", program=("sh", "-c", _WHEN_IDLE, "sh", *_MAKE, *(f".setup/{one}" for one in targets)))
+
+
+_BROWSER = _fetched("browser", "browser")
+_CLIENTS = _fetched("clients", "clients")
+_COSIGN = _fetched("cosign", "cosign/bin/cosign")
+_KUBERNETES = _fetched("kubernetes", "kubernetes")
+_KUSTOMIZE = _fetched("kustomize", "kustomize/bin/kustomize")
+_MINIO = _fetched("minio", "minio/bin/minio")
+_RESTIC = _fetched("restic", "restic/bin/restic")
+_RUNSC = _fetched("runsc", "runsc")
+_CONTAINERD = _built("containerd", "containerd/bin/containerd", "containerd/bin/containerd-shim-runc-v2")
+_GETH = _built("geth", "geth/bin/geth")
+
+
+def _several(processes: int | str, how: str = "worksteal") -> tuple[str, ...]:
+    return "-n", str(processes), "--dist", how
+
+
+def _unit(name: str, marks: str) -> Part:
+    """The order of sets follows from the seed too, or a simulation would differ from run to run."""
+    hashing = ("PYTHONHASHSEED", str(SEED % 2**32))
+    return Part(name=name, tests=("tests/unit", "-m", marks), workers=_several("logical"), environment=(hashing,))
+
+
+def _integration(folder: str, *tools: Part, workers: tuple[str, ...] = ()) -> Part:
+    return Part(name=folder, tests=(f"tests/integration/{folder}",), workers=workers, tools=tools)
+
+
+_SMOKE = ("tests/e2e/test_workload.py", "tests/e2e/test_audit.py")
+"""One real path through everything: kubectl, the chain, the mesh, a decision on ciphertexts, containerd."""
+
+QUICK = (
+    _unit("unit", "not long"),
+    Part(name="lint", program=(*_MAKE, "lint")),
+    Part(name="smoke", tests=_SMOKE),
+)
+"""`make test`. It needs nothing but `make setup`."""
+
+# Parts with several workers mostly wait, for blocks or a back-off, or compute on one thread half of the time.
+INTEGRATION = (
+    _integration("fhe", workers=_several(2, "loadfile")),
+    _integration("chain", workers=_several(3)),
+    _integration("cli", workers=_several(3)),
+    _integration("runtime", _RUNSC),
+    _integration("agent", workers=_several(3)),
+    _integration("mesh", workers=_several(2)),
+    _integration("services", workers=_several(3)),
+    _integration("gitops", _KUSTOMIZE, workers=_several(3)),
+    _integration("backups", _RESTIC, _MINIO, workers=_several(3)),
+    _integration("api", _CLIENTS),
+    _integration("signatures", _COSIGN),
+    *map(_integration, ("ceremony", "controllers", "manifest", "guardian", "bench", "suite")),
 )
 
-_OPTIONS = {
-    # They mostly wait: for back-off, for blocks.
-    **dict.fromkeys(("agent", "backups", "chain", "cli", "gitops", "services"), _several(3)),
-    "mesh": _several(2),
-    "geth": _several(2, "loadfile"),
-    # Ceremonies and simulated circuits compute on one thread half of the time.
-    "fhe": _several(2, "loadfile"),
-}
+REST = (
+    Part(
+        name="e2e",
+        tests=("tests/e2e", "tests/organisations/test_members.py", *(f"--ignore={file}" for file in _SMOKE)),
+        tools=(_COSIGN, _CLIENTS, _BROWSER),
+    ),
+    _unit("long", "long"),
+    Part(name="upgrade", tests=("tests/upgrade",), workers=_several(2, "loadgroup")),
+    Part(name="storms", tests=("tests/storms",)),
+    *INTEGRATION,
+    Part(name="kubernetes", tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"), tools=(_KUBERNETES,)),
+    _integration("geth", _GETH, workers=_several(2, "loadfile")),
+    Part(
+        name="containerd",
+        tests=("tests/integration/runtime", "-m", "short"),
+        environment=(("VEIL_TEST_CONTAINERD", str(ROOT / ".setup/containerd/bin")),),
+        tools=(_CONTAINERD,),
+    ),
+)
+"""What `make test-all` adds. Long parts come first, so that the lanes end together, and those that wait for Go come last."""
 
-
-def part(name: str) -> Part:
-    """The part ``name``: one of the above, or a folder of the integration tests."""
-    known = next((one for one in _SPECIAL if one.name == name), None)
-    return known or Part(name=name, tests=(f"tests/integration/{name}",), options=_OPTIONS.get(name, ()))
+NAMED = {"quick": QUICK, "rest": REST, "integration": INTEGRATION, **{part.name: (part,) for part in (*QUICK, *REST)}}
+"""The parts that each name on the command line stands for."""

@@ -1,25 +1,17 @@
-"""The last word on a run: what failed, what needed a second try, what took longest."""
+"""The last word on a run: what took longest, what was skipped and why, what failed, and how many there are of each."""
 
 import signal
+from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
-from enum import StrEnum
 
 import pytest
 
-from tests.suite.lanes import Attempt, PartRun
-from tests.suite.notes import PHASES, Test
+from tests.suite.notes import Test
 from tests.suite.parts import Part
+from tests.suite.runs import Attempt, PartRun
 
-SLOWEST = 20
-
-
-class SecondTry(StrEnum):
-    """What a pass at the second try is worth."""
-
-    COUNTS = "counts"
-    TELLS = "tells"
-    """It only tells a race from a fault: the run has failed all the same."""
+SLOWEST = 5
 
 
 @dataclass(frozen=True, slots=True)
@@ -33,53 +25,64 @@ class Finding:
 
 @dataclass(frozen=True, slots=True)
 class Verdict:
-    """On all parts. ``repeated`` passed at the second try; its reasons are those of the first one."""
+    """Each test is in one of ``passed``, ``skipped``, ``failed`` and ``repeated``.
 
+    ``failed`` also has each part that was lost or did not run. ``repeated`` passed at the second try, which only tells a race
+    from a fault: they count as failed, for the reasons of the first try.
+    """
+
+    passed: Sequence[Test]
+    skipped: Sequence[Test]
     failed: Sequence[Finding]
     repeated: Sequence[Finding]
-    ran: Sequence[tuple[str, Test]]
-    """Each run of each test, and the part it is of."""
 
-    def good(self, second_try: SecondTry) -> bool:
-        return not self.failed and (second_try is SecondTry.COUNTS or not self.repeated)
+    @property
+    def good(self) -> bool:
+        return not self.failed and not self.repeated
 
-    def text(self, second_try: SecondTry) -> str:
-        """All that there is to say, in lines."""
-        slowest = sorted(self.ran, key=lambda one: one[1].took_s, reverse=True)[:SLOWEST]
-        lines = ["The slowest tests, in seconds: all = set-up + test + tear-down"] if slowest else []
-        for part, test in slowest:
-            phases = " + ".join(f"{test.seconds.get(phase, 0.0):5.1f}" for phase in PHASES)
-            lines.append(f"  {test.took_s:6.1f} = {phases}  {part}: {test.name}")
-        if self.repeated:
-            lines += ["Passed at the second try alone:", *_told(self.repeated)]
-        if self.failed:
-            lines += ["Failed:", *_told(self.failed)]
-        tests = len({(part, test.name) for part, test in self.ran})
-        counts = f"{tests} tests, {len(self.failed)} failures, {len(self.repeated)} second tries"
-        return "\n".join([*lines, f"{'Passed' if self.good(second_try) else 'FAILED'}: {counts}"])
+    def text(self) -> str:
+        """Returns all that there is to say, in lines."""
+        slowest = sorted(self.passed, key=lambda test: test.took_s, reverse=True)[:SLOWEST]
+        skips = Counter(test.skip for test in self.skipped).most_common()
+        sections = {
+            "Slowest, with their set-up:": [f"{test.took_s:5.0f} s  {test.name}" for test in slowest],
+            "Skipped:": [f"{count:7}  {reason}" for reason, count in skips],
+            "Failed, and passed at the second try:": _listed(self.repeated),
+            "Failed:": _listed(self.failed),
+        }
+        counts = f"{len(self.passed)} passed, {len(self.failed) + len(self.repeated)} failed, {len(self.skipped)} skipped"
+        return "\n".join([*(line for title, lines in sections.items() if lines for line in (title, *lines)), counts])
 
 
-def _told(findings: Sequence[Finding]) -> list[str]:
+def _listed(findings: Sequence[Finding]) -> list[str]:
     return [line for one in findings for line in (f"  {one.part}: {one.what}", f"      {one.reason}")]
 
 
 def judge(runs: Sequence[PartRun]) -> Verdict:
-    """What a second try mends is a test that failed, never a process that was lost."""
-    failed, repeated = list[Finding](), list[Finding]()
-    ran = [(run.part.name, test) for run in runs for attempt in run.attempts for test in attempt.notes.tests.values()]
-    passed = {(part, test.name) for part, test in ran if test.passed}
-    reasons = dict[tuple[str, str], str]()
-    for part, test in ran:
-        if test.reason:
-            reasons.setdefault((part, test.name), test.reason)
-    if missing := [run.part.name for run in runs if not run.attempts]:
-        failed.append(Finding(", ".join(missing), "did not run", "the whole run was ended before"))
+    """Judges each test by the first attempt that came to its end, and each part by how its processes ended."""
+    passed, skipped, failed, repeated = list[Test](), list[Test](), list[Finding](), list[Finding]()
     for run in runs:
+        if not run.attempts:
+            failed.append(Finding(run.part.name, "did not run", run.why_not))
         losses = [_loss(run.part, attempt, again=attempt is not run.attempts[0]) for attempt in run.attempts]
         failed += [Finding(run.part.name, *loss) for loss in dict.fromkeys(losses) if loss]
-    for key, reason in reasons.items():
-        (repeated if key in passed else failed).append(Finding(*key, reason))
-    return Verdict(failed, repeated, ran)
+        for first, *later in _tries(run):
+            if first.failure:
+                raced = any(test.settled and not test.skip for test in later)
+                (repeated if raced else failed).append(Finding(run.part.name, first.name, first.failure))
+            else:
+                (skipped if first.skip else passed).append(first)
+    return Verdict(passed, skipped, failed, repeated)
+
+
+def _tries(run: PartRun) -> list[list[Test]]:
+    """Returns the tries of each test that have an outcome."""
+    tries: dict[str, list[Test]] = {}
+    for attempt in run.attempts:
+        for test in attempt.notes.tests.values():
+            if test.over or test.failure:
+                tries.setdefault(test.name, []).append(test)
+    return list(tries.values())
 
 
 _ENDS = {code.value: code.name.lower().replace("_", " ") for code in pytest.ExitCode}

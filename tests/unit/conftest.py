@@ -12,6 +12,8 @@ from typing import ParamSpec, TypeVar
 
 import pytest
 
+from veil.memory import collect_rarely
+
 QUIET_TURNS = 2
 """Turns of the event loop without anything to do before virtual time moves. looptime's own number is 42, for what threads may
 bring. Half of the time of all unit tests went into them."""
@@ -28,6 +30,14 @@ async def _at_once(function: Callable[P, T], /, *args: P.args, **kwargs: P.kwarg
 def pytest_itemcollected(item: pytest.Item) -> None:
     if item.get_closest_marker("looptime") is not None:
         item.add_marker(pytest.mark.looptime(noop_cycles=QUIET_TURNS))
+    cases = getattr(item, "callspec", None)
+    if cases is not None and any(cases.indices.values()) and item.get_closest_marker("simulation") is not None:
+        item.add_marker(pytest.mark.long)
+
+
+def pytest_collection_finish() -> None:
+    """Thousands of collected tests and their modules live to the end, so the collector need not look through them."""
+    collect_rarely()
 
 
 @pytest.fixture(autouse=True)

@@ -279,7 +279,6 @@ def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
     all_can_be_changed_and_deleted(new, kept)
 
 
-@pytest.mark.turn("release")
 def test_a_cluster_of_a_released_version_goes_on(old: ReleasedCluster) -> None:
     kept = before(old)
     cut_power(old.directory)

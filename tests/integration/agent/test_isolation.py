@@ -30,6 +30,7 @@ from tests.integration.agent.company import (
     reach,
     run,
 )
+from tests.seeds import SEED
 from veil.agent.network.networks import Networks, networks_in
 from veil.agent.plan.network_spec import Network
 from veil.errors import NotFound
@@ -273,9 +274,8 @@ async def test_flushed_rules_come_back_by_themselves(node: Node) -> None:
 
 async def test_nothing_slips_through_while_rules_change(node: Node) -> None:
     """Each Instance that comes or goes changes them, and each policy. ``make bench-isolation`` tries for longer."""
-    done, seed = asyncio.Event(), random.randrange(2**32)
-    print(f"seed {seed}")
-    chance = random.Random(seed)
+    print(f"SEED={SEED}")
+    done, chance = asyncio.Event(), random.Random(SEED)
 
     answers: list[str] = []
 

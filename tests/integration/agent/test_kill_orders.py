@@ -2,8 +2,7 @@
 once in the end, what nobody killed was not touched, and what is not bound yet never ran. All are signalled from outside, and what
 runs is counted in /proc.
 
-Four of the 24 orders are tried, drawn from a seed that is printed (SOAK_RUNTIME_SEED repeats it), and all with
-SOAK_RUNTIME_ORDERS=24.
+Four of the 24 orders are tried, which the seed picks, and all with SOAK_RUNTIME_ORDERS=24.
 """
 
 import asyncio
@@ -23,12 +22,12 @@ import psutil
 import pytest
 
 from tests.integration.agent.containerd_machine import connect, desired, networks_of, node_of
+from tests.seeds import SEED
 from veil.runtime.daemon import PrivateContainerd
 from veil.runtime.images.busybox import BUSYBOX_IMAGE
 
 pytestmark = [pytest.mark.runtime, pytest.mark.timeout(900)]
 
-SEED = int(os.environ.get("SOAK_RUNTIME_SEED", "0")) or random.randrange(1, 2**32)
 ORDERS = int(os.environ.get("SOAK_RUNTIME_ORDERS", "4"))
 COUNT = 4
 RESERVED = 2
@@ -125,9 +124,8 @@ def killed(private: PrivateContainerd, tmp_path: Path) -> Killed:
     return Killed(private, tmp_path, SEED)
 
 
-@pytest.mark.turn("kills")
 async def test_whatever_is_killed_in_whatever_order(killed: Killed, archive: Path) -> None:
-    print(f"SOAK_RUNTIME_SEED={SEED}")
+    print(f"SEED={SEED}")
     runtime = connect(killed.private)
     await runtime.start_driver()
     await runtime.import_image(BUSYBOX_IMAGE, archive)

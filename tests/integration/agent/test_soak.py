@@ -1,7 +1,7 @@
 """Instances wanted and not wanted at random while containers, shims, containerd and the agent are killed; nothing runs twice.
 
-What runs is counted in /proc. In the end exactly what is wanted runs, and when nothing is wanted nothing is left. The seed is
-printed: SOAK_RUNTIME_SEED repeats it, SOAK_RUNTIME_S and SOAK_RUNTIME_INSTANCES make it longer (``make soak-runtime``).
+What runs is counted in /proc. In the end exactly what is wanted runs, and when nothing is wanted nothing is left.
+SOAK_RUNTIME_S and SOAK_RUNTIME_INSTANCES make it longer (``make soak-runtime``).
 """
 
 import asyncio
@@ -18,6 +18,7 @@ import psutil
 import pytest
 
 from tests.integration.agent.containerd_machine import Machine, desired
+from tests.seeds import SEED
 from veil.agent.plan.keys import container_id
 from veil.errors import VeilError
 from veil.runtime.machine.detached import ProcessId
@@ -27,7 +28,6 @@ pytestmark = [pytest.mark.runtime, pytest.mark.timeout(900)]
 
 SECONDS = float(os.environ.get("SOAK_RUNTIME_S", "20"))
 INSTANCES = int(os.environ.get("SOAK_RUNTIME_INSTANCES", "30"))
-SEED = int(os.environ.get("SOAK_RUNTIME_SEED", "0")) or random.randrange(1, 2**32)
 SETTLE_S = 240.0
 
 
@@ -142,9 +142,8 @@ def twice(found: Counter[str]) -> list[str]:
     return [name for name, count in found.items() if count > 1]
 
 
-@pytest.mark.turn("kills")
 async def test_what_is_wanted_runs_once_whatever_dies(machine: Machine) -> None:
-    print(f"SOAK_RUNTIME_SEED={SEED}")
+    print(f"SEED={SEED}")
     soak = Soak(machine, SEED)
     end_s = time.monotonic() + SECONDS
     while time.monotonic() < end_s:

@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import io
-import os
 import random
 import tarfile
 from collections.abc import Awaitable, Callable, Sequence
@@ -13,13 +12,14 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
+from tests.seeds import seed_or
 from veil.cli.main import run
 from veil.errors import ContainerFailed
 from veil.runtime.ports import ExecSession
 from veil.types import Obj
 
 Run = Callable[..., Awaitable[Any]]
-SEED = int(os.environ.get("SEED", "7"))
+SEED = seed_or(7)
 
 
 class Running:

@@ -14,5 +14,5 @@ def claim(request: pytest.FixtureRequest, tmp_path: Path) -> CopiedClaim:
     if os.geteuid():
         pytest.skip("owners and small disks need root")
     if not shutil.which(request.param):
-        pytest.skip(f"no {request.param}: `make setup parts-tools` installs it")
+        pytest.skip(f"no {request.param}: `make setup .setup/restic/bin/restic` installs it")
     return CopiedClaim(tmp_path, request.param)

@@ -23,7 +23,7 @@ Handler = Callable[[asyncio.StreamReader, asyncio.StreamWriter], Awaitable[None]
 @pytest.fixture(scope="module")
 def s3(tmp_path_factory: pytest.TempPathFactory) -> Iterator[int]:
     if not MINIO.exists():
-        pytest.skip("no S3 server: `make parts-tools` installs it")
+        pytest.skip("no S3 server: `make .setup/minio/bin/minio` installs it")
     with s3_server(tmp_path_factory.mktemp("s3")) as port:
         yield port
 

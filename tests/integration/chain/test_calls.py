@@ -170,7 +170,6 @@ def _asked(endpoint: Endpoint) -> int:
     return endpoint.calls["eth_getBlockByNumber"]
 
 
-@pytest.mark.turn("searches")
 @pytest.mark.parametrize(
     ("name", "limit", "refused_most"),
     [("infura", 100, 1), ("alchemy", 10, 1), ("quicknode", 100, 4), ("besu", 300, 4), ("besu", 1, 8)],

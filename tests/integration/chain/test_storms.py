@@ -26,7 +26,7 @@ from veil.store.projection import Projection
 from veil.types import Digest, Generation, PeerId, Shard
 from veil.wire.objects import object_id
 
-pytestmark = [pytest.mark.chain, pytest.mark.turn("reorgs", of=2)]
+pytestmark = pytest.mark.chain
 SEEDS = [int(text) for text in os.environ.get("STORM_SEEDS", "1,2,3").split(",")]
 DEPTH_MAX = 20
 MOVES = 25

@@ -21,7 +21,6 @@ pytestmark = [pytest.mark.chain, pytest.mark.timeout(600)]
 PAGE = "how-to/govern-together.md"
 
 
-@pytest.mark.turn("governance")
 async def test_three_organisations_govern_a_registry(tmp_path: Path) -> None:
     chain = DevChain(tmp_path / "chain")
     await chain.start()
@@ -95,7 +94,6 @@ async def _govern(chain: DevChain, root: Path) -> None:
     assert await _coming(third) == "the pause ends"
 
 
-@pytest.mark.turn("governance")
 async def test_eleven_organisations_vote(tmp_path: Path) -> None:
     chain = DevChain(tmp_path / "chain")
     await chain.start()

@@ -7,6 +7,7 @@ import os
 import numpy as np
 import pytest
 
+from tests.seeds import seed_or
 from veil.fhe import values
 from veil.fhe.circuits import clear, layout
 from veil.fhe.circuits.spec import CANDIDATES_MAX, CircuitSpec, circuits_of, lookups
@@ -57,7 +58,7 @@ EVERY_FINER_MAX = 8 if SOAK else 3
 """With so many candidates at most, every finer level is tried at every boundary."""
 
 RANDOM_CASES = 60
-SEED = 1
+SEED = seed_or(1)
 
 
 @pytest.fixture(scope="module")

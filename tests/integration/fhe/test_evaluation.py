@@ -89,7 +89,6 @@ async def test_boundary_figures_are_decided_as_in_clear(world, evaluator: ChildE
         assert world.open(done.result) == clear.reference(SPEC, tables, ENCODING.slots(demand))
 
 
-@pytest.mark.turn("evaluator")
 async def test_two_processes_agree_bit_for_bit(world, evaluator: ChildEvaluator) -> None:
     other = ChildEvaluator(world.ceremony.material, threads=1, start_attempts=1)
     await other.start()
@@ -123,7 +122,6 @@ async def test_malformed_bytes_do_not_reach_the_child(world, evaluator: ChildEva
     assert evaluator.child_pid == pid
 
 
-@pytest.mark.turn("evaluator")
 async def test_a_killed_child_is_replaced_during_and_between_evaluations(world, evaluator: ChildEvaluator) -> None:
     demand, telemetry = world.encryptor.demand(SMALL), [told(world, NODE)]
     before = await evaluator.evaluate(CIRCUIT, demand, telemetry)
@@ -201,7 +199,6 @@ async def test_waking_starts_no_child(world) -> None:
     await never_started.close()
 
 
-@pytest.mark.turn("evaluator")
 async def test_memory_time_and_class_are_bounded(world) -> None:
     material = world.ceremony.material
     small = ChildEvaluator(material, start_attempts=1, memory_limit_bytes=64 << 20)

@@ -15,6 +15,7 @@ from tests.integration.fhe.circuits import JOINT
 from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
 from tests.integration.fhe.noise import noise_of
+from tests.seeds import SEED
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption import flooding
@@ -41,8 +42,7 @@ RSS_MAX_BYTES = 540 << 20
 
 
 async def test_a_flooded_epoch_decides_and_hides() -> None:
-    seed = random.randrange(1 << 32)
-    print(f"seed {seed}")
+    print(f"SEED={SEED}")
     begin_s = time.monotonic()
     ceremony = await deal_among(5 if JOINT else 1, Epoch(1), circuits=SPECS, parameters="flooded")
     material = ceremony.material
@@ -53,7 +53,7 @@ async def test_a_flooded_epoch_decides_and_hides() -> None:
     evaluator = ChildEvaluator(material)
     await evaluator.start()
     try:
-        noise = [error for spec in SPECS for error in await _noise(ceremony, evaluator, spec, random.Random(seed))]
+        noise = [error for spec in SPECS for error in await _noise(ceremony, evaluator, spec, random.Random(SEED))]
         assert evaluator.child_rss_bytes < RSS_MAX_BYTES
     finally:
         await evaluator.close()

@@ -14,6 +14,7 @@ import pytest
 
 from tests.integration.fhe.answers import SLOTS_ASKED, answers
 from tests.integration.fhe.circuits import OF_FOUR
+from tests.seeds import seed_or
 from veil.fhe import values
 from veil.fhe.circuits import clear, tables
 from veil.fhe.circuits.spec import CircuitSpec
@@ -27,7 +28,7 @@ SOAK = int(os.environ.get("SOAK_FHE_CASES", "0"))
 WHOLE, OTHER = CircuitSpec("default", "choose", 4), CircuitSpec("precise", "pairs", 4)
 SPECS = [spec for spec in OF_FOUR if spec.shape != "top"] if SOAK else (WHOLE, OTHER)
 TOPS = [CircuitSpec("default", "top", 4, marks) for marks in (2, 3, 4)]
-SEED = 2026
+SEED = seed_or(2026)
 OTHERS = [(4, 1), (4, 3), (12, 0)]
 """Levels and finer levels: two that fit and tie but for their finer levels, and one without room."""
 RANDOM_CASES = 4
@@ -85,7 +86,6 @@ def outcomes(spec: CircuitSpec, places: Sequence[tuple[int, int] | None]) -> set
     return found
 
 
-@pytest.mark.turn("malformed")
 @pytest.mark.parametrize("spec", SPECS, ids=lambda spec: spec.name)
 async def test_a_candidate_gets_what_some_honest_table_gives(world, evaluator: ChildEvaluator, spec: CircuitSpec) -> None:
     rng = random.Random(SEED)
@@ -104,7 +104,6 @@ async def test_a_candidate_gets_what_some_honest_table_gives(world, evaluator: C
     assert evaluator.child_pid == pid
 
 
-@pytest.mark.turn("malformed")
 @pytest.mark.parametrize("spec", SPECS, ids=lambda spec: spec.name)
 async def test_a_demander_gets_what_some_honest_tables_give(world, evaluator: ChildEvaluator, spec: CircuitSpec) -> None:
     """And a place that is empty stays without room, whatever is asked."""
@@ -137,7 +136,6 @@ def pairs_of_liars(world, rng: random.Random, good: bytes) -> list[Sequence[byte
     return pairs
 
 
-@pytest.mark.turn("malformed", "malformed top")
 async def test_liars_give_others_the_marks_that_honest_tables_would(sealed_world, sealed_evaluator: ChildEvaluator) -> None:
     """They are as many as the marks, so they decide both counts alone. "None fits" is never said beside a candidate that fits."""
     world, rng = sealed_world, random.Random(SEED)
@@ -154,7 +152,6 @@ async def test_liars_give_others_the_marks_that_honest_tables_would(sealed_world
     assert len(seen) > 3
 
 
-@pytest.mark.turn("malformed", "malformed top")
 async def test_a_demander_gets_the_marks_of_some_honest_tables(sealed_world, sealed_evaluator: ChildEvaluator) -> None:
     """Or no mark although one is said to fit, as when a marked candidate keeps silent. An empty place is never marked."""
     world, rng = sealed_world, random.Random(SEED)

@@ -54,7 +54,6 @@ def test_a_report_for_flooded_compares_with_those_of_released_versions() -> None
     assert hashlib.sha256(compiled("flooded").client.specs.serialize()).hexdigest() == RELEASED_FLOODED
 
 
-@pytest.mark.turn("classes")
 def test_the_probe_tells_apart_what_a_real_epoch_tells_apart(world) -> None:
     """Processes with different Fourier plans stand for machines with different processors."""
     material, found = world.ceremony.material.to_bytes(), []

@@ -43,7 +43,6 @@ class Told:
         yield
 
 
-@pytest.mark.turn("plans")
 @pytest.mark.parametrize("designated", [False, True], ids=["threshold", "designated"])
 async def test_a_plan_becomes_an_epoch_that_decides(tmp_path: Path, designated: bool) -> None:
     plan = KeyPlan(threshold=1, mode="designated", parameters="plain", candidates=(4,)) if designated else read_plan(PLAN)

@@ -64,7 +64,6 @@ with pytest.raises(CiphertextInvalid, match="shapes"):
 """
 
 
-@pytest.mark.turn("classes")
 def test_the_runtime_alone_gives_the_same_bits(world) -> None:
     material = world.ceremony.material
     done = subprocess.run(

@@ -13,6 +13,7 @@ import pytest_asyncio
 from tests.integration.fhe.circuits import JOINT, RELEASED
 from tests.integration.fhe.dealt import Dealt
 from tests.integration.fhe.joint import deal_among
+from tests.seeds import seed_or
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec, circuits_of
 from veil.fhe.decryption import decision
@@ -35,7 +36,7 @@ SEALING = tuple(spec for spec in circuits_of(("default", "precise"), SIZES, seal
 SPECS = SEALING if JOINT else (*circuits_of(("default", "precise"), SIZES), *LARGE, *RELEASED)
 """Larger ones take ten times as long as the others together: but for one, `make soak-fhe` has them."""
 ENCODING = default_encoding()
-SEED = 16
+SEED = seed_or(16)
 
 pytestmark = [pytest.mark.fhe, pytest.mark.asyncio(loop_scope="module"), pytest.mark.timeout(240 + 40 * SOAK)]
 

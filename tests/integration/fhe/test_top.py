@@ -10,6 +10,7 @@ import pytest
 
 from tests.integration.fhe.circuits import SEALED, SOAK
 from tests.integration.fhe.noise import noise_of
+from tests.seeds import seed_or
 from veil.fhe.circuits import clear
 from veil.fhe.circuits.spec import CircuitSpec
 from veil.fhe.decryption import flooding
@@ -19,11 +20,10 @@ pytestmark = [
     pytest.mark.fhe,
     pytest.mark.asyncio(loop_scope="session"),
     pytest.mark.timeout(600),
-    pytest.mark.turn("malformed", "top"),
 ]
 
 TOPS = [spec for spec in SEALED if spec.shape == "top"]
-SEED = 34
+SEED = seed_or(34)
 
 
 def cases(spec: CircuitSpec) -> list[list[int]]:

@@ -18,7 +18,7 @@ INSTALLED = Path(__file__).resolve().parents[3] / ".setup" / "kustomize" / "bin"
 @pytest.fixture(scope="module")
 def kustomize() -> str:
     if not INSTALLED.exists():
-        pytest.skip("kustomize is not installed: `make tools` does it where micromamba is")
+        pytest.skip("kustomize is not installed: `make .setup/kustomize/bin/kustomize` does it where micromamba is")
     return str(INSTALLED)
 
 

@@ -12,8 +12,6 @@ from veil.gitops.fetch.partial_clone import WHOLE_MAX_BYTES
 from veil.gitops.fetch.refs import Ref
 from veil.gitops.fetch.remote import resolve
 
-pytestmark = pytest.mark.turn("large repositories", of=2)
-
 MAIN = Ref(branch="main")
 SMALLER_BYTES = WHOLE_MAX_BYTES + (1 << 20)
 """Of disk: less than the whole commit takes."""

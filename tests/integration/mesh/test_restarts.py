@@ -11,6 +11,7 @@ import pytest
 import trio
 
 from tests.integration.mesh import sites
+from tests.seeds import SEED
 from veil.config import MeshLimits
 from veil.errors import VeilError
 from veil.identity import Identity
@@ -85,9 +86,8 @@ def left(site: sites.Site, other: sites.Site) -> dict[str, int]:
 
 
 def test_a_neighbour_that_starts_again_is_reached_at_once_and_nothing_is_left_of_its_last_life(tmp_path):
-    seed = random.SystemRandom().randrange(1000)
-    print("seed", seed)
-    rng = random.Random(seed)
+    print(f"SEED={SEED}")
+    rng = random.Random(SEED)
     neighbour = Neighbour(tmp_path / "neighbour")
 
     async def scenario():

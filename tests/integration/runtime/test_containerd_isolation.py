@@ -557,7 +557,7 @@ async def test_nothing_is_left_of_a_container_that_was_half_made(
         killed.setattr(driver, "clear", lambda home: None)
         await runtime.start("jail")
     assert mounted(private)
-    await runtime.stop("jail", grace_s=PATIENCE_S)
+    await runtime.stop("jail", grace_s=0)  # the shell may not have set its trap yet
     await runtime.start("jail")
     assert mounted(private) == []
 

@@ -1,6 +1,5 @@
 """New connections find another replica while an instance, its node or a cable fails, or the process that carries is replaced."""
 
-import random
 import shutil
 from pathlib import Path
 
@@ -9,6 +8,7 @@ import pytest
 from bench.mesh.wires import wires
 from bench.services import PLUGINS
 from bench.services_lost import AT_ONCE, run
+from tests.seeds import SEED
 
 pytestmark = [
     pytest.mark.runtime,
@@ -18,11 +18,9 @@ pytestmark = [
 
 
 async def test_no_new_connection_is_lost_while_something_fails(tmp_path: Path) -> None:
-    """Two of the four, by chance; `make bench-services-lost` has all of them."""
-    seed = random.randrange(10**6)
     with wires() as made:
-        for fared in await run(tmp_path, [made.add() for _ in range(3)], 80, seed, most=2):
-            print(f"seed {seed}: {fared}")
+        for fared in await run(tmp_path, [made.add() for _ in range(3)], 80, SEED):
+            print(f"SEED={SEED}: {fared}")
             assert fared.lost == 0
             assert fared.waited <= AT_ONCE, "a vanished machine costs its wait once"
             assert fared.slow <= AT_ONCE, "only connections that were under way are held up"

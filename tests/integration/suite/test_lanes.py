@@ -2,18 +2,22 @@
 
 import asyncio
 import os
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
-from tests.suite.lanes import Lanes, PartRun
+from tests.suite.lanes import LANES, Lanes
 from tests.suite.parts import Part
+from tests.suite.progress import Progress
+from tests.suite.runs import PartRun
 from tests.suite.verdict import judge
 
 pytestmark = pytest.mark.timeout(600)
 """Each part is a pytest of its own, which a busy machine starts slowly."""
 
 RACE = """
+from dataclasses import replace
 from pathlib import Path
 
 def test_that_loses_a_race_once():
@@ -41,6 +45,14 @@ import pytest
 def cluster(): raise OSError("no cluster")
 def test_on_a_cluster(cluster): pass
 """
+SKIPS = """
+import pytest
+
+def test_that_passes(): pass
+def test_that_finds_out(): pytest.skip("no root")
+@pytest.mark.skipif(True, reason="no root")
+def test_that_knows(): pass
+"""
 WAITS = """
 import time, pathlib
 
@@ -50,10 +62,14 @@ def test_that_waits():
 """
 
 
-def part_of(folder: Path, name: str, text: str, *options: str) -> Part:
+def part_of(folder: Path, name: str, text: str, *workers: str) -> Part:
     path = folder / f"test_{name}.py"
     path.write_text(text)
-    return Part(name=name, tests=(str(path),), options=options)
+    return Part(name=name, tests=(str(path),), workers=workers)
+
+
+def lanes_of(folder: Path, *parts: Part, tools_required: bool = False) -> Lanes:
+    return Lanes(parts, folder, Progress(), tools_required=tools_required)
 
 
 def told(runs: list[PartRun]) -> list[set[tuple[str, str, str]]]:
@@ -67,7 +83,7 @@ def told(runs: list[PartRun]) -> list[set[tuple[str, str, str]]]:
 
 async def test_each_part_runs_whatever_becomes_of_the_others(tmp_path: Path, capfd) -> None:
     parts = [part_of(tmp_path, "dies", DIES), part_of(tmp_path, "new", NO_SET_UP), part_of(tmp_path, "race", RACE, "-n", "2")]
-    runs = await Lanes(parts, tmp_path, beside=True).run()
+    runs = await lanes_of(tmp_path, *parts).run()
     failed, repeated = told(runs)
     assert failed == {("dies", "ended by SIGKILL", "test_that_dies"), ("new", "test_on_a_cluster", "OSError: no cluster")}
     assert repeated == {("race", "test_that_loses_a_race_once", "AssertionError: too late assert not True")}
@@ -76,23 +92,44 @@ async def test_each_part_runs_whatever_becomes_of_the_others(tmp_path: Path, cap
     assert "AssertionError: too late" in capfd.readouterr().out, "the output of a first failure can be read"
 
 
+@pytest.mark.parametrize("workers", [(), ("-n", "2")])
+async def test_every_kind_of_skip_is_counted_with_its_reason(tmp_path: Path, workers: tuple[str, ...], capfd) -> None:
+    (tmp_path / "test_module.py").write_text('import pytest\npytest.importorskip("nothing_here", reason="no browser")\n')
+    part = replace(part_of(tmp_path, "skips", SKIPS, *workers), tests=(str(tmp_path),))
+    (run,) = await lanes_of(tmp_path, part).run()
+    assert judge([run]).text().endswith("Skipped:\n      2  no root\n      1  no browser\n1 passed, 0 failed, 3 skipped")
+    assert run.attempts[0].notes.selected == 3
+    assert len(capfd.readouterr().out.splitlines()) == 1, "a part that passes gets one line"
+
+
 async def test_when_it_is_ended_no_further_part_begins(tmp_path: Path) -> None:
-    lanes = Lanes([part_of(tmp_path, "waits", WAITS), part_of(tmp_path, "race", RACE)], tmp_path, beside=False)
+    waiting = [part_of(tmp_path, f"waits{lane}", WAITS) for lane in range(LANES)]
+    lanes = lanes_of(tmp_path, *waiting, part_of(tmp_path, "race", RACE))
     running = asyncio.create_task(lanes.run())
-    while not (tmp_path / "test_waits.waits").exists():
+    while len(list(tmp_path.glob("*.waits"))) < LANES:
         await asyncio.sleep(0.02)
     lanes.stop()
     failed, _ = told(await running)
-    assert failed == {("waits", "ended with 2", "interrupted"), ("race", "did not run", "the whole run was ended before")}
+    interrupted = {(part.name, "ended with 2", "interrupted") for part in waiting}
+    assert failed == {*interrupted, ("race", "did not run", "the whole run was ended before")}
 
 
-async def test_a_build_holds_up_no_lane_and_what_needs_it_comes_last(tmp_path: Path) -> None:
-    def shell(name: str, text: str) -> Part:
-        return Part(name=name, program=("sh", "-c", f"cd {tmp_path} && {text}"), again=False)
+def shell(folder: Path, name: str, text: str, *tools: Part) -> Part:
+    return Part(name=name, program=("sh", "-c", f"cd {folder} && {text}"), tools=tools)
 
+
+async def test_a_part_that_waits_for_its_tool_holds_up_no_lane(tmp_path: Path) -> None:
     os.mkfifo(tmp_path / "pipe")
-    parts = [shell("first", "true"), shell("second", "echo >pipe")]
-    build, last = shell("build", "cat pipe && touch built"), shell("last", "test -e built")
-    runs = await Lanes(parts, tmp_path, beside=False, meanwhile=[build], then=[last]).run()
-    assert [run.attempts[0].code for run in runs] == [0] * 4
-    assert runs[-1].part is last
+    build = shell(tmp_path, "build", "cat pipe && touch built")
+    needy = [shell(tmp_path, f"needy{lane}", "test -e built", build) for lane in range(LANES)]
+    runs = await lanes_of(tmp_path, *needy, shell(tmp_path, "last", "echo >pipe")).run()
+    assert [run.attempts[0].code for run in runs] == [0] * (LANES + 1)
+
+
+@pytest.mark.parametrize("required", [False, True])
+async def test_a_tool_that_cannot_be_installed_fails_the_run_where_it_is_required(tmp_path: Path, required: bool, capfd) -> None:
+    part = shell(tmp_path, "signatures", "touch ran", shell(tmp_path, "get-cosign", "echo no micromamba; false"))
+    failed, _ = told(await lanes_of(tmp_path, part, tools_required=required).run())
+    assert failed == ({("signatures", "did not run", "get-cosign failed")} if required else set())
+    assert (tmp_path / "ran").exists() != required
+    assert "no micromamba" in capfd.readouterr().out

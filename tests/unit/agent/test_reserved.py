@@ -1,21 +1,19 @@
 """An Instance that is promised and not bound yet is made ready, and nothing of it ever runs before it is bound."""
 
 import asyncio
-import os
 import random
 from dataclasses import replace
 from typing import Any
 
 import pytest
 
+from tests.seeds import SEED
 from veil.agent.backoff import BACKOFF_FIRST_S
 from veil.agent.plan.keys import DesiredInstance
 from veil.errors import ContainerFailed
 from veil.runtime.ports import ContainerState
 
 pytestmark = pytest.mark.looptime
-
-SEED = int(os.environ.get("VEIL_TEST_SEED", "0")) or random.randrange(1, 2**32)
 
 
 def reserved(host: Any, number: int = 1, **options: Any) -> DesiredInstance:
@@ -94,7 +92,7 @@ async def test_what_could_not_be_made_ready_holds_nothing_up(host: Any) -> None:
 
 async def test_nothing_runs_unbound_in_any_order_of_events(host: Any) -> None:
     """Reserved, bound, given up, in any order that placement allows, while agents are killed and containers end."""
-    print(f"VEIL_TEST_SEED={SEED}")
+    print(f"SEED={SEED}")
     draw = random.Random(SEED)
     now: dict[int, str] = dict.fromkeys(range(1, 5), "none")
     made = {"none": lambda n: None, "reserved": lambda n: reserved(host, n), "bound": host.instance}

@@ -124,6 +124,7 @@ class History:
 
 
 @pytest.mark.parametrize("seed", [0, 1, 2, 9])
+@pytest.mark.simulation
 async def test_everybody_sees_the_same_in_the_end_and_nobody_signs_twice(tmp_path: Path, seed: int) -> None:
     async with cluster(tmp_path) as world:
         history = History(world, seed)

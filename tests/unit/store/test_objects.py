@@ -11,6 +11,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.waiting import ENOUGH_S
+from tests.seeds import SEED
 from veil.errors import NotFound
 from veil.store.objects import RV_BLOCK, UNHURRIED_S, WATCH_WINDOW_EVENTS, Gone, ObjectStore, WatchEvent
 
@@ -140,9 +141,8 @@ async def test_no_moment_is_too_early_to_be_woken(steps: int) -> None:
 
 async def test_many_watchers_see_the_same_history() -> None:
     """Each replays what the store holds at the end, whatever it was doing meanwhile."""
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
-    draw = random.Random(seed)
+    print(f"SEED={SEED}")
+    draw = random.Random(SEED)
     store = memory()
 
     async def mirror() -> dict[str, Any]:

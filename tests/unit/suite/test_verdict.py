@@ -5,10 +5,10 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from tests.suite.lanes import Attempt, PartRun
 from tests.suite.notes import Note, Notes, read_notes
 from tests.suite.parts import Part
-from tests.suite.verdict import SecondTry, Verdict, judge
+from tests.suite.runs import Attempt, PartRun
+from tests.suite.verdict import SLOWEST, Verdict, judge
 
 MESH = Part(name="mesh", tests=("tests/integration/mesh",))
 A, B = "test_mesh.py::test_a", "test_mesh.py::test_b"
@@ -25,6 +25,14 @@ def passes(test: str, took_s: float = 1.0) -> list[Note]:
 
 def fails(test: str, reason: str = "TimeoutError") -> list[Note]:
     return [*begins(test), Note("call", test, "failed", 1.0, reason), Note("teardown", test, "passed")]
+
+
+def skips(test: str, reason: str) -> list[Note]:
+    return [Note("begins", test), Note("setup", test, "skipped", reason=reason), Note("teardown", test, "passed")]
+
+
+def last_line(verdict: Verdict) -> str:
+    return verdict.text().splitlines()[-1]
 
 
 @pytest.fixture
@@ -46,23 +54,22 @@ def told(verdict: Verdict) -> tuple[list[tuple[str, str]], list[tuple[str, str]]
 def test_what_passes_at_once(noted) -> None:
     verdict = judge([PartRun(MESH, [Attempt(0, noted(*passes(A), *passes(B), ENDS))])])
     assert told(verdict) == ([], [])
-    assert verdict.good(SecondTry.TELLS)
+    assert (verdict.good, last_line(verdict)) == (True, "2 passed, 0 failed, 0 skipped")
 
 
-def test_a_second_try_is_told_with_the_first_reason_and_may_count(noted) -> None:
+def test_a_pass_at_the_second_try_fails_the_run_for_the_first_reason(noted) -> None:
     first, second = noted(*fails(A), *passes(B), ENDS), noted(*passes(A), ENDS)
     verdict = judge([PartRun(MESH, [Attempt(1, first), Attempt(0, second)])])
     assert told(verdict) == ([], [(A, "TimeoutError")])
-    assert verdict.good(SecondTry.COUNTS)
-    assert not verdict.good(SecondTry.TELLS)
-    assert f"  mesh: {A}\n      TimeoutError" in verdict.text(SecondTry.COUNTS)
+    assert (verdict.good, last_line(verdict)) == (False, "1 passed, 1 failed, 0 skipped")
+    assert f"  mesh: {A}\n      TimeoutError" in verdict.text()
 
 
 def test_what_fails_twice_has_failed_once_and_for_all(noted) -> None:
     attempts = [Attempt(1, noted(*fails(A, why), ENDS)) for why in ("the first", "the second")]
     verdict = judge([PartRun(MESH, attempts), PartRun(MESH, [Attempt(0, noted(*passes(B), ENDS))])])
     assert told(verdict) == ([(A, "the first")], [])
-    assert not verdict.good(SecondTry.COUNTS)
+    assert not verdict.good
 
 
 def test_a_failed_set_up_or_tear_down_fails_the_test(noted) -> None:
@@ -99,17 +106,41 @@ def test_a_file_that_cannot_be_read_is_named(noted) -> None:
 def test_other_programs_are_judged_by_their_end_and_a_part_that_did_not_run_is_named() -> None:
     lint = Part(name="lint", program=("make", "lint"))
     runs = [PartRun(lint, [Attempt(2, Notes())]), PartRun(lint, [Attempt(0, Notes())]), PartRun(MESH)]
-    failed, _ = told(judge(runs))
-    assert [what for what, _ in failed] == ["did not run", "ended with 2"]
+    verdict = judge(runs)
+    assert [one.what for one in verdict.failed] == ["ended with 2", "did not run"]
+    assert last_line(verdict) == "0 passed, 2 failed, 0 skipped"
 
 
 def test_a_note_that_was_cut_off_is_left_out(noted) -> None:
     assert noted(*begins(A), more=b'{"event":"call","te').running() == [A]
 
 
-def test_the_slowest_tests_of_all_parts_with_their_phases(noted) -> None:
-    many = [note for number in range(30) for note in passes(f"test_{number}", 10.0 + number)]
-    lines = judge([PartRun(MESH, [Attempt(0, noted(*many, ENDS))])]).text(SecondTry.COUNTS).splitlines()
-    assert lines[1] == "    41.5 =   2.0 +  39.0 +   0.5  mesh: test_29"
-    assert len(lines) == 22
-    assert lines[-1] == "Passed: 30 tests, 0 failures, 0 second tries"
+def test_skips_are_counted_apart_and_by_reason_above_the_last_line(noted) -> None:
+    module = Note("collect", "test_browser.py", "skipped", reason="no browser")
+    notes = noted(module, *passes(A), *skips("test_c", "no root"), *skips("test_d", "no root"), ENDS)
+    verdict = judge([PartRun(MESH, [Attempt(0, notes)])])
+    assert verdict.good
+    assert verdict.text().splitlines()[-4:] == [
+        "Skipped:",
+        "      2  no root",
+        "      1  no browser",
+        "1 passed, 0 failed, 3 skipped",
+    ]
+
+
+def test_a_test_counts_once_and_one_that_never_ended_has_not_passed(noted) -> None:
+    module = Note("collect", "test_browser.py", "skipped", reason="no browser")
+    attempts = [Attempt(-9, noted(module, *passes(A), *begins(B))), Attempt(-9, noted(module, *begins(B)))]
+    assert last_line(judge([PartRun(MESH, attempts)])) == "1 passed, 1 failed, 1 skipped"
+
+
+def test_a_skip_at_the_second_try_mends_nothing(noted) -> None:
+    attempts = [Attempt(1, noted(*fails(A), ENDS)), Attempt(0, noted(*skips(A, "no cluster"), ENDS))]
+    assert told(judge([PartRun(MESH, attempts)])) == ([(A, "TimeoutError")], [])
+
+
+def test_the_slowest_tests_of_all_parts(noted) -> None:
+    many = [note for number in range(30) for note in passes(f"test_{number}", 10.5 + number)]
+    lines = judge([PartRun(MESH, [Attempt(0, noted(*many, ENDS))])]).text().splitlines()
+    assert lines[1] == "   42 s  test_29"
+    assert lines[1 + SLOWEST :] == ["30 passed, 0 failed, 0 skipped"]

@@ -11,6 +11,7 @@ import pytest
 from hypothesis import example, given, settings
 from hypothesis import strategies as st
 
+from tests.seeds import SEED
 from veil.errors import LimitExceeded, WireInvalid
 from veil.wire.affinity import LabelTest
 from veil.wire.apart import Apart
@@ -162,9 +163,8 @@ def test_any_bytes_are_refused_or_canonical(data: bytes) -> None:
 
 def test_vectors_with_changes_are_refused_or_canonical() -> None:
     """One value has one digest: no change of bytes gives the same message."""
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
-    draw = random.Random(seed)
+    print(f"SEED={SEED}")
+    draw = random.Random(SEED)
     kinds = {
         "veil/commit.1": Commit,
         "veil/accept.2": Accept,

@@ -6,6 +6,7 @@ from ipaddress import IPv4Address, IPv4Network
 
 import pytest
 
+from tests.seeds import SEED
 from veil.agent.network.policy_rules import ADDRESSES_A_RULE, RULES_MAX, Narrowed, narrowed
 from veil.services.policies import Policies, passes
 from veil.wire.network_policies import NamespacePolicies, OutsideNetwork, PolicyRule, PortRange, ReadPolicy, RuledWorkload
@@ -38,9 +39,8 @@ def chain_of(namespace: str, made: Narrowed) -> list[str]:
 
 
 def test_an_address_is_let_through_here_and_there_or_nowhere() -> None:
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
-    chance = random.Random(seed)
+    print(f"SEED={SEED}")
+    chance = random.Random(SEED)
 
     def network() -> IPv4Network:
         """Of few addresses, so that they meet, and up to the last one that there is."""

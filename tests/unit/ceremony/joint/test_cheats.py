@@ -331,6 +331,7 @@ async def _unchecked(self, header: SignedHeader) -> bool:
 
 
 @pytest.mark.parametrize("seed", range(30))
+@pytest.mark.simulation
 async def test_whatever_two_cheats_show_to_whom_no_honest_dealer_is_convicted(tmp_path: Path, seed: int) -> None:
     chance = random.Random(seed)
     table = DealersTable(tmp_path, chance.choice([3, 4, 4]), seed=seed)

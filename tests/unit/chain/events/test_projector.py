@@ -10,6 +10,7 @@ import pytest
 
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
 from tests.doubles.waiting import ENOUGH_S
+from tests.seeds import SEED
 from tests.unit.chain.events.projected import WORKLOAD, History, caught_up, content, envelope, following, replayed
 from veil.chain.events.projector import BATCH_MAX, follow
 from veil.chain.ports import BlockEvents, Finality, RegistryHead
@@ -19,11 +20,9 @@ from veil.types import Digest, Epoch, Generation, ObjectId, Shard
 from veil.wire.objects import object_id
 
 
-@pytest.mark.parametrize("_", range(6))
-async def test_it_equals_a_fresh_replay(chains: list[FakeChain], tmp_path: Path, _: int) -> None:
+@pytest.mark.parametrize("seed", range(SEED, SEED + 6))
+async def test_it_equals_a_fresh_replay(chains: list[FakeChain], tmp_path: Path, seed: int) -> None:
     """Random histories with reorgs, followed with stops: the same rows as a replay from the first block."""
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
     draw = random.Random(seed)
     history = History(chains, draw)
     chain = chains[0]

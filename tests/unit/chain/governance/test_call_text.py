@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+from tests.seeds import SEED
 from veil.chain.contract import calldata
 from veil.chain.governance.call_text import described, effect, written_call
 from veil.chain.records import role_id
@@ -37,9 +38,8 @@ def test_what_is_no_call_is_refused(text: str, said: str) -> None:
 
 def test_bytes_that_are_no_call_are_told_all_the_same() -> None:
     """What a timelock is to do is written by strangers: nothing that they schedule hides the rest."""
-    seed = random.randrange(2**32)
-    print("seed", seed)
-    bits = random.Random(seed)
+    print(f"SEED={SEED}")
+    bits = random.Random(SEED)
     calls = [
         calldata("grantRole", bytes(32), WHO),
         calldata("upgradeToAndCall", WHO, b"x" * 40),

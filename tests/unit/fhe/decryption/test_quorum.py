@@ -6,6 +6,7 @@ from collections import Counter
 
 import pytest
 
+from tests.seeds import SEED
 from tests.unit.fhe.committee import BITS, COMBINER, partials, result
 from veil.errors import CiphertextInvalid, DecryptionDisputed
 from veil.fhe.decryption import partials as wire
@@ -22,9 +23,8 @@ Lies = dict[tuple[int, Subset], tuple[int, ...] | None]
 
 @pytest.fixture
 def rng() -> random.Random:
-    seed = random.randrange(1 << 32)
-    print(f"seed {seed}")
-    return random.Random(seed)
+    print(f"SEED={SEED}")
+    return random.Random(SEED)
 
 
 def openings(quorum: Subset, threshold: int, lies: Lies) -> dict[Subset, list[int] | None]:

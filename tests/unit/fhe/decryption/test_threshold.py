@@ -6,6 +6,7 @@ import random
 import numpy as np
 import pytest
 
+from tests.seeds import SEED
 from tests.unit.fhe.committee import BITS, COMBINER, DECRYPTORS, KEY, KEY_SHARES, RNG, SECRET, partials, result, row
 from veil.errors import CiphertextInvalid, FheUnavailable, PartialInvalid
 from veil.fhe.decryption import keyshare, threshold
@@ -32,10 +33,9 @@ def test_every_quorum_opens(size: int) -> None:
 
 
 def test_products_are_exact() -> None:
-    seed = random.randrange(1 << 32)
-    print(f"seed {seed}")
-    rng = random.Random(seed)
-    rows = np.random.default_rng(seed).integers(0, 2**64, (5, vectors.DIMENSION + 1), dtype=np.uint64)
+    print(f"SEED={SEED}")
+    rng = random.Random(SEED)
+    rows = np.random.default_rng(SEED).integers(0, 2**64, (5, vectors.DIMENSION + 1), dtype=np.uint64)
     rows[0] = 2**64 - 1
     shares = [
         [threshold.FIELD - 1] * vectors.DIMENSION,

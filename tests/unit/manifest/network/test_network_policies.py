@@ -6,6 +6,7 @@ from typing import Any
 
 import pytest
 
+from tests.seeds import SEED
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.network.network_policies import read_policies
@@ -183,9 +184,8 @@ def test_more_than_a_message_holds_opens_nothing() -> None:
 
 def test_random_policies_never_open_what_one_of_them_alone_would_not() -> None:
     """Whoever is let through two policies is let through by a rule of one of them."""
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
-    chance = random.Random(seed)
+    print(f"SEED={SEED}")
+    chance = random.Random(SEED)
     names = [one["metadata"]["name"] for one in WORKLOADS]
 
     def text() -> str:

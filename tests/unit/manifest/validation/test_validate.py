@@ -10,6 +10,7 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
+from tests.seeds import SEED
 from veil.errors import ImageUnavailable, ManifestInvalid
 from veil.identity import Identity, peer_id_text
 from veil.manifest.schemas import KINDS, schema
@@ -329,11 +330,9 @@ def test_every_field_is_described_and_every_reference_resolved(kind: str) -> Non
 MUTANTS = [None, True, -1, 1.5, "", "x", "\n", [], [1], {}, {"a": 1}, 2**70, "é" * 300]
 
 
-@pytest.mark.parametrize("_", range(3))
-def test_any_change_is_valid_or_refused(_: int) -> None:
+@pytest.mark.parametrize("seed", range(SEED, SEED + 3))
+def test_any_change_is_valid_or_refused(seed: int) -> None:
     """Whatever one puts where, the answer is a list of errors or a valid object that default() takes."""
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
     draw = random.Random(seed)
     whole = default(read(GOOD)[0])
     whole["spec"]["template"]["containers"][0] |= {"env": [{"name": "A", "value": "b"}], "workingDir": "/"}

@@ -12,7 +12,7 @@ from veil.mesh.swim.preset import LAN, LOCAL
 from veil.mesh.swim.probing import Prober
 from veil.mesh.swim.swim import Swim
 
-pytestmark = pytest.mark.turn("histories: members", of=3)
+pytestmark = pytest.mark.simulation
 
 ALIVE, SUSPECT, DEAD, LEFT = PeerState.ALIVE, PeerState.SUSPECT, PeerState.DEAD, PeerState.LEFT
 

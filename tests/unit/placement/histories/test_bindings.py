@@ -26,7 +26,7 @@ from veil.placement.winner.renewals import bound_of
 from veil.wire.placement.marks import MarkCountersign
 from veil.wire.placement.rounds import Accept, Bound, Countersign, Countersignature, Countersigned
 
-pytestmark = pytest.mark.turn("histories: bindings", of=3)
+pytestmark = pytest.mark.simulation
 
 SLOW = {"block_s": 12.0, "settings": LAN}
 """Ethereum's blocks, and the times of a cluster on separate machines."""

@@ -26,7 +26,7 @@ from veil.types import ReplicaKey
 from veil.wire.codec import encode
 from veil.wire.objects import Body
 
-pytestmark = pytest.mark.turn("histories: fencing", of=3)
+pytestmark = pytest.mark.simulation
 
 
 @pytest.fixture(autouse=True)
@@ -53,6 +53,7 @@ def power_cut_and_back_alone(customise=None):
     return world, lost
 
 
+@pytest.mark.long
 def test_a_machine_that_comes_back_alone_starts_nothing_that_others_have_taken_over():
     world, lost = power_cut_and_back_alone()
     assert not world.runs[lost]
@@ -62,6 +63,7 @@ def test_a_machine_that_comes_back_alone_starts_nothing_that_others_have_taken_o
     assert not world.twins
 
 
+@pytest.mark.long
 def test_one_that_starts_what_it_held_is_found_out():
     world, _ = power_cut_and_back_alone(starts_what_it_held)
     assert len(world.twins) > 5
@@ -253,6 +255,7 @@ def test_accidents_of_the_whole_cluster_end_nothing(accident):
 # storms
 
 
+@pytest.mark.long
 def test_storms_of_cuts():
     """Power, processes, ways between nodes and to the chain: whatever goes, nothing runs twice for longer than is promised."""
     for seed in seeds(max(4, HISTORIES // 10)):

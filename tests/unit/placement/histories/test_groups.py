@@ -24,7 +24,7 @@ from veil.wire.apart import Apart
 from veil.wire.placement.groups import KeepPlaces
 from veil.wire.placement.rounds import Bound
 
-pytestmark = pytest.mark.turn("histories: groups", of=3)
+pytestmark = pytest.mark.simulation
 
 TINY = Figures(cpu_milli=100, memory_bytes=1 << 27, disk_bytes=1 << 27, gpu_count=0)
 SLOW = (2.5, 3.0)

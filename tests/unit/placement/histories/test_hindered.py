@@ -8,7 +8,7 @@ from tests.unit.placement.simulator.world import World
 from veil.chain.administration import TURN_S
 from veil.placement.coordinator import appends
 
-pytestmark = pytest.mark.turn("histories: hindered", of=3)
+pytestmark = pytest.mark.simulation
 
 STRANGER = "operator-99"
 """Of a member that coordinates no shard here: its appends do not count."""
@@ -37,6 +37,7 @@ def test_nor_does_who_appends_before_others_could_answer(monkeypatch):
 
 
 @pytest.mark.parametrize("faster", [STRANGER, COORDINATOR])
+@pytest.mark.long
 def test_without_turns_it_would(faster, monkeypatch):
     monkeypatch.setattr(appends, "LOST_MAX", 10**9)
     world = World(0, faults=NoFaults(), quiet_at=0, replicas=(2,), faster=faster)

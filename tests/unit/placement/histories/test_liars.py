@@ -27,7 +27,7 @@ from veil.placement.rules.marks import NONE_FITS_ROW
 from veil.types import Figures
 from veil.wire.placement.rounds import Exclusion, Withheld
 
-pytestmark = pytest.mark.turn("histories: liars", of=3)
+pytestmark = pytest.mark.simulation
 
 HISTORIES = max(10, ALL // 3)
 HALF = Figures(cpu_milli=1000, memory_bytes=8 * GIB, disk_bytes=64 * GIB, gpu_count=0)
@@ -95,6 +95,7 @@ def test_with_five_members_a_liar_changes_nothing_and_is_named():
     assert named > HISTORIES // 3
 
 
+@pytest.mark.long
 def test_with_five_members_a_liar_changes_nothing_in_a_hostile_world():
     for seed in seeds(HISTORIES):
         wide(seed, lies, faults=Faults(World(seed).dice, scale=0.5)).run(until_s=200)
@@ -124,6 +125,7 @@ def test_one_node_that_holds_the_whole_key_decides_and_says_that_nobody_checked(
         World(seed, committee=1, threshold=1).run()
 
 
+@pytest.mark.long
 def test_with_three_members_lies_are_noticed_and_nothing_is_placed_by_them():
     disputed = 0
     for seed in seeds(HISTORIES):

@@ -13,7 +13,7 @@ from tests.unit.placement.simulator.load import ROOMY, TINY, LoadWorld, watch_ro
 from tests.unit.placement.simulator.nodes import NoFaults
 from veil.placement.rules.ranking import shard_of
 
-pytestmark = pytest.mark.turn("histories: load", of=3)
+pytestmark = pytest.mark.simulation
 
 SEED = int(os.environ.get("VEIL_SIM_SEED", "0"))
 SECONDS = 30.0
@@ -140,6 +140,7 @@ def takes_no_turns(node):
 
 
 @pytest.mark.parametrize(("customise", "fair"), [(never_rests, True), (takes_no_turns, False)])
+@pytest.mark.long
 def test_a_coordinator_does_not_wait_for_another_one_s_flood(monkeypatch, customise, fair):
     world = flood(monkeypatch, 4, 10, customise=customise, seconds=30, evaluation_s=1.0)
     shares = by_coordinator(world, 4)
@@ -153,6 +154,7 @@ def only_one_has_room(node):
     node.capacity._total = ROOMY if node.number == LARGE else TINY
 
 
+@pytest.mark.long
 def test_what_a_large_node_held_is_placed_again(monkeypatch):
     """50 replicas of as many workloads are without a node at the same moment."""
     watch_rounds(monkeypatch, 3)

@@ -25,7 +25,7 @@ from veil.placement.rules import marks
 from veil.wire.placement.marks import MarkAnswer, MarkKeyRequest
 from veil.wire.placement.rounds import Decline, Exclusion, Exclusions, ReleaseRequest
 
-pytestmark = pytest.mark.turn("histories: marks", of=3)
+pytestmark = pytest.mark.simulation
 
 EVIL = 1
 """A committee member, and the coordinator of some workloads."""

@@ -9,7 +9,7 @@ from tests.unit.placement.simulator.world import World
 from veil.placement.committee.checks import MEMBER_CHECKS, telemetry_is_fresh
 from veil.types import Figures
 
-pytestmark = pytest.mark.turn("histories: pads simulated", of=3)
+pytestmark = pytest.mark.simulation
 
 CLONED = 1
 

@@ -8,7 +8,7 @@ from tests.unit.placement.simulator.rotation import RotatingWorld
 from veil.wire.codec import decode
 from veil.wire.placement.rounds import Leaf
 
-pytestmark = pytest.mark.turn("histories: rotation", of=3)
+pytestmark = pytest.mark.simulation
 
 
 @pytest.fixture(autouse=True)

@@ -26,7 +26,7 @@ from veil.placement.effects import Append, AskRenewal
 from veil.wire.placement.marks import MarkBoxes, MarkKeyRequest
 from veil.wire.placement.rounds import Bound, Inputs, KeyRequest, Offer, Open, ReleaseRequest
 
-pytestmark = pytest.mark.turn("histories: simulated", of=3)
+pytestmark = pytest.mark.simulation
 
 
 EVIL = 1
@@ -336,6 +336,7 @@ def counts_no_candidates(node):
     node.core.member._over_budget = lambda entry, case: None
 
 
+@pytest.mark.long
 def test_no_candidate_is_in_more_decisions_than_the_policy_allows():
     def world(customise, **more):
         return lambda seed: World(seed, customise=customise, replicas=(1,) * 6, decisions_max=3, **more)
@@ -350,6 +351,7 @@ def test_no_candidate_is_in_more_decisions_than_the_policy_allows():
     assert stopped, "it is told why nothing is placed any more"
 
 
+@pytest.mark.long
 def test_no_namespace_has_more_decisions_than_the_registry_allows():
     def world(customise, **more):
         return lambda seed: World(seed, customise=customise, replicas=(1,) * 6, namespace_limit=3, **more)
@@ -390,6 +392,7 @@ def copies_unnoticed_after_a_restart(node):
     node.journal.rounds.used_by = lambda telemetry: None
 
 
+@pytest.mark.long
 def test_a_copied_ciphertext_is_never_evaluated_by_honest_members():
     def world(customise, **faults):
         return lambda seed: World(

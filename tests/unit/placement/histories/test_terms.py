@@ -13,7 +13,7 @@ from veil.placement.settings import LAN, SILENT_LEASES
 from veil.store import terms
 from veil.store.terms import TERM_BLOCKS
 
-pytestmark = pytest.mark.turn("histories: terms", of=3)
+pytestmark = pytest.mark.simulation
 
 SETTINGS = replace(LAN, tick_s=0.8, finality="latest", cover_tick_s=0.0)
 ROUNDS_S = 12.0
@@ -81,6 +81,7 @@ def test_neither_the_end_of_an_hour_nor_a_chain_that_stood_still_holds_it_up(kin
     assert max(replaced_after_s(seed, 1.0, kind=kind, hourly=True) for seed in range(5)) < most_s(1.0)
 
 
+@pytest.mark.long
 def test_nobody_who_coordinated_earlier_calls_a_node_lost_of_which_it_hears_no_more(monkeypatch):
     term_s = int((SILENT_LEASES + 1) * SETTINGS.lease_s)
     monkeypatch.setattr(terms, "TERM_S", term_s)

@@ -18,7 +18,7 @@ from veil.placement.trials import TrialAnswers
 from veil.placement.winner import holdings
 from veil.wire.steering import APART, SHORT_PLACE_CHARS, place_of
 
-pytestmark = pytest.mark.turn("histories: trials", of=3)
+pytestmark = pytest.mark.simulation
 
 
 @pytest.fixture(autouse=True)

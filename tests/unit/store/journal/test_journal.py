@@ -13,6 +13,7 @@ from typing import Any
 
 import pytest
 
+from tests.seeds import SEED
 from veil.errors import ConfigInvalid, StorageUnavailable
 from veil.store.database import open_durable
 from veil.store.journal import Binding, Journal, PendingTransaction, RestartRow, SpentRound, id_of
@@ -297,10 +298,8 @@ while True:
 """
 
 
-@pytest.mark.parametrize("round_trip", range(2))
-def test_a_killed_writer_loses_nothing_it_acknowledged(path: Path, round_trip: int) -> None:
-    seed = random.randrange(2**32)
-    print(f"seed {seed}")
+@pytest.mark.parametrize("seed", range(SEED, SEED + 2))
+def test_a_killed_writer_loses_nothing_it_acknowledged(path: Path, seed: int) -> None:
     lines_wanted = random.Random(seed).randrange(5, 60)
     writer = subprocess.Popen([sys.executable, "-c", WRITER, str(path)], stdout=subprocess.PIPE, text=True)
     assert writer.stdout is not None
