@@ -72,6 +72,7 @@ class Duties:
             (Duty.OBJECTS, parts.state.reader.sync, GLANCE_S),
             (Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S),
             (Duty.MEMBERSHIP, upkeep.membership.sync, GLANCE_S),
+            (Duty.ACTING, caught_up(parts.state.acting.sync), GLANCE_S),
             (Duty.KEY_EPOCH, self._sync_epochs, GLANCE_S),
             (Duty.AGENT, self._sync_agent, GLANCE_S),
             (Duty.PLACEMENT, self._sync_placement, RESYNC_S),

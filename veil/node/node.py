@@ -95,7 +95,7 @@ async def _listen(parts: NodeParts) -> str:
     parts.health.conditions.begin()
     await api.listen_unix(endpoint.socket)
     await parts.protocols.posts.listen()
-    visible = partial(visible_to_controllers, coordinates=parts.work.placement.coordinates, acts=parts.protocols.sources.acts)
+    visible = partial(visible_to_controllers, coordinates=parts.work.placement.coordinates, acts=parts.state.acting.acts_on)
     await api.listen_controllers(endpoint.controllers_socket, visible)
     server = endpoint.announce(await _listen_tls(parts, server_context(certificates)), certificates)
     await parts.listeners.console.open()

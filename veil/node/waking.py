@@ -15,7 +15,7 @@ from veil.store.projection import Projection
 from veil.types import Obj
 
 WOKEN_BY_REGISTRY = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.KEY_EPOCH, Duty.AGENT, Duty.IMAGES)
-WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.COPIES, Duty.SOURCES)
+WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.ACTING, Duty.COPIES, Duty.SOURCES)
 WOKEN_BY_BINDINGS = (Duty.AGENT, Duty.APPENDS)
 WOKEN_BY_KIND = {
     "Namespace": (Duty.STATUS,),

@@ -42,10 +42,6 @@ class Copies:
         """The contents that were seen here since the node started."""
         mesh.serve(KEPT_PROTOCOL, self._serve)
 
-    def is_alive(self, peer: PeerId) -> bool:
-        """True if ``peer`` is this node, or one that may still answer."""
-        return peer == self._mesh.peer_id or self._others().get(peer) in (PeerState.ALIVE, PeerState.SUSPECT)
-
     def receivers(self, homes: Collection[PeerId]) -> list[PeerId]:
         """Returns the other members alive, home nodes first, the rest in random order; if none surely is, those that may be.
 

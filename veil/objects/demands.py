@@ -16,10 +16,11 @@ from tenacity import AsyncRetrying, retry_if_exception_type, stop_after_attempt,
 from veil.chain.ports import Objects
 from veil.chain.transactions.object_batches import OBJECTS_MAX
 from veil.errors import Conflict, Refused, Unavailable, VeilError, WireInvalid
+from veil.homes.acting import ActingHome
 from veil.identity import Identity
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
-from veil.objects.resharing import SealedParts, by_home, by_winner, whose_turn
+from veil.objects.resharing import SealedParts, by_home, by_winner
 from veil.objects.sealing import EpochKeys
 from veil.store.journal import Binding
 from veil.store.projection import Projection
@@ -53,12 +54,14 @@ class Demands:
         mesh: Mesh,
         projection: Projection,
         copies: Copies,
+        acting: ActingHome,
     ) -> None:
         self._identity = identity
         self._objects = objects
         self._mesh = mesh
         self._projection = projection
         self._copies = copies
+        self._acting = acting
         self._left_over: set[tuple[ObjectId, Generation]] = set()
         """The demands without an object that the last look found."""
 
@@ -121,7 +124,7 @@ class Demands:
         The object was refused or deleted, and the node that sent both transactions ended in between.
 
         Otherwise their namespace could never be deleted. One counts as left over when two looks in a row find it so, and is
-        removed by the namespace's first home node that is alive.
+        removed by the namespace's acting home node.
         """
         rows = [row for row in self._projection.objects(DEMAND) if not row.deleting and self._is_left_over(row)]
         before, self._left_over = self._left_over, {(row.object_id, row.generation) for row in rows}
@@ -138,21 +141,18 @@ class Demands:
         return swept
 
     def _is_left_over(self, row: ObjectRow) -> bool:
-        """True if the row is the demand of no workload, and it is this node's turn to remove it."""
+        """True if the row is the demand of no workload, and this node acts for its namespace."""
         try:
             of = ObjectId(decode(row.envelope, DemandEnvelope).object_id)
         except WireInvalid:
             return False
-        homes = self._projection.namespace(row.object_id[:16]).homes
-        return (
-            self._projection.object(WORKLOAD, of) is None and whose_turn(homes, self._copies.is_alive) == self._identity.peer_id
-        )
+        return self._projection.object(WORKLOAD, of) is None and self._acting.of(row.object_id[:16]) == self._identity.peer_id
 
     async def complete(self, epochs: Sequence[EpochKeys], held: Iterable[Binding] = ()) -> int:
-        """Makes the demands that ``epochs`` (the active and the next) lack, where it is this node's turn; returns how many.
+        """Makes the demands that ``epochs`` (the active and the next) lack, where this node acts; returns how many.
 
-        It is the turn of the first home node that is alive. With none alive, the node that runs a replica (``held``) acts, if
-        its operator may write in the namespace. What cannot be made for one workload keeps no other one from being completed.
+        The acting home node makes them. With no home node alive, the node that runs a replica (``held``) does, if its
+        operator may write in the namespace. What cannot be made for one workload keeps no other one from being completed.
         """
         await self.sweep()
         running = {(one.object_id, one.generation): one for one in held if one.state == "bound" and one.template}
@@ -201,7 +201,7 @@ class Demands:
         return True
 
     async def _make(self, row: ObjectRow, keys: EpochKeys, binding: Binding | None) -> "_Made | None":
-        """Makes one demand; returns None where nothing is missing, or it is another node's turn."""
+        """Makes one demand; returns None where nothing is missing, or another node acts."""
         envelope = decode(row.envelope, Envelope)
         found = self.anchored(row.object_id, keys.epoch)
         if row.deleting or not envelope.resources or (found is not None and found.resources == envelope.resources):
@@ -212,10 +212,10 @@ class Demands:
             resources=await self._part(envelope, envelope.resources),
             template=await self._part(envelope, envelope.template) if envelope.template else None,
         )
-        turn = whose_turn(parts.homes, self._copies.is_alive)
-        if turn == self._identity.peer_id:
+        acting = self._acting.among(parts.homes)
+        if acting == self._identity.peer_id:
             made = await by_home(parts, keys, self._identity)
-        elif turn is None and binding is not None:
+        elif acting is None and binding is not None:
             made = await by_winner(parts, keys, binding)
         else:
             return None
@@ -228,7 +228,7 @@ class Demands:
             shared_resources=made.digest_of("resources"),
             shared_template=made.digest_of("template"),
         )
-        return _Made(demand, replaces=turn is not None)
+        return _Made(demand, replaces=acting is not None)
 
     async def _part(self, envelope: Envelope, digest: bytes) -> SealedPart:
         return part_of(await self._mesh.get(Digest(digest)), envelope.object_id)

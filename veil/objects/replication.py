@@ -1,17 +1,17 @@
 """Completes the copies of what envelopes name: bodies, annexes, sealed parts and demands.
 
-The writer makes them. When members were away, or went away with theirs, a home node makes others, the first that is alive; and
+The writer makes them. When members were away, or went away with theirs, the acting home node makes others; and
 while there are not enough members for them, the workload's condition ``UnderReplicated`` says so.
 """
 
 from collections.abc import Iterable
 from typing import Any
 
+from veil.homes.acting import ActingHome
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Mesh
 from veil.objects.copies import Copies
 from veil.objects.outdated import Outdated
-from veil.objects.resharing import whose_turn
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -35,24 +35,26 @@ class Replication:
         projection: Projection,
         store: ObjectStore,
         copies: Copies,
+        acting: ActingHome,
         clock: Clock,
     ) -> None:
         self._mesh = mesh
         self._projection = projection
         self._store = store
         self._copies = copies
+        self._acting = acting
         self._clock = clock
         self._outdated = Outdated(mesh, projection, clock)
 
     async def sync(self) -> None:
-        """Looks once at every object for which it is this node's turn."""
+        """Looks once at every object of the namespaces that this node acts for."""
         epochs = [one.epoch for one in self._projection.epochs()]
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
         mine: list[tuple[Envelope, tuple[PeerId, ...], set[Digest]]] = []
         for row in rows:
             envelope = envelope_of(row)
             homes = self._projection.namespace(row.object_id[:16]).homes
-            if envelope is not None and whose_turn(homes, self._copies.is_alive) == self._mesh.peer_id:
+            if envelope is not None and self._acting.among(homes) == self._mesh.peer_id:
                 mine.append((envelope, homes, self._digests(row, envelope, epochs)))
         wanted = {digest for _, _, digests in mine for digest in digests}
         await self._copies.learn(wanted)

@@ -4,6 +4,7 @@ import logging
 from collections.abc import Awaitable, Callable
 
 from veil.errors import VeilError
+from veil.homes.acting import ActingHome, any_release
 from veil.manifest import autoscalers
 from veil.manifest.references import missing, references, replaced
 from veil.manifest.schemas import HOMES_KINDS
@@ -11,8 +12,6 @@ from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
 from veil.objects.contents import Contents
-from veil.objects.copies import Copies
-from veil.objects.resharing import whose_turn
 from veil.rollout.names import SUPPLIED
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
@@ -35,14 +34,14 @@ class Resealing:
         projection: Projection,
         store: ObjectStore,
         contents: Contents,
-        copies: Copies,
+        acting: ActingHome,
         apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
     ) -> None:
         self._mesh = mesh
         self._projection = projection
         self._store = store
         self._contents = contents
-        self._copies = copies
+        self._acting = acting
         self._apply = apply
         self._readable: dict[ObjectId, tuple[Digest, tuple[PeerId, ...]]] = {}
         """Sealed specs that all these home nodes can read."""
@@ -65,8 +64,8 @@ class Resealing:
 
     async def _supply(self, row: ObjectRow) -> None:
         """What a workload names and was not there when its template was sealed comes with another template."""
-        envelope, homes = envelope_of(row), self._projection.namespace(row.object_id[:16]).homes
-        if envelope is None or not envelope.template or whose_turn(homes, self._copies.is_alive) != self._mesh.peer_id:
+        envelope = envelope_of(row)
+        if envelope is None or not envelope.template or self._acting.of(row.object_id[:16]) != self._mesh.peer_id:
             return
         live = self._store.find("Workload", envelope.namespace, envelope.name)
         template = live["spec"].get("template") if live is not None else None
@@ -97,9 +96,7 @@ class Resealing:
             self._readable[row.object_id] = (sealed, homes)
             return
         live = self._store.find(envelope.kind, envelope.namespace, envelope.name)
-        if envelope.kind == autoscalers.KIND:
-            older = {member.peer for member in self._mesh.members() if not knows_autoscalers(member.metadata)}
-            readers -= older - {self._mesh.peer_id}
-        turn = whose_turn((home for home in homes if home in readers), self._copies.is_alive)
-        if turn == self._mesh.peer_id and live is not None and not withheld_from(live):
+        able = knows_autoscalers if envelope.kind == autoscalers.KIND else any_release
+        acting = self._acting.among((home for home in homes if home in readers), able)
+        if acting == self._mesh.peer_id and live is not None and not withheld_from(live):
             await self._apply(Admitted.of(live), live)

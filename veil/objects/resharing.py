@@ -5,7 +5,6 @@ template that it runs, so it can seal them under keys of its own, for the same h
 the figures in its epoch (:func:`veil.objects.sealing.encrypt_demand`).
 """
 
-from collections.abc import Callable, Iterable
 from dataclasses import dataclass
 from typing import Literal
 
@@ -85,8 +84,3 @@ async def by_winner(parts: SealedParts, keys: EpochKeys, binding: Binding) -> Fo
         resources=sealed("resources", binding.resources, key),
         template=sealed("template", binding.template, new_content_key()) if template else b"",
     )
-
-
-def whose_turn(homes: Iterable[PeerId], alive: Callable[[PeerId], bool]) -> PeerId | None:
-    """Returns the home node that acts: the first that is alive, so that two do not overwrite each other. None: a winner may."""
-    return next((home for home in homes if alive(home)), None)

@@ -18,6 +18,7 @@ from veil.chain.ports import NodeStatus, Objects, Registry
 from veil.channel.remarks import remark
 from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotFound, Refused, Unavailable, VeilError
 from veil.gitops import finalizer
+from veil.homes.acting import ActingHome
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.manifest.machine_needs import with_contents, with_digests
 from veil.manifest.network.services import OPEN, UNLISTED
@@ -61,6 +62,7 @@ async def _not_known(namespace: str, template: Obj, contents: Contents, confiden
 class WriterLookups:
     """Holds what the writer asks other parts of the node."""
 
+    acting: ActingHome
     keys: Callable[[], EpochKeys | None]
     """Returns the active epoch's keys; None while there are none."""
     concerned: Callable[[ObjectId], Iterable[PeerId]] = lambda where: ()
@@ -105,6 +107,7 @@ class ChainWriter:
             mesh=mesh,
             projection=projection,
             copies=self.copies,
+            acting=lookups.acting,
         )
         """The Demand objects, for the node's loop that completes missing ones."""
 

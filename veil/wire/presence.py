@@ -8,7 +8,7 @@ from msgspec import Meta
 
 from veil.errors import WireInvalid
 from veil.wire.codec import Message, decode
-from veil.wire.policy import Release, release_of
+from veil.wire.policy import GROUPS_SINCE, Release, release_of
 from veil.wire.scalars import UInt
 
 VERSION_MAX = 64
@@ -70,8 +70,17 @@ AUTOSCALERS_SINCE: Release = (0, 6, 0)
 
 def knows_autoscalers(metadata: bytes) -> bool:
     """True if a member says of itself that it runs such a release."""
+    return _runs_at_least(AUTOSCALERS_SINCE, metadata)
+
+
+def knows_backups(metadata: bytes) -> bool:
+    """True if a member says of itself that it runs a release that copies and restores claims."""
+    return _runs_at_least(GROUPS_SINCE, metadata)
+
+
+def _runs_at_least(release: Release, metadata: bytes) -> bool:
     presence = read_presence(metadata)
-    return presence is not None and release_of(presence.release) >= AUTOSCALERS_SINCE
+    return presence is not None and release_of(presence.release) >= release
 
 
 def agreed_digest(policy: bytes, image_root: bytes) -> bytes:

@@ -167,7 +167,9 @@ async def test_a_home_node_completes_the_copies_of_an_annex() -> None:
         await world.nodes[2].mesh.drop(annex)
         node.writer.copies.forget(but=())
         copies = node.writer.copies
-        await Replication(mesh=node.mesh, projection=node.projection, store=node.store, copies=copies, clock=SystemClock()).sync()
+        await Replication(
+            mesh=node.mesh, projection=node.projection, store=node.store, copies=copies, acting=node.acting, clock=SystemClock()
+        ).sync()
         assert annex in world.nodes[2].mesh.blobs
 
 

@@ -113,7 +113,7 @@ async def test_a_new_home_node_can_read_it_once_another_has_sealed_it_anew(world
                 projection=node.projection,
                 store=node.store,
                 contents=contents,
-                copies=node.writer.copies,
+                acting=node.acting,
                 apply=node.writer.apply,
             ).sync()
     home = await seen(world, world.nodes[2])
@@ -138,7 +138,7 @@ async def test_an_autoscaler_is_sealed_anew_by_a_home_node_that_knows_the_kind(w
         projection=node.projection,
         store=node.store,
         contents=Contents(node.mesh, node.identity),
-        copies=node.writer.copies,
+        acting=node.acting,
         apply=node.writer.apply,
     ).sync()
     assert (await shown(new))["spec"]["maxReplicas"] == 3

@@ -64,7 +64,7 @@ async def test_a_claim_needs_room_where_it_is_first_named(world: World) -> None:
     node = world.first
     contents = Contents(node.mesh, node.identity)
     given: dict[str, Any] = {"mesh": node.mesh, "projection": node.projection, "store": node.store}
-    resealing = Resealing(**given, contents=contents, copies=node.writer.copies, apply=node.writer.apply)
+    resealing = Resealing(**given, contents=contents, acting=node.acting, apply=node.writer.apply)
     claim = await apply(world, CLAIM)
     live = await apply(world, FILES)
 
@@ -108,7 +108,7 @@ async def test_what_comes_later_is_brought_by_another_template(world: World) -> 
     contents = Contents(node.mesh, node.identity)
     reader = ChainReader(node.store, node.projection, contents, node.mesh)
     given: dict[str, Any] = {"mesh": node.mesh, "projection": node.projection, "store": node.store}
-    resealing = Resealing(**given, contents=contents, copies=node.writer.copies, apply=node.writer.apply)
+    resealing = Resealing(**given, contents=contents, acting=node.acting, apply=node.writer.apply)
     await resealing.sync()
     assert not envelope_of(node).labels
     generation = node.store.get("Workload", "default", "hello")["metadata"]["generation"]

@@ -18,6 +18,7 @@ def replication_of(world: World, number: int = 0) -> Replication:
         projection=node.projection,
         store=node.store,
         copies=node.writer.copies,
+        acting=node.acting,
         clock=SystemClock(),
     )
 

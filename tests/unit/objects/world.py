@@ -8,10 +8,12 @@ from dataclasses import dataclass, field
 
 from tests.doubles.chain.ledger import Ledger
 from tests.doubles.chain.registry import FAKE_PARTS, FakeChain
+from tests.doubles.clocks import LoopClock
 from tests.doubles.fhe import FakeEncryptor
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
 from tests.doubles.waiting import ENOUGH_S
 from veil.chain.events.projector import follow
+from veil.homes.acting import ActingHome
 from veil.identity import Identity
 from veil.manifest.references import Objects
 from veil.manifest.validation.validate import validate_object
@@ -22,6 +24,7 @@ from veil.store.objects import RV_BLOCK, ObjectStore
 from veil.store.projection import Projection
 from veil.types import Address, Digest, Epoch, Obj
 from veil.wire.codec import decode
+from veil.wire.nodes import prove_possession
 from veil.wire.objects import KINDS, Envelope, object_id
 
 EPOCH = Epoch(1)
@@ -37,6 +40,7 @@ class Node:
     projection: Projection
     store: ObjectStore
     writer: ChainWriter
+    acting: ActingHome
     following: asyncio.Task[None] | None = None
 
 
@@ -70,7 +74,9 @@ class World:
             node.mesh.allow(dict.fromkeys(committee, ()))
             node.following = asyncio.create_task(follow(node.chain, node.projection))
         for identity in identities:
-            await self.first.chain.register_node_with_proof(identity.peer_id, self.operator, bytes(64))
+            proof = prove_possession(identity, self.first.chain.cluster, self.operator)
+            await self.first.chain.register_node_with_proof(identity.peer_id, self.operator, proof)
+            await self.first.chain.approve_node(identity.peer_id)
         await self.settle()
         await self.first.writer.apply(valid(namespace()), None)
         for node in self.nodes:
@@ -82,6 +88,7 @@ class World:
         mesh = self.network.mesh(identity.peer_id)
         projection = Projection(None, chain.cluster)
         store = ObjectStore(None, reserve_rv=lambda count: next(counter))
+        acting = ActingHome(mesh, projection, LoopClock())
         writer = ChainWriter(
             identity=identity,
             chain=chain,
@@ -89,9 +96,9 @@ class World:
             projection=projection,
             store=store,
             silence_max_s=2.0,
-            lookups=WriterLookups(keys=lambda: self.keys, builds=self._builds),
+            lookups=WriterLookups(acting=acting, keys=lambda: self.keys, builds=self._builds),
         )
-        return Node(identity, mesh, chain, projection, store, writer)
+        return Node(identity, mesh, chain, projection, store, writer, acting)
 
     async def _builds(self, namespace: str, template: Obj, contents: Objects, confidential: bool) -> dict[str, str]:
         return await self.builds(namespace, template, contents, confidential) if self.builds else {}

@@ -32,6 +32,11 @@ DRAWS = 4
 """Members drawn for each one wanted, before all are looked at: with three of four up, that is nearly always enough."""
 
 
+def accusers_for_death(members: int) -> int:
+    """Returns how many of so many ``members`` have to agree that one is dead."""
+    return min(DEATH_ACCUSERS_MAX, members // 2 + 1)
+
+
 @dataclass(slots=True, kw_only=True)
 class RosterEntry:
     """One other member. ``incarnation`` 0 means never heard of."""
@@ -120,7 +125,7 @@ class Roster:
     @property
     def accusers_for_death(self) -> int:
         """k: as many as the registry wants for a down mark."""
-        return min(DEATH_ACCUSERS_MAX, self.size // 2 + 1)
+        return accusers_for_death(self.size)
 
     def living(self) -> int:
         """Members believed to be up, this one included."""

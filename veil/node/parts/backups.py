@@ -1,6 +1,5 @@
 """These parts copy and restore claims: as a home node of their namespace, and as the node that has their data."""
 
-from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
@@ -22,6 +21,7 @@ from veil.pods.namespace import KubernetesNamespace
 from veil.types import Obj, ReplicaKey
 from veil.wire.objects import KINDS, object_id
 from veil.wire.policy import least_version_in
+from veil.wire.presence import knows_backups
 from veil.wire.steering import place_of
 
 
@@ -35,11 +35,10 @@ class BackupParts:
     supervision: BackupSupervision
 
 
-def make_backups(
-    base: Foundation, state: ClusterState, work: Execution, writer: ChainWriter, acts: Callable[[str], bool]
-) -> BackupParts:
-    """Makes the parts, and registers their protocol with the mesh. ``acts``: whether this node is in charge of a namespace."""
+def make_backups(base: Foundation, state: ClusterState, work: Execution, writer: ChainWriter) -> BackupParts:
+    """Makes the parts, and registers their protocol with the mesh."""
     store, here = state.store, place_of(base.identity.peer_id)
+    acts = partial(state.acting.acts, able=knows_backups)
     claims = LocalClaims(
         base.settings.directory / CLAIMS,
         state.projection,

@@ -22,6 +22,7 @@ class Duty(StrEnum):
     OBJECTS = "assemble objects"
     APPENDS = "show placements"
     MEMBERSHIP = "membership"
+    ACTING = "acting home nodes"
     KEY_EPOCH = "key epoch"
     AGENT = "instances to run"
     PLACEMENT = "instances to place"

@@ -4,6 +4,7 @@ from dataclasses import dataclass
 from functools import partial
 
 from veil.access.log import AccessLog
+from veil.homes.acting import ActingHome
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.listening import Addressing
 from veil.node.chain_follower import ChainFollower
@@ -35,6 +36,7 @@ class ClusterState:
     mesh: LibP2PMesh
     view: NodeView
     viewpoint: Viewpoint
+    acting: ActingHome
     reports: InstanceReports
     follower: ChainFollower
     contents: Contents
@@ -77,6 +79,7 @@ def make_cluster_state(base: Foundation, circles: Circles) -> ClusterState:
         mesh=mesh,
         view=view,
         viewpoint=viewpoint,
+        acting=ActingHome(mesh, projection, base.clock, circles.reset_watches),
         reports=reports,
         follower=ChainFollower(chain, projection, base.clock, events.hear),
         contents=contents,

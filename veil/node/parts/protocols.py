@@ -55,7 +55,7 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             coordinates=placement.coordinates,
             on_keys=partial(circles.wake, Duty.OBJECTS),
         ),
-        sources=Sources(mesh=mesh, projection=state.projection, access=access, store=state.store, on_turn=circles.reset_watches),
+        sources=Sources(mesh=mesh, access=access, store=state.store, acting=state.acting),
         auditing=Auditing(
             local=placement.local,
             access=access,

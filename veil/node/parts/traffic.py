@@ -3,7 +3,6 @@
 from dataclasses import dataclass
 from functools import partial
 
-from veil.mesh.ports import PeerState
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -15,7 +14,6 @@ from veil.node.peers.services import ServiceDirectory
 from veil.node.sites.certificates import SiteCertificates
 from veil.node.sites.certified import pem_in
 from veil.node.sites.directory import SiteDirectory, SiteHost
-from veil.objects.resharing import whose_turn
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -72,6 +70,5 @@ def make_traffic(base: Foundation, state: ClusterState, work: Execution, upkeep:
 
 
 def _certifies(state: ClusterState, namespace: str) -> bool:
-    """True if this node is the first living one of those that serve the namespace's sites."""
-    gone = {member.peer for member in state.mesh.members() if member.state in (PeerState.DEAD, PeerState.LEFT)}
-    return whose_turn(state.viewpoint.entrances_of(namespace), lambda peer: peer not in gone) == state.viewpoint.peer
+    """True if this node acts among those that serve the namespace's sites."""
+    return state.acting.among(state.viewpoint.entrances_of(namespace)) == state.viewpoint.peer

@@ -51,7 +51,7 @@ class Upkeep:
 def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, protocols: PeerProtocols) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
     settings, directory = base.settings, base.settings.directory
-    mesh, projection, store, acts = state.mesh, state.projection, state.store, protocols.sources.acts
+    mesh, projection, store, acting = state.mesh, state.projection, state.store, state.acting
     channel = ChannelSwitch(
         directory=directory,
         chain=base.chain,
@@ -60,8 +60,10 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         caught_up=lambda: state.follower.caught_up,
     )
     writer = _writer(base, state, keys, work, channel)
-    statuses = AutoscalerStatuses(mesh=mesh, access=state.view.access, store=store, events=state.reports.events, clock=base.clock)
-    backups = make_backups(base, state, work, writer, statuses.acts)
+    statuses = AutoscalerStatuses(
+        mesh=mesh, access=state.view.access, store=store, events=state.reports.events, acting=acting, clock=base.clock
+    )
+    backups = make_backups(base, state, work, writer)
     return Upkeep(
         channel=channel,
         writer=writer,
@@ -73,13 +75,15 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             git_paths=settings.git_paths,
             git_hosts=settings.git_hosts,
         ),
-        replication=Replication(mesh=mesh, projection=projection, store=store, copies=writer.copies, clock=base.clock),
-        resealing=Resealing(
-            mesh=mesh, projection=projection, store=store, contents=state.contents, copies=writer.copies, apply=writer.apply
+        replication=Replication(
+            mesh=mesh, projection=projection, store=store, copies=writer.copies, acting=acting, clock=base.clock
         ),
-        endings=Endings(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete),
-        claim_places=ClaimPlaces(store, acts=acts, apply=writer.apply, is_down=backups.errands.is_down),
-        replica_counts=ReplicaCounts(store, state.view, acts=acts, apply=writer.apply),
+        resealing=Resealing(
+            mesh=mesh, projection=projection, store=store, contents=state.contents, acting=acting, apply=writer.apply
+        ),
+        endings=Endings(store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete),
+        claim_places=ClaimPlaces(store, acts=acting.acts_on, apply=writer.apply, is_down=backups.errands.is_down),
+        replica_counts=ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply),
         autoscalers=Autoscalers(store, state.view, base.clock, statuses=statuses, use=protocols.use, apply=writer.apply),
         autoscaler_statuses=statuses,
         backups=backups,
@@ -118,7 +122,10 @@ def _writer(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execut
         store=state.store,
         objects=channel,
         lookups=WriterLookups(
-            keys=lambda: sealing_keys(keys.epochs.parts), concerned=work.placement.coordinators_of, builds=builds_of
+            acting=state.acting,
+            keys=lambda: sealing_keys(keys.epochs.parts),
+            concerned=work.placement.coordinators_of,
+            builds=builds_of,
         ),
     )
 

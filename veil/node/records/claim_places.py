@@ -1,6 +1,6 @@
 """A home node records where data is once a replica that has some begins on a node, so that it stays there.
 
-The first home node that is alive does it. A StatefulSet's replicas have a place each; what one writes before that is lost if its
+The acting home node does it. A StatefulSet's replicas have a place each; what one writes before that is lost if its
 node leaves within these seconds. A workload runs where its PersistentVolumeClaims are: on the node that is to run the first
 that names one. It begins only where the chain says that its claims are, so two that name one at the same time cannot begin on
 different nodes: the node of the second one gives it away.

@@ -1,7 +1,7 @@
-"""Decides which home node acts for a namespace's autoscalers, and shows their statuses on all of its home nodes.
+"""Shows the statuses of a namespace's autoscalers on all of its home nodes.
 
-The first home node that is alive and knows the kind acts. The others ask it, so the one that takes over knows when the number
-last changed, and how much of the hourly limit is spent.
+Of the home nodes that know the kind, one acts. The others ask it, so the one that takes over knows when the number last changed,
+and how much of the hourly limit is spent.
 """
 
 import asyncio
@@ -13,11 +13,11 @@ from veil.access.access import Access
 from veil.autoscaling.decision import ABLE, ScalingVerdict
 from veil.autoscaling.status import news, status_of
 from veil.errors import VeilError
+from veil.homes.acting import ActingHome
 from veil.identity import peer_id_text
 from veil.manifest.autoscalers import KIND
 from veil.mesh.ports import Mesh, PeerState
 from veil.node.instances.events import InstanceEvents
-from veil.objects.resharing import whose_turn
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, PeerId
 from veil.wire.codec import decode, encode
@@ -45,32 +45,26 @@ _WITHHELD = ScalingVerdict(None, "Withheld", "its status is known only to the na
 class AutoscalerStatuses:
     """Keeps the statuses in the store, and serves them. :meth:`sync` is level-triggered."""
 
-    def __init__(self, *, mesh: Mesh, access: Access, store: ObjectStore, events: InstanceEvents, clock: Clock) -> None:
+    def __init__(
+        self, *, mesh: Mesh, access: Access, store: ObjectStore, events: InstanceEvents, acting: ActingHome, clock: Clock
+    ) -> None:
         self._mesh = mesh
         self._access = access
         self._store = store
         self._events = events
+        self._acting_home = acting
         self._clock = clock
         mesh.serve(AUTOSCALERS, self._serve)
 
     def acts(self, namespace: str) -> bool:
         """True if this node is in charge of the namespace's autoscalers."""
-        return self._acting(namespace) == self._mesh.peer_id
+        return self._acting_home.acts(namespace, knows_autoscalers)
 
     def _homes(self, namespace: str) -> tuple[PeerId, ...]:
         return self._access.homes(object_id(namespace, "")[:16])
 
     def _acting(self, namespace: str) -> PeerId | None:
-        members = {member.peer: member for member in self._mesh.members()}
-
-        def is_able(peer: PeerId) -> bool:
-            if peer == self._mesh.peer_id:
-                return True
-            if (member := members.get(peer)) is None:  # not heard of yet: a node that starts takes nothing over
-                return self._access.is_member(peer)
-            return member.state in (PeerState.ALIVE, PeerState.SUSPECT) and knows_autoscalers(member.metadata)
-
-        return whose_turn(self._homes(namespace), is_able)
+        return self._acting_home.of(object_id(namespace, "")[:16], knows_autoscalers)
 
     def show(self, autoscaler: Obj, status: Obj) -> None:
         """Stores ``status``, with Events for what is new in it, unless ``autoscaler`` is gone."""

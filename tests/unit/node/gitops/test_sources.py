@@ -1,12 +1,15 @@
 """One home node acts for a namespace's GitSources, and the others show what it says of them."""
 
+from functools import partial
 from typing import Any
 
 import pytest
 
 from tests.doubles.api import a_gitsource
+from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import OPERATOR, World
 from veil.errors import MeshUnavailable
+from veil.homes.acting import ActingHome
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
 from veil.node.gitops.events import SOURCE_EVENTS
@@ -47,15 +50,13 @@ class Scene:
         self.turns = [0, 0]
         self.stores = [self.world.store, World().store]
         meshes = (self.world.mesh, self.world.far)
+        self.homes = [
+            ActingHome(mesh, self.world.projection, LoopClock(), partial(self._turned, index))
+            for index, mesh in enumerate(meshes)
+        ]
         self.nodes = [
-            Sources(
-                mesh=mesh,
-                projection=self.world.projection,
-                access=self.world.view.access,
-                store=store,
-                on_turn=lambda index=index: self._turned(index),  # type: ignore[misc]
-            )
-            for index, (mesh, store) in enumerate(zip(meshes, self.stores, strict=True))
+            Sources(mesh=mesh, access=self.world.view.access, store=store, acting=home)
+            for mesh, store, home in zip(meshes, self.stores, self.homes, strict=True)
         ]
 
     def _turned(self, index: int) -> None:
@@ -76,9 +77,10 @@ class Scene:
         self.world.network.set_state(self.peers[index], state)
 
     async def acting(self) -> list[bool]:
-        for node in self.nodes:
+        for home, node in zip(self.homes, self.nodes, strict=True):
+            await home.sync()
             await node.sync()
-        return [node.acts(a_gitsource()) for node in self.nodes]
+        return [home.acts_on(a_gitsource()) for home in self.homes]
 
     def status(self, index: int) -> Any:
         return self.stores[index].get("GitSource", "default", "shop").get("status")
@@ -104,10 +106,10 @@ async def test_the_first_home_node_acts_until_it_is_dead_and_again_when_it_is_ba
 async def test_between_two_looks_nobody_acts_rather_than_two(scene: Scene) -> None:
     await scene.acting()
     scene.state(0, PeerState.DEAD)
-    assert not scene.nodes[1].acts(a_gitsource())
-    await scene.nodes[1].sync()
+    assert not scene.homes[1].acts_on(a_gitsource())
+    await scene.homes[1].sync()
     scene.state(0, PeerState.ALIVE)
-    assert not scene.nodes[1].acts(a_gitsource())
+    assert not scene.homes[1].acts_on(a_gitsource())
 
 
 async def test_a_node_that_has_heard_nobody_yet_takes_nothing_over(scene: Scene) -> None:

@@ -11,6 +11,7 @@ import pytest
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.world import World
 from veil.errors import DeadlineExceeded, Forbidden, VeilError
+from veil.homes.acting import ActingHome
 from veil.identity import Identity
 from veil.manifest.autoscalers import KIND
 from veil.mesh.ports import PeerState
@@ -45,7 +46,12 @@ class Homes:
         self.view = Mock(wraps=self.world.view)
         self.statuses = [
             AutoscalerStatuses(
-                mesh=mesh, access=self.world.view.access, store=one, events=InstanceEvents(one, clock), clock=clock
+                mesh=mesh,
+                access=self.world.view.access,
+                store=one,
+                events=InstanceEvents(one, clock),
+                acting=ActingHome(mesh, self.world.projection, clock),
+                clock=clock,
             )
             for mesh, one in zip(self.meshes, self.stores, strict=True)
         ]

@@ -1,0 +1,1 @@
+"""A namespace has up to three home nodes, and this package decides which of them acts."""

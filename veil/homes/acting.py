@@ -1,0 +1,118 @@
+"""One home node acts for a namespace, so that two do not overwrite each other: the first in ``homePeers`` that is alive.
+
+Each node decides this alone, and nodes of all releases prefer the same order. A home node is alive while the registry has it as a
+member and SWIM has not found it dead or gone. So a suspect keeps its work, and a node that starts takes nothing over.
+
+SWIM never declares a member dead that it has not heard, as happens when a cluster restarts without it. A node passes over such a
+member after :data:`UNHEARD_MAX_S`, but only in company that could have declared it dead: a node that is cut off keeps waiting.
+
+This is no lock. Two nodes may act for a moment, and the registry then accepts one write for each generation.
+"""
+
+from collections.abc import Callable, Iterable
+from typing import NamedTuple
+
+from veil.manifest.withheld import withheld_from
+from veil.mesh.ports import Member, Mesh, PeerState
+from veil.mesh.swim.roster import accusers_for_death
+from veil.store.projection import Projection
+from veil.types import Clock, Obj, PeerId
+from veil.wire.objects import KINDS, object_id
+
+UNHEARD_MAX_S = 60.0
+"""How long a node waits for a home node of which no member has heard: twice the time that SWIM gives a member to start."""
+
+Able = Callable[[bytes], bool]
+"""True if a member can do a kind of work, judged by what it says of itself (:attr:`veil.mesh.ports.Member.metadata`)."""
+
+
+def any_release(metadata: bytes) -> bool:
+    """True for every member: all releases can do the work."""
+    return True
+
+
+class _Acting(NamedTuple):
+    peer: PeerId | None
+    since_s: float
+
+
+class ActingHome:
+    """Answers which home node acts for a namespace, and since when. A node has one, and :meth:`sync` is level-triggered.
+
+    ``namespace`` is the 16 bytes with which the ids of a namespace's objects begin. ``on_change`` is called when this node acts
+    for other namespaces than before.
+    """
+
+    def __init__(self, mesh: Mesh, projection: Projection, clock: Clock, on_change: Callable[[], None] = lambda: None) -> None:
+        self._mesh = mesh
+        self._projection = projection
+        self._clock = clock
+        self._on_change = on_change
+        self._seen: dict[bytes, _Acting] = {}
+        """What the last :meth:`sync` found, by namespace."""
+        self._unheard_since_s: dict[PeerId, float] = {}
+
+    def of(self, namespace: bytes, able: Able = any_release) -> PeerId | None:
+        """Returns the home node that acts now; None while none is alive and ``able``."""
+        return self.among(self._projection.namespace(namespace).homes, able)
+
+    def among(self, homes: Iterable[PeerId], able: Able = any_release) -> PeerId | None:
+        """Returns the node that acts where only ``homes`` can, such as those that hold a key.
+
+        This node is able to do what it asks about, and so is a member that has said nothing yet.
+        """
+        members = {member.peer: member for member in self._mesh.members()}
+        for peer in homes:
+            member = members.get(peer) or Member(peer=peer, state=PeerState.SUSPECT, incarnation=0)
+            is_silent = _is_unheard(member) and not member.metadata
+            if self._is_alive(member) and (peer == self._mesh.peer_id or is_silent or able(member.metadata)):
+                return peer
+        return None
+
+    def since_s(self, namespace: bytes) -> float | None:
+        """Returns when :meth:`sync` first saw the node act that acts now, by the monotonic clock; None until it has."""
+        seen, peer = self._seen.get(namespace), self.of(namespace)
+        return seen.since_s if seen is not None and peer is not None and seen.peer == peer else None
+
+    def acts(self, name: str, able: Able = any_release) -> bool:
+        """True if this node acts now for the namespace that is called ``name``."""
+        return self.of(object_id(name, "")[:16], able) == self._mesh.peer_id
+
+    def acts_on(self, obj: Obj) -> bool:
+        """True if this node can read ``obj``, acts for its namespace, and has called ``on_change`` since it began to.
+
+        So a watch that is filtered by this lists again before it gets any change of the namespace.
+        """
+        name = obj["metadata"].get("namespace", "")
+        return not withheld_from(obj) and self.acts(name) and self.since_s(object_id(name, "")[:16]) is not None
+
+    async def sync(self) -> None:
+        """Notes which members are unheard and which nodes act. The projection must have caught up with the chain."""
+        now_s, before = self._clock.monotonic_s(), self._ours()
+        self._note_unheard(now_s)
+        acting = {row.object_id[:16]: self.of(row.object_id[:16]) for row in self._projection.objects(KINDS["Namespace"])}
+        kept = {namespace: seen for namespace, seen in self._seen.items() if seen.peer == acting.get(namespace)}
+        self._seen = {namespace: kept.get(namespace, _Acting(peer, now_s)) for namespace, peer in acting.items()}
+        if self._ours() != before:
+            self._on_change()
+
+    def _ours(self) -> set[bytes]:
+        return {namespace for namespace, seen in self._seen.items() if seen.peer == self._mesh.peer_id}
+
+    def _note_unheard(self, now_s: float) -> None:
+        members = self._mesh.members()
+        has_company = sum(one.state is PeerState.ALIVE for one in members) >= accusers_for_death(len(members))
+        unheard = [one.peer for one in members if has_company and _is_unheard(one)]
+        self._unheard_since_s = {peer: self._unheard_since_s.get(peer, now_s) for peer in unheard}
+
+    def _is_alive(self, member: Member) -> bool:
+        row = self._projection.node(member.peer)
+        if row is None or not row.is_member:
+            return False
+        if _is_unheard(member) and member.peer in self._unheard_since_s:
+            return self._clock.monotonic_s() - self._unheard_since_s[member.peer] < UNHEARD_MAX_S
+        return member.state in (PeerState.ALIVE, PeerState.SUSPECT)
+
+
+def _is_unheard(member: Member) -> bool:
+    return member.state is PeerState.SUSPECT and member.incarnation == 0
