@@ -213,6 +213,10 @@ class Agent:
         """Returns the last status of each Instance that is here."""
         return dict(self._assignments.statuses)
 
+    def desired(self) -> Mapping[ReplicaKey, DesiredInstance]:
+        """Returns the Instances that :meth:`set_desired` has set last."""
+        return self._assignments.all()
+
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
         return self._assignments.words()

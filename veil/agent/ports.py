@@ -53,6 +53,10 @@ class InstanceRunner(Protocol):
         """Sets exactly which Instances run here. ``ended`` are reported as gone even if there never was anything of them."""
         ...
 
+    def desired(self) -> Mapping[ReplicaKey, DesiredInstance]:
+        """Returns the Instances that :meth:`set_desired` has set last."""
+        ...
+
     def words(self) -> dict[ReplicaKey, tuple[str, str]]:
         """Returns reason and full message of each Instance that does not simply run, for callers who may read its logs."""
         ...

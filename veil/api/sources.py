@@ -23,8 +23,8 @@ class ApiSources:
     logs: LogSource
     auditor: Auditor
     drainer: Drainer
-    previewer: Previewer
     execs: ExecSource
+    previewer: Previewer | None = None
     use: UseSource | None = None
     rounds: RoundSource | None = None
     drafts: DraftSource | None = None

@@ -2,16 +2,15 @@
 
 import asyncio
 import logging
+from functools import cached_property, partial
 
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
 from veil.agent.volumes.directories import claims_name
-from veil.node.backups.supervision import BACKUPS_S
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
-from veil.node.gitops.sources import SOURCES_S
 from veil.node.hours import is_within
 from veil.node.instances.replicas import (
     BoundTemplates,
@@ -20,17 +19,14 @@ from veil.node.instances.replicas import (
     ending_replicas,
     wanted_replicas,
 )
-from veil.node.loop import LevelLoop
+from veil.node.loop import LevelLoop, Periodic, Work
 from veil.node.parts.assembly import NodeParts
+from veil.node.parts.capability import refuse_repeats
 from veil.node.parts.circles import Duty
-from veil.node.parts.hosting import Work
 from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
-from veil.node.scaling.autoscalers import LOOK_S
-from veil.node.scaling.statuses import STATUSES_S
-from veil.node.sites.certificates import PERIOD_S as CERTIFICATES_S
 from veil.placement.rules.eligibility import WORKLOAD
 from veil.services.supervisor import PERIOD_S as SERVICES_S
 from veil.store.envelopes import envelope_of
@@ -49,7 +45,7 @@ COPIES_S = 15.0
 """The writer makes demands and copies; their loops only complete what it could not, so they are in no hurry."""
 SOON_S = 0.5
 
-REST_S: dict[str, float] = {Duty.STATUS: 0.1, Duty.SERVICES: 0.2, Duty.APPENDS: 0.25}
+STATUS_REST_S, SERVICES_REST_S, APPENDS_REST_S = 0.1, 0.2, 0.25
 """These loops are woken many times while replicas start, and no start waits for them."""
 
 
@@ -64,59 +60,66 @@ class Duties:
         self.server = ""
         """The API's URL, once it listens."""
 
-    def loops(self) -> dict[str, LevelLoop]:
-        """Makes all loops, by name. Those named by a :class:`Duty` are also woken by changes."""
-        parts, caught_up = self._parts, self._once_caught_up
+    @cached_property
+    def table(self) -> list[Periodic]:
+        """Describes all loops, also those of the capabilities. Raises ValueError if two have one name.
+
+        :mod:`veil.node.waking` says what wakes those that a :class:`Duty` names.
+        """
+        parts, once_caught_up = self._parts, partial(Periodic, needs_chain=True)
         protocols, upkeep, hosting = parts.protocols, parts.upkeep, parts.work.hosting
-        table: list[tuple[str, Work, float]] = [
-            (Duty.OBJECTS, parts.state.reader.sync, GLANCE_S),
-            (Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S),
-            (Duty.MEMBERSHIP, upkeep.membership.sync, GLANCE_S),
-            (Duty.ACTING, caught_up(parts.state.acting.sync), GLANCE_S),
-            (Duty.KEY_EPOCH, self._sync_epochs, GLANCE_S),
-            (Duty.AGENT, self._sync_agent, GLANCE_S),
-            (Duty.PLACEMENT, self._sync_placement, RESYNC_S),
-            (Duty.STATUS, self._sync_status, RESYNC_S),
-            (Duty.DEMANDS, caught_up(self._complete_demands), DEMAND_S),
-            (Duty.COPIES, caught_up(self._complete_copies), COPIES_S),
-            ("health", self._sync_health, HEALTH_S),
-            ("operator's ether", parts.health.funds.sync, FUNDS_S),
-            ("old transcripts", self._prune_transcripts, PRUNE_S),
-            ("data of deleted workloads", caught_up(self._prune_claims), PRUNE_S),
-            ("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
-            ("spent sealing keys", parts.keys.spent_keys.sync, PRUNE_S),
-            ("leftovers of ceremonies", protocols.posts.sync, PRUNE_S),
-            ("journal's disk", parts.health.disk.sync, CHECK_S),
-            (Duty.IMAGES, self._sync_images, RESYNC_S),
-            ("signers of images", parts.work.allowed_images.signed.sync, GLANCE_S),
-            ("draining", self.sync_draining, DRAIN_S),
-            ("down marks", caught_up(protocols.down_marks.sync), MARKS_S),
-            ("viewed namespaces", caught_up(protocols.viewing.sync), VIEW_S),
-            ("reasons why instances do not run", caught_up(protocols.words.sync), WORDS_S),
-            (Duty.SOURCES, caught_up(protocols.sources.sync), SOURCES_S),
-            (Duty.ENDINGS, caught_up(upkeep.endings.sync), RESYNC_S),
-            (Duty.EVERYWHERE, caught_up(upkeep.replica_counts.sync), RESYNC_S),
-            (Duty.DATA, caught_up(upkeep.claim_places.sync), RESYNC_S),
-            ("copies of claims", caught_up(upkeep.backups.supervision.sync), BACKUPS_S),
-            ("jobs on claims", upkeep.backups.jobs.sync, RESYNC_S),
-            ("autoscalers", caught_up(upkeep.autoscalers.sync), LOOK_S[parts.base.settings.preset]),
-            ("statuses of autoscalers", caught_up(upkeep.autoscaler_statuses.sync), STATUSES_S),
+        table = [
+            Periodic(Duty.OBJECTS, parts.state.reader.sync, GLANCE_S),
+            Periodic(Duty.APPENDS, parts.state.reader.sync_placements, RESYNC_S, rest_s=APPENDS_REST_S),
+            Periodic(Duty.MEMBERSHIP, upkeep.membership.sync, GLANCE_S),
+            once_caught_up(Duty.ACTING, parts.state.acting.sync, GLANCE_S),
+            Periodic(Duty.KEY_EPOCH, self._sync_epochs, GLANCE_S),
+            Periodic(Duty.AGENT, self._sync_agent, GLANCE_S),
+            Periodic(Duty.PLACEMENT, self._sync_placement, RESYNC_S),
+            Periodic(Duty.STATUS, self._sync_status, RESYNC_S, rest_s=STATUS_REST_S),
+            once_caught_up(Duty.DEMANDS, self._complete_demands, DEMAND_S),
+            once_caught_up(Duty.COPIES, self._complete_copies, COPIES_S),
+            Periodic("health", self._sync_health, HEALTH_S),
+            Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
+            Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
+            once_caught_up("data of deleted workloads", self._prune_claims, PRUNE_S),
+            Periodic("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
+            Periodic("spent sealing keys", parts.keys.spent_keys.sync, PRUNE_S),
+            Periodic("leftovers of ceremonies", protocols.posts.sync, PRUNE_S),
+            Periodic("journal's disk", parts.health.disk.sync, CHECK_S),
+            Periodic(Duty.IMAGES, self._sync_images, RESYNC_S),
+            Periodic("signers of images", parts.work.allowed_images.signed.sync, GLANCE_S),
+            Periodic("draining", self.sync_draining, DRAIN_S),
+            once_caught_up("down marks", protocols.down_marks.sync, MARKS_S),
+            once_caught_up("viewed namespaces", protocols.viewing.sync, VIEW_S),
+            once_caught_up("reasons why instances do not run", protocols.words.sync, WORDS_S),
+            once_caught_up(Duty.ENDINGS, upkeep.endings.sync, RESYNC_S),
+            once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),
+            once_caught_up(Duty.DATA, upkeep.claim_places.sync, RESYNC_S),
             *hosting.loops(),
-            (Duty.SERVICES, caught_up(self._sync_services), DIRECTORY_S),
-            ("certificates", caught_up(parts.traffic.certificates.sync), CERTIFICATES_S),
+            once_caught_up(Duty.SERVICES, self._sync_services, DIRECTORY_S, rest_s=SERVICES_REST_S),
+            *(loop for capability in parts.capabilities for loop in capability.loops()),
         ]
         if hosting.services is not None:
-            table.append(("services' process", hosting.services.sync, SERVICES_S))
-        return {name: LevelLoop(str(name), work, period_s=period_s, rest_s=REST_S.get(name, 0)) for name, work, period_s in table}
+            table.append(Periodic("services' process", hosting.services.sync, SERVICES_S))
+        refuse_repeats("loop", (one.name for one in table))
+        return table
 
-    def _once_caught_up(self, work: Work) -> Work:
-        """Holds ``work`` back until the chain has been read: before that, absence from the projection means nothing."""
+    def loops(self) -> dict[str, LevelLoop]:
+        """Makes all loops, by name."""
+        return {
+            one.name: LevelLoop(str(one.name), self._held_back(one), period_s=one.period_s, rest_s=one.rest_s)
+            for one in self.table
+        }
+
+    def _held_back(self, loop: Periodic) -> Work:
+        """Returns the loop's work, which does nothing while it needs the chain and that has not been read."""
 
         async def guarded() -> None:
             if self._parts.state.follower.caught_up:
-                await work()
+                await loop.work()
 
-        return guarded
+        return guarded if loop.needs_chain else loop.work
 
     async def sync_draining(self) -> None:
         """Follows the operator's hours, which come and go without an event, and goes on with a drain."""
@@ -172,7 +175,6 @@ class Duties:
         grace = Grace(most_s=base.settings.grace_max_s, at_once=placement.at_once)
         self.figures.learn(one.resources for one in desired.values())
         self._parts.work.hosting.agent.set_desired(desired, ended, grace=grace)
-        self._parts.upkeep.backups.claims.learn(desired)
 
     async def _sync_placement(self) -> None:
         state, placement = self._parts.state, self._parts.work.placement
@@ -184,7 +186,6 @@ class Duties:
 
     async def _sync_services(self) -> None:
         traffic = self._parts.traffic
-        await traffic.site_directory.sync()
         await traffic.calling.sync()
         await traffic.service_directory.sync()
         if traffic.service_directory.waits:

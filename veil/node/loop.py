@@ -3,6 +3,7 @@
 import asyncio
 import math
 from collections.abc import Awaitable, Callable
+from dataclasses import KW_ONLY, dataclass
 
 from veil.loops import RETRY_FIRST_S, RETRY_MAX_S
 from veil.work_queue import RetryPauses, WorkQueue
@@ -15,6 +16,26 @@ REST_MAX_S = 1.0
 """A loop that rests does so for REST_FACTOR times as long as its pass took, up to this: passes get longer with the number of
 objects, and on a machine that has more urgent work."""
 
+Work = Callable[[], Awaitable[None]]
+
+
+@dataclass(frozen=True, slots=True)
+class Periodic:
+    """Describes a :class:`LevelLoop`, and what wakes it between its periods. ``name`` is its name in the log."""
+
+    name: str
+    work: Work
+    period_s: float
+    _: KW_ONLY
+    rest_s: float = 0.0
+    needs_chain: bool = False
+    """True if it waits until the chain has been read: before that, absence from the projection means nothing."""
+    woken_by_kinds: tuple[str, ...] = ()
+    """Every change of an object of these kinds wakes it."""
+    woken_by_registry: bool = False
+    woken_by_mesh: bool = False
+    """True if a change of a member's state, or of what the member says of itself, wakes it."""
+
 
 class LevelLoop:
     """Calls ``work`` at the start, after :meth:`poke`, and every ``period_s`` without one.
@@ -23,7 +44,7 @@ class LevelLoop:
     no replica's start waits for. The first poke after a quiet time is followed at once.
     """
 
-    def __init__(self, name: str, work: Callable[[], Awaitable[None]], *, period_s: float = 30.0, rest_s: float = 0.0) -> None:
+    def __init__(self, name: str, work: Work, *, period_s: float = 30.0, rest_s: float = 0.0) -> None:
         self.name = name
         self._work = work
         self._period_s = period_s

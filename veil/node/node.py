@@ -20,12 +20,12 @@ from veil.loops import kept_up
 from veil.mesh.addresses import HOW_TO_BE_DIALLED
 from veil.node.controllers import visible_to_controllers
 from veil.node.duties import Duties
+from veil.node.loop import Work
 from veil.node.parts.assembly import NodeParts, close_parts, make_parts
 from veil.node.parts.circles import Duty
 from veil.node.parts.foundation import Foundation, make_foundation
-from veil.node.parts.hosting import Work
 from veil.node.startup import until_available
-from veil.node.waking import WOKEN_BY_BINDINGS, WOKEN_BY_MESH, wake_on_changes
+from veil.node.waking import WOKEN_BY_BINDINGS, wake_on_changes, woken_by_mesh
 from veil.types import Obj
 
 log = logging.getLogger(__name__)
@@ -53,7 +53,7 @@ async def run_node(settings: NodeSettings, stop: asyncio.Event, words: Callable[
         duties.server = await _listen(parts)
         await _start_work(parts, duties)
         async with asyncio.TaskGroup() as group:
-            tasks = [group.create_task(kept_up(name, work), name=name) for name, work in _tasks(parts)]
+            tasks = [group.create_task(kept_up(name, work), name=name) for name, work in _tasks(parts, duties)]
             await stop.wait()
             for task in tasks:
                 task.cancel()
@@ -124,7 +124,7 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
         wake(Duty.PLACEMENT)
 
     parts.state.projection.subscribe(channel.look)
-    wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, wake)
+    wake_on_changes(parts.state.projection, parts.state.store, parts.state.reports, wake, duties.table)
     channel.look()
     placement.subscribe_bindings(partial(wake, *WOKEN_BY_BINDINGS))
     placement.subscribe_coordination(coordination_changed)
@@ -133,14 +133,14 @@ async def _start_work(parts: NodeParts, duties: Duties) -> None:
     await parts.work.hosting.start()
 
 
-def _tasks(parts: NodeParts) -> list[tuple[str, Work]]:
+def _tasks(parts: NodeParts, duties: Duties) -> list[tuple[str, Work]]:
     """Returns everything that runs for as long as the node does, by name."""
     return [
         *((loop.name, loop.run) for loop in parts.circles.loops.values()),
         ("follow the chain", parts.state.follower.run),
         ("catch up", partial(_catch_up, parts)),
         ("controllers", parts.upkeep.controllers.run),
-        ("mesh changes", partial(_hear_mesh, parts)),
+        ("mesh changes", partial(_hear_mesh, parts, woken_by_mesh(duties.table))),
     ]
 
 
@@ -151,7 +151,7 @@ async def _catch_up(parts: NodeParts) -> None:
             loop.poke()
 
 
-async def _hear_mesh(parts: NodeParts) -> None:
+async def _hear_mesh(parts: NodeParts, woken: list[str]) -> None:
     async for member in parts.state.mesh.changes():
         log.info("%s is %s", peer_id_text(member.peer)[-8:], member.state.value)
-        parts.circles.wake(*WOKEN_BY_MESH)
+        parts.circles.wake(*woken)

@@ -1,40 +1,56 @@
 """Decides which change wakes which loop of :mod:`veil.node.duties`.
 
 A loop looks at all objects, so one that every change woke would cost the square of their number. Each is woken only by what it
-reads. Each also has a period: a change that is missing here costs that time, and nothing else.
+reads. Each also has a period: a change that is missing here costs that time, and nothing else. The tables here are for the
+loops that a :class:`Duty` names; every other loop says itself what wakes it (:class:`veil.node.loop.Periodic`).
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 
 from veil.manifest.ending import is_to_end
 from veil.manifest.steering import has_data
 from veil.node.instances.reports import InstanceReports
+from veil.node.loop import Periodic
 from veil.node.parts.circles import Duty
 from veil.store.objects import ObjectStore, WatchEvent
 from veil.store.projection import Projection
 from veil.types import Obj
 
 WOKEN_BY_REGISTRY = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.KEY_EPOCH, Duty.AGENT, Duty.IMAGES)
-WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.ACTING, Duty.COPIES, Duty.SOURCES)
+WOKEN_BY_MESH = (Duty.OBJECTS, Duty.MEMBERSHIP, Duty.ACTING, Duty.COPIES)
 WOKEN_BY_BINDINGS = (Duty.AGENT, Duty.APPENDS)
 WOKEN_BY_KIND = {
     "Namespace": (Duty.STATUS,),
     "PersistentVolumeClaim": (Duty.AGENT, Duty.DATA),
     "Service": (Duty.SERVICES,),
-    "Ingress": (Duty.SERVICES,),
-    "Secret": (Duty.SERVICES,),
 }
 """Every change of these kinds wakes these loops. What a Workload or an Instance wakes depends on the change."""
 
 
-def wake_on_changes(projection: Projection, store: ObjectStore, reports: InstanceReports, wake: Callable[..., None]) -> None:
+def woken_by_mesh(loops: Sequence[Periodic]) -> list[str]:
+    """Returns the names of the loops that a change of a member concerns."""
+    return [*WOKEN_BY_MESH, *(loop.name for loop in loops if loop.woken_by_mesh)]
+
+
+def wake_on_changes(
+    projection: Projection,
+    store: ObjectStore,
+    reports: InstanceReports,
+    wake: Callable[..., None],
+    loops: Sequence[Periodic] = (),
+) -> None:
     """Has ``wake`` called with the loops that a change of the projection or of an object concerns, from now on."""
     revision, log_revision = projection.revision, projection.log_revision
+    by_registry = [*WOKEN_BY_REGISTRY, *(loop.name for loop in loops if loop.woken_by_registry)]
+    by_kind: dict[str, list[str]] = {kind: [*duties] for kind, duties in WOKEN_BY_KIND.items()}
+    for loop in loops:
+        for kind in loop.woken_by_kinds:
+            by_kind.setdefault(kind, []).append(loop.name)
 
     def chain_moved() -> None:
         nonlocal revision, log_revision
         if revision != projection.revision:
-            wake(*WOKEN_BY_REGISTRY)
+            wake(*by_registry)
         if log_revision != projection.log_revision:
             wake(Duty.APPENDS)
         revision, log_revision = projection.revision, projection.log_revision
@@ -47,8 +63,8 @@ def wake_on_changes(projection: Projection, store: ObjectStore, reports: Instanc
     projection.subscribe(chain_moved)
     store.subscribe("Workload", workload_changed)
     store.subscribe("Instance", lambda event: wake(*_after_instance(event, store)))
-    for kind in WOKEN_BY_KIND:
-        store.subscribe(kind, lambda event: wake(*WOKEN_BY_KIND[event.object["kind"]]))
+    for kind in by_kind:
+        store.subscribe(kind, lambda event: wake(*by_kind[event.object["kind"]]))
 
 
 def _after_instance(event: WatchEvent, store: ObjectStore) -> Iterator[Duty]:

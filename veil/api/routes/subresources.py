@@ -99,6 +99,8 @@ class Subresources:
         if request.method != "GET":
             raise not_allowed()
         self._verbs.read(self._caller, target)
+        if self._sources.previewer is None:
+            raise NotFound("this node makes no previews of GitSources")
         return reply(await self._sources.previewer.preview(target.namespace, target.name))
 
     def _drain(self, request: web.Request, target: RequestTarget) -> web.Response:

@@ -11,7 +11,8 @@ from veil.errors import Conflict, InvalidInput, MeshUnavailable, NotFound, Refus
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.values.quantity import parse_bytes
-from veil.mesh.ports import Member, Mesh, PeerState
+from veil.mesh.ports import Mesh
+from veil.node.peers.places import member_at, node_at
 from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random
@@ -19,7 +20,6 @@ from veil.wire.codec import decode, encode
 from veil.wire.peers.backups import BACKUP, BackupOrder, BackupProgress
 from veil.wire.policy import GROUPS_SINCE, release_of, version_text
 from veil.wire.presence import read_presence
-from veil.wire.steering import is_at
 
 POLL_S = 0.5
 ASK_DEADLINE_S = 10.0
@@ -51,19 +51,12 @@ class Errands:
         self._here = here
         self._name_of = name_of
 
-    def _member(self, place: str) -> Member | None:
-        return next((one for one in self._mesh.members() if place and is_at(place, one.peer)), None)
-
     def node_at(self, place: str) -> PeerId | None:
         """Returns the node that ``place`` names, unless it is dead or has left."""
-        member = self._member(place)
-        return member.peer if member is not None and member.state in (PeerState.ALIVE, PeerState.SUSPECT) else None
-
-    def is_down(self, place: str) -> bool:
-        return self.node_at(place) is None
+        return node_at(self._mesh, place)
 
     def name_at(self, place: str) -> str:
-        member = self._member(place)
+        member = member_at(self._mesh, place)
         return self._name_of(member.peer) if member is not None else "a node that has left"
 
     def order(self, claim: BackedClaim, action: Action, *, copy: str = "", id: bytes = b"") -> BackupOrder:
@@ -113,7 +106,7 @@ class Errands:
             await asyncio.sleep(POLL_S)
 
     def _able(self, place: str) -> PeerId:
-        member = self._member(place)
+        member = member_at(self._mesh, place)
         if member is None or self.node_at(place) is None:
             raise MeshUnavailable("it is down")
         presence = read_presence(member.metadata)

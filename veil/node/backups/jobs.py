@@ -7,7 +7,6 @@ from dataclasses import dataclass, field
 
 from veil.access.access import Access
 from veil.errors import Conflict, LimitExceeded, VeilError
-from veil.mesh.ports import Mesh
 from veil.node.backups.ledger import sentence
 from veil.types import Clock, PeerId
 from veil.wire.codec import decode, encode
@@ -15,6 +14,9 @@ from veil.wire.objects import object_id
 from veil.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupOrder, BackupProgress, ClaimAddress
 
 log = logging.getLogger(__name__)
+
+JOBS_S = 10.0
+"""The time between two looks for abandoned jobs and old results."""
 
 JOBS_AT_ONCE = 2
 """How many copies and restores a node runs at a time, and how many listings besides. Others wait."""
@@ -44,13 +46,12 @@ class _Job:
 class BackupJobs:
     """Serves the protocol. It keeps nothing on disk: an order brings the repository's password along."""
 
-    def __init__(self, mesh: Mesh, access: Access, clock: Clock, carry_out: CarryOut) -> None:
+    def __init__(self, access: Access, clock: Clock, carry_out: CarryOut) -> None:
         self._access = access
         self._clock = clock
         self._carry_out = carry_out
         self._jobs: dict[tuple[str, bytes], _Job] = {}
         self._writing, self._listing = asyncio.Semaphore(JOBS_AT_ONCE), asyncio.Semaphore(JOBS_AT_ONCE)
-        mesh.serve(BACKUP, self.serve)
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Starts the order's job unless it is known, and returns how it fares. Raises WireInvalid."""

@@ -34,7 +34,8 @@ _NOT_HERE = "by the chain, the claim is not on this node, or a restore has begun
 class LocalClaims:
     """Knows the claims of this node, which the chain calls ``here``.
 
-    ``phase`` returns an Instance's phase, and ``ending`` the Instances that are not wanted and have not stopped yet.
+    ``desired`` returns the Instances that are to run here, ``phase`` an Instance's phase, and ``ending`` the Instances that are
+    not wanted and have not stopped yet.
     """
 
     def __init__(
@@ -44,6 +45,7 @@ class LocalClaims:
         sessions: SessionSource,
         *,
         here: str,
+        desired: Callable[[], Mapping[ReplicaKey, DesiredInstance]],
         phase: Callable[[ReplicaKey], str],
         ending: Callable[[], Iterable[ReplicaKey]],
     ) -> None:
@@ -53,10 +55,6 @@ class LocalClaims:
         self._here = here
         self._phase = phase
         self._ending = ending
-        self._desired: Mapping[ReplicaKey, DesiredInstance] = {}
-
-    def learn(self, desired: Mapping[ReplicaKey, DesiredInstance]) -> None:
-        """Notes what the agent was just told to run."""
         self._desired = desired
 
     def directory(self, claim: ClaimAddress) -> Path:
@@ -85,7 +83,7 @@ class LocalClaims:
         """
 
         def has_replica() -> bool:
-            mine = [one for one in self._desired.values() if one.namespace == claim.namespace]
+            mine = [one for one in self._desired().values() if one.namespace == claim.namespace]
             return any("claim" in volume for one in mine for volume in one.spec.get("volumes") or ())
 
         if not await asyncio.to_thread(self.directory(claim).is_dir) and not await _comes_true(has_replica, AGREE_WAIT_S):
@@ -103,7 +101,7 @@ class LocalClaims:
 
     def users(self, claim: ClaimAddress) -> list[DesiredInstance]:
         """Returns the Instances here that have the claim and have not ended for good."""
-        mine = [one for _, one in sorted(self._desired.items()) if _volumes_of(one, claim)]
+        mine = [one for _, one in sorted(self._desired().items()) if _volumes_of(one, claim)]
         return [one for one in mine if self._phase(one.key) not in ("Succeeded", "Failed")]
 
     async def stop_users(self, claim: ClaimAddress) -> None:

@@ -120,14 +120,6 @@ def serves(services: CarrierSupervisor | None, reachability: Reachability) -> st
     return ConditionVerdict(False, "NodesClosed", f"no connection to {', '.join(reachability.closed)}")
 
 
-def sites_served(services: CarrierSupervisor | None) -> ConditionVerdict:
-    """Checks that the proxy serves the sites that lead to this node."""
-    if services is None or not services.sites:
-        return ConditionVerdict(True, "NoSites", "this node serves no Ingress")
-    told = services.proxy_status
-    return ConditionVerdict(not told.reason, told.reason or "Listening", told.message)
-
-
 def controlled(controllers: ControllersChild) -> str:
     """Checks that the controllers' process runs."""
     return "" if controllers.pid else "the controllers' process is not running"

@@ -1,1 +1,1 @@
-"""Decides which home node follows a GitSource, and shows its status on the others."""
+"""The acting home node follows a GitSource, and the other home nodes show its status."""

@@ -57,7 +57,6 @@ class EventsOfSources:
         self._mesh = mesh
         self._access = access
         self._store = store
-        mesh.serve(SOURCE_EVENTS, self._serve)
 
     async def fetch(self, namespace: str, peer: PeerId) -> None:
         """Keeps what ``peer`` has noted. Nothing depends on it: what fails is fetched with the next change."""
@@ -73,7 +72,8 @@ class EventsOfSources:
                 if (event.involvedObject.kind, event.metadata.namespace) == ("GitSource", namespace):
                     self._store.put({"apiVersion": "v1", "kind": "Event", **msgspec.to_builtins(event)})
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Answers :data:`SOURCE_EVENTS`. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCE_EVENTS, sender, wanted)
         found = [event for event in self._store.list("Event") if event["involvedObject"]["kind"] == "GitSource"]

@@ -39,8 +39,7 @@ class Sources:
         self._access = access
         self._store = store
         self._acting = acting
-        self._events = EventsOfSources(mesh=mesh, access=access, store=store)
-        mesh.serve(SOURCES, self._serve)
+        self.events = EventsOfSources(mesh=mesh, access=access, store=store)
 
     async def sync(self) -> None:
         """Asks the nodes that act for the namespaces of which this node is another home."""
@@ -50,7 +49,8 @@ class Sources:
             if peer is not None and peer != self._mesh.peer_id and self._mesh.peer_id in self._access.homes(namespace):
                 await self._ask(name, peer)
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Answers :data:`SOURCES`. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, SourcesQuestion).namespace
         self._access.check(SOURCES, sender, wanted)
         found = []
@@ -86,4 +86,4 @@ class Sources:
                 is_news = is_news or told_of["status"] != known
                 self._store.put(told_of)
         if is_news:
-            await self._events.fetch(namespace, peer)
+            await self.events.fetch(namespace, peer)

@@ -1,33 +1,38 @@
 """The assembly makes all parts of a node in order, each from those before it, and closes them again."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from veil.node.backups.capability import BackupCapability
+from veil.node.gitops.capability import GitOpsCapability
+from veil.node.parts.capability import Capability, CoreParts, refuse_repeats
 from veil.node.parts.circles import Circles
-from veil.node.parts.cluster_state import ClusterState, make_cluster_state
+from veil.node.parts.cluster_state import make_cluster_state
 from veil.node.parts.conditions import Health, make_health
-from veil.node.parts.execution import Execution, make_execution
+from veil.node.parts.execution import make_execution
 from veil.node.parts.foundation import Foundation
-from veil.node.parts.key_epochs import KeyEpochs, make_key_epochs
+from veil.node.parts.key_epochs import make_key_epochs
 from veil.node.parts.listeners import Listeners, make_listeners
-from veil.node.parts.protocols import PeerProtocols, make_protocols
-from veil.node.parts.traffic import Traffic, make_traffic
-from veil.node.parts.upkeep import Upkeep, make_upkeep
+from veil.node.parts.protocols import make_protocols
+from veil.node.parts.traffic import make_traffic
+from veil.node.parts.upkeep import make_upkeep
+from veil.node.scaling.capability import AutoscalingCapability
+from veil.node.sites.capability import SitesCapability
 from veil.types import Obj
+
+CAPABILITIES: tuple[Callable[[CoreParts], Capability], ...] = (
+    GitOpsCapability,
+    BackupCapability,
+    AutoscalingCapability,
+    SitesCapability,
+)
 
 
 @dataclass(frozen=True, slots=True)
-class NodeParts:
+class NodeParts(CoreParts):
     """Holds all parts of one node, in the order in which they are made."""
 
-    circles: Circles
-    base: Foundation
-    state: ClusterState
-    keys: KeyEpochs
-    work: Execution
-    protocols: PeerProtocols
-    upkeep: Upkeep
-    traffic: Traffic
+    capabilities: Sequence[Capability]
     health: Health
     listeners: Listeners
 
@@ -42,12 +47,24 @@ def make_parts(base: Foundation, words: Callable[[], Obj] = dict) -> NodeParts:
     circles.placement = work.placement
     protocols = make_protocols(base, state, work, circles)
     circles.viewing = protocols.viewing
-    upkeep = make_upkeep(base, state, keys, work, protocols)
-    traffic = make_traffic(base, state, work, upkeep)
-    health = make_health(base, state, keys, work, upkeep, traffic)
-    listeners = make_listeners(base, state, keys, work, protocols, upkeep, health, words)
+    upkeep = make_upkeep(base, state, keys, work)
+    traffic = make_traffic(base, state, work)
+    core = CoreParts(circles, base, state, keys, work, protocols, upkeep, traffic)
+    capabilities = _make_capabilities(core)
+    health = make_health(base, state, keys, work, upkeep, traffic, capabilities)
+    listeners = make_listeners(core, capabilities, health, words)
     circles.api = listeners.api
-    return NodeParts(circles, base, state, keys, work, protocols, upkeep, traffic, health, listeners)
+    return NodeParts(circles, base, state, keys, work, protocols, upkeep, traffic, capabilities, health, listeners)
+
+
+def _make_capabilities(core: CoreParts) -> list[Capability]:
+    """Makes the capabilities, and registers their protocols with the mesh. Raises ValueError if two claim one protocol."""
+    capabilities = [make(core) for make in CAPABILITIES]
+    served = [entry for capability in capabilities for entry in capability.protocols().items()]
+    refuse_repeats("protocol", (protocol for protocol, _ in served))
+    for protocol, handler in served:
+        core.state.mesh.serve(protocol, handler)
+    return capabilities
 
 
 async def close_parts(parts: NodeParts) -> None:
@@ -57,8 +74,8 @@ async def close_parts(parts: NodeParts) -> None:
     await parts.protocols.posts.close()
     await parts.protocols.logs.close()
     await parts.protocols.execs.close()
-    await parts.upkeep.backups.supervision.close()
-    await parts.upkeep.backups.jobs.close()
+    for capability in parts.capabilities:
+        await capability.close()
     await parts.work.placement.close()
     await parts.work.hosting.close()
     await parts.work.allowed_images.signed.verifier.close()

@@ -30,7 +30,6 @@ class Duty(StrEnum):
     DEMANDS = "demand for the key epoch"
     COPIES = "copies of contents"
     IMAGES = "allowed images"
-    SOURCES = "GitSources"
     ENDINGS = "finished work"
     EVERYWHERE = "replicas on every node"
     DATA = "places of volume data"
@@ -46,10 +45,10 @@ class Circles:
     api: ApiServer
     loops: dict[str, LevelLoop]
 
-    def wake(self, *duties: Duty) -> None:
+    def wake(self, *names: str) -> None:
         """Makes these loops run again."""
-        for duty in duties:
-            self.loops[duty].poke()
+        for name in names:
+            self.loops[name].poke()
 
     def key_epoch(self) -> KeyEpoch | None:
         """Returns the key epoch that the node works with."""

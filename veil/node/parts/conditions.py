@@ -1,5 +1,6 @@
 """These parts watch over the others. Their table has one line for each condition of a node (docs/reference/conditions.md)."""
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from veil.node.conditions import checks
@@ -10,6 +11,7 @@ from veil.node.conditions.reachability import judge
 from veil.node.conditions.readiness import Readiness
 from veil.node.epochs.facts import facts_of
 from veil.node.events.nodes import NodeEvents
+from veil.node.parts.capability import Capability, refuse_repeats
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -33,9 +35,15 @@ class Health:
 
 
 def make_health(
-    base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, upkeep: Upkeep, traffic: Traffic
+    base: Foundation,
+    state: ClusterState,
+    keys: KeyEpochs,
+    work: Execution,
+    upkeep: Upkeep,
+    traffic: Traffic,
+    capabilities: Sequence[Capability],
 ) -> Health:
-    """Makes the parts. The checks read the other parts, and change none."""
+    """Makes the parts. The checks read the other parts, and change none. Raises ValueError if two conditions have one type."""
     chain, peer, epochs, hosting = base.chain, base.identity.peer_id, keys.epochs, work.hosting
     funds, disk = Funds(chain.endpoints, chain.operator, base.clock), DiskCheck(base.journal, base.settings.directory)
     table = [
@@ -58,10 +66,11 @@ def make_health(
         Condition("SignaturesReady", "Verifiable", "NotVerifiable", lambda: work.allowed_images.signed.problem),
         Condition("OnDuty", "InHours", "OutsideHours", lambda: checks.on_duty(off_duty=hosting.capacity.off_duty)),
         Condition("ServicesReady", "Listening", "NotListening", lambda: checks.serves(hosting.services, traffic.reachability)),
-        Condition("SitesReady", "Listening", "NotListening", lambda: checks.sites_served(hosting.services)),
+        *(condition for capability in capabilities for condition in capability.conditions()),
         Condition("ControllersRunning", "Running", "NotRunning", lambda: checks.controlled(upkeep.controllers)),
         Condition("Working", "NoErrors", "UnexpectedError", lambda: base.faults.problem),
     ]
+    refuse_repeats("condition", (one.kind for one in table))
     conditions = NodeHealth(
         state.store, state.viewpoint.name, table, lambda: rfc3339(base.clock.now_s()), lambda: facts_of(epochs.parts)
     )

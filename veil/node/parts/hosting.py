@@ -1,27 +1,18 @@
 """A node hosts Instances as containers on its own machine, or as pods in a Kubernetes cluster."""
 
-from collections.abc import Awaitable, Callable, Collection
-from typing import NamedTuple, Protocol
+from collections.abc import Collection
+from typing import Protocol
 
 from veil.agent.plan.builds import Builds
 from veil.agent.ports import InstanceRunner, UseMeter
 from veil.node.conditions.health import Condition
+from veil.node.loop import Periodic
 from veil.placement.ports import CapacityPort
 from veil.services.supervisor import CarrierSupervisor
 from veil.types import ObjectId, ReplicaKey
 from veil.wire.needs import MachineNeeds
 from veil.wire.offers import NodeOffers
 from veil.wire.site_rules import SiteRefusal
-
-Work = Callable[[], Awaitable[None]]
-
-
-class Periodic(NamedTuple):
-    """Describes a level-triggered loop."""
-
-    name: str
-    work: Work
-    period_s: float
 
 
 class CapacityWithHours(CapacityPort, Protocol):

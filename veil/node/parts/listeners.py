@@ -1,6 +1,6 @@
 """These parts let people and programs in: the API and the console."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
@@ -9,13 +9,10 @@ from veil.api.sources import ApiSources
 from veil.node.access.console import ConsoleListener
 from veil.node.access.guests import Guests
 from veil.node.drafts import PolicyDrafts
-from veil.node.gitops.previews import Previews
+from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.conditions import Health
-from veil.node.parts.execution import Execution
-from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.protocols import PeerProtocols
 from veil.node.parts.upkeep import Upkeep
 from veil.node.timelock_queue import TimelockQueue
 from veil.node.trial_terms import ClusterTerms
@@ -32,44 +29,28 @@ class Listeners:
     """Returns the node's other processes, by name."""
 
 
-def make_listeners(
-    base: Foundation,
-    state: ClusterState,
-    keys: KeyEpochs,
-    work: Execution,
-    protocols: PeerProtocols,
-    upkeep: Upkeep,
-    health: Health,
-    words: Callable[[], Obj],
-) -> Listeners:
+def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: Health, words: Callable[[], Obj]) -> Listeners:
     """Makes the servers, which do not listen yet. ``words`` returns what reasons mean, for the console."""
+    base, state, protocols, upkeep = core.base, core.state, core.protocols, core.upkeep
     settings, directory, chain = base.settings, base.settings.directory, base.chain
-    pids = partial(_pids, state, keys, upkeep)
-    previews = Previews(
-        state.store,
-        base.endpoint.socket,
-        directory / "previews",
-        operator=chain.operator,
-        git_paths=settings.git_paths,
-        git_hosts=settings.git_hosts,
-    )
+    pids = partial(_pids, state, core.keys, upkeep)
     sources = ApiSources(
         store=state.store,
         writer=upkeep.writer,
         logs=protocols.logs,
         auditor=protocols.auditing,
-        drainer=work.draining,
-        previewer=previews,
+        drainer=core.work.draining,
         execs=protocols.execs,
         use=protocols.use,
         rounds=protocols.rounds,
         drafts=PolicyDrafts(chain, state.projection, state.mesh),
         schedule=TimelockQueue(chain, state.projection, base.clock),
         trial_terms=ClusterTerms(state.view, base.identity.peer_id),
-        backups=upkeep.backups.supervision,
         lacks=health.readiness.lacks,
         pids=pids,
     )
+    for capability in capabilities:
+        sources = capability.extend_api(sources)
     api = ApiServer(sources, state.access_log)
     console = ConsoleListener(
         settings,

@@ -23,11 +23,11 @@ from veil.node.conditions.health import Condition
 from veil.node.datasets import NodeDatasets, facts_of
 from veil.node.grants import Grants
 from veil.node.image_grants import ImagesGiven
+from veil.node.loop import Periodic
 from veil.node.offers import offers_of
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
-from veil.node.parts.hosting import Periodic
 from veil.node.runtimes import daemon_socket, leave_room, make_networks, make_services, most_given, registries_of
 from veil.runtime.ports import Runtime
 from veil.types import ObjectId, ReplicaKey

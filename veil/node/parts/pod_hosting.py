@@ -8,11 +8,11 @@ from veil.agent.machine.image_pulls import ImagePolicy
 from veil.agent.plan.builds import Builds
 from veil.loops import kept_up
 from veil.node.conditions.health import Condition, ConditionVerdict
+from veil.node.loop import Periodic
 from veil.node.offers import offers_of
 from veil.node.parts.circles import Circles
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.foundation import Foundation
-from veil.node.parts.hosting import Periodic
 from veil.node.runtimes import registries_of
 from veil.placement.settings import PRESETS
 from veil.pods import installation

@@ -6,7 +6,6 @@ from functools import partial
 from veil.agent.machine.disk_scans import DiskScans
 from veil.client.kinds import GROUP
 from veil.identity import peer_id_text
-from veil.node.gitops.sources import Sources
 from veil.node.parts.circles import Circles, Duty
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
@@ -30,7 +29,6 @@ class PeerProtocols:
 
     down_marks: DownMarks
     viewing: Viewing
-    sources: Sources
     auditing: Auditing
     logs: MeshLogs
     execs: MeshExecs
@@ -55,7 +53,6 @@ def make_protocols(base: Foundation, state: ClusterState, work: Execution, circl
             coordinates=placement.coordinates,
             on_keys=partial(circles.wake, Duty.OBJECTS),
         ),
-        sources=Sources(mesh=mesh, access=access, store=state.store, acting=state.acting),
         auditing=Auditing(
             local=placement.local,
             access=access,

@@ -11,17 +11,14 @@ from veil.node.channel import ChannelSwitch
 from veil.node.controllers import ControllersChild
 from veil.node.epochs.facts import sealing_keys
 from veil.node.membership import Introduction, Membership, MeshAddresses
-from veil.node.parts.backups import BackupParts, make_backups
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.parts.protocols import PeerProtocols
+from veil.node.peers.places import node_at
 from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
-from veil.node.scaling.autoscalers import Autoscalers
-from veil.node.scaling.statuses import AutoscalerStatuses
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter, WriterLookups
@@ -42,13 +39,10 @@ class Upkeep:
     endings: Endings
     claim_places: ClaimPlaces
     replica_counts: ReplicaCounts
-    autoscalers: Autoscalers
-    autoscaler_statuses: AutoscalerStatuses
-    backups: BackupParts
     membership: Membership
 
 
-def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution, protocols: PeerProtocols) -> Upkeep:
+def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Execution) -> Upkeep:
     """Makes the parts. Raises ConfigInvalid if the node has too many labels."""
     settings, directory = base.settings, base.settings.directory
     mesh, projection, store, acting = state.mesh, state.projection, state.store, state.acting
@@ -60,10 +54,6 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         caught_up=lambda: state.follower.caught_up,
     )
     writer = _writer(base, state, keys, work, channel)
-    statuses = AutoscalerStatuses(
-        mesh=mesh, access=state.view.access, store=store, events=state.reports.events, acting=acting, clock=base.clock
-    )
-    backups = make_backups(base, state, work, writer)
     return Upkeep(
         channel=channel,
         writer=writer,
@@ -82,11 +72,10 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             mesh=mesh, projection=projection, store=store, contents=state.contents, acting=acting, apply=writer.apply
         ),
         endings=Endings(store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete),
-        claim_places=ClaimPlaces(store, acts=acting.acts_on, apply=writer.apply, is_down=backups.errands.is_down),
+        claim_places=ClaimPlaces(
+            store, acts=acting.acts_on, apply=writer.apply, is_down=lambda place: node_at(mesh, place) is None
+        ),
         replica_counts=ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply),
-        autoscalers=Autoscalers(store, state.view, base.clock, statuses=statuses, use=protocols.use, apply=writer.apply),
-        autoscaler_statuses=statuses,
-        backups=backups,
         membership=_membership(base, state, keys, work),
     )
 

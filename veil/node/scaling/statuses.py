@@ -54,7 +54,6 @@ class AutoscalerStatuses:
         self._events = events
         self._acting_home = acting
         self._clock = clock
-        mesh.serve(AUTOSCALERS, self._serve)
 
     def acts(self, namespace: str) -> bool:
         """True if this node is in charge of the namespace's autoscalers."""
@@ -115,7 +114,8 @@ class AutoscalerStatuses:
             if theirs > ours or (theirs == ours and self._acting(namespace) == peer):
                 self.show(one, status)
 
-    async def _serve(self, sender: PeerId, payload: bytes) -> bytes:
+    async def serve(self, sender: PeerId, payload: bytes) -> bytes:
+        """Answers :data:`AUTOSCALERS`. Raises Forbidden, WireInvalid."""
         wanted = decode(payload, AutoscalersQuestion).namespace
         self._access.check(AUTOSCALERS, sender, wanted)
         found = []

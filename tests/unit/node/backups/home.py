@@ -54,7 +54,7 @@ class BackupHome:
         """How long jobs take, by their action."""
         self.lags = False
         """True if the chain has newer records than the store."""
-        self._jobs = {peer: BackupJobs(cast(Any, self), cast(Any, self), self.clock, self._worker(peer)) for peer in NAMES}
+        self._jobs = {peer: BackupJobs(cast(Any, self), self.clock, self._worker(peer)) for peer in NAMES}
         self.restart()
         data = {"RESTIC_REPOSITORY": "/copies", "RESTIC_PASSWORD": KEY}
         self.put("Secret", "veil-backup", {"data": {key: base64.b64encode(text.encode()).decode() for key, text in data.items()}})
@@ -87,9 +87,6 @@ class BackupHome:
             return BackupProgress(done=True, copies=tuple(copies))
 
         return carry_out
-
-    def serve(self, protocol: str, handler: object) -> None:
-        """:meth:`request` finds the handlers."""
 
     def check(self, *asked: object) -> None:
         """Everything is allowed."""

@@ -10,11 +10,13 @@ from msgspec.structs import replace
 from tests.doubles.clocks import LoopClock
 from tests.unit.node.instances.bindings import binding
 from tests.unit.node.world import HELLO, World
+from veil.agent.plan.keys import DesiredInstance
 from veil.errors import Conflict, DeadlineExceeded, Forbidden, VeilError
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
 from veil.node.instances.replicas import desired_instances
+from veil.types import ReplicaKey
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Body, Envelope, encode_envelope, object_id
 from veil.wire.peers.backups import BackupOrder, BackupProgress, ClaimAddress
@@ -40,7 +42,16 @@ class DataNode:
     def __init__(self, *, code: int | None = 0, phase: str = "Running", has_directories: bool = True) -> None:
         self.world, self.code, self.events = World(), code, list[str]()
         me = cast(Any, self)
-        self.claims = LocalClaims(Path("/claims"), self.world.projection, me, here=HERE, phase=lambda key: phase, ending=tuple)
+        self.desired: dict[ReplicaKey, DesiredInstance] = {}
+        self.claims = LocalClaims(
+            Path("/claims"),
+            self.world.projection,
+            me,
+            here=HERE,
+            desired=lambda: self.desired,
+            phase=lambda key: phase,
+            ending=tuple,
+        )
         self.work = ClaimWork(self.claims, me, LoopClock(), owns=lambda of: False, has_directories=has_directories)
         self.steer(HERE)
 
@@ -52,8 +63,8 @@ class DataNode:
         containers = [{"name": "web"}, {"name": "db", "volumeMounts": [{"name": "data"}]}]
         template = {"containers": containers, "volumes": [{"name": "data", "claim": {"size": "1Gi"}}]}
         bound = binding(template=encode(Body(spec={"template": template})))
-        self.claims.learn(desired := desired_instances([bound], self.world.projection, caught_up=True, here=HERE))
-        return desired[bound.key].has_claims
+        self.desired = desired_instances([bound], self.world.projection, caught_up=True, here=HERE)
+        return self.desired[bound.key].has_claims
 
     async def open_exec(self, key: object, container: str, command: object, *, tty: bool) -> "DataNode":
         self.events.append(f"hook in {container}")
@@ -131,7 +142,7 @@ async def test_a_restore_waits_until_the_agent_knows_that_it_has_to_start_nothin
 
 async def test_only_home_nodes_give_orders() -> None:
     node = DataNode()
-    jobs = BackupJobs(node.world.mesh, node.world.view.access, LoopClock(), node.work.carry_out)
+    jobs = BackupJobs(node.world.view.access, LoopClock(), node.work.carry_out)
     said = decode(await jobs.serve(node.world.other.peer_id, encode(ORDER)), BackupProgress)
     assert "are for home nodes" in said.error
 
@@ -141,6 +152,6 @@ async def test_a_node_that_has_accepted_no_data_of_the_namespace_restores_none()
     node = DataNode()
     node.steer(HERE, (0,))
     await node.claims.require_accepted(ORDER.claim)
-    node.claims.learn({})
+    node.desired = {}
     with pytest.raises(Forbidden, match="has not accepted"):
         await node.work.carry_out(replace(ORDER, action="restore"), print)

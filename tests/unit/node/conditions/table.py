@@ -1,10 +1,13 @@
 """Tests read the node's real table of conditions here, with mocks for the parts behind it."""
 
 import inspect
+from pathlib import Path
 from typing import Any
 from unittest.mock import MagicMock
 
+from veil.config import NodeSettings
 from veil.node.conditions.health import ConditionVerdict
+from veil.node.parts.assembly import CAPABILITIES
 from veil.node.parts.conditions import Health, make_health
 from veil.node.parts.machine_hosting import MachineHosting
 
@@ -12,7 +15,10 @@ from veil.node.parts.machine_hosting import MachineHosting
 def health_of(**parts: Any) -> Health:
     """Returns the health of a node that has ``parts``, and a mock for each other one. It runs on a machine."""
     work = MagicMock(hosting=MagicMock(conditions=lambda: MachineHosting.conditions(MagicMock())))
-    parts = {"work": work} | parts
+    core = MagicMock()
+    core.base.identity.peer_id = bytes(32)
+    core.base.settings = NodeSettings(directory=Path("/node"), name="here", rpc_urls=("http://chain.invalid",), contract="")
+    parts = {"work": work, "capabilities": [make(core) for make in CAPABILITIES]} | parts
     return make_health(**{name: MagicMock() for name in inspect.signature(make_health).parameters} | parts)
 
 

@@ -58,6 +58,9 @@ class Scene:
             Sources(mesh=mesh, access=self.world.view.access, store=store, acting=home)
             for mesh, store, home in zip(meshes, self.stores, self.homes, strict=True)
         ]
+        for mesh, node in zip(meshes, self.nodes, strict=True):
+            mesh.serve(SOURCES, node.serve)
+            mesh.serve(SOURCE_EVENTS, node.events.serve)
 
     def _turned(self, index: int) -> None:
         self.turns[index] += 1

@@ -55,6 +55,8 @@ class Homes:
             )
             for mesh, one in zip(self.meshes, self.stores, strict=True)
         ]
+        for mesh, statuses in zip(self.meshes, self.statuses, strict=True):
+            mesh.serve(AUTOSCALERS, statuses.serve)
         self.nodes = [
             Autoscalers(store, self.view, clock, statuses=statuses, use=Mock(used=self._used), apply=self._apply)
             for store, statuses in zip(self.stores, self.statuses, strict=True)

@@ -1,18 +1,23 @@
-"""These parts copy and restore claims: as a home node of their namespace, and as the node that has their data."""
+"""Backups join the node here."""
 
-from dataclasses import dataclass
+from collections.abc import Mapping
+from dataclasses import replace
 from functools import partial
 
 from veil.agent.volumes.directories import CLAIMS
+from veil.api.sources import ApiSources
 from veil.backups.engine import BackupEngine
+from veil.mesh.ports import Handler
 from veil.node.backups.errands import Errands
-from veil.node.backups.jobs import BackupJobs
+from veil.node.backups.jobs import JOBS_S, BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.restores import Restores
-from veil.node.backups.supervision import BackupStanding, BackupSupervision
+from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSupervision
 from veil.node.backups.work import ClaimWork, access_of
+from veil.node.loop import Periodic
+from veil.node.parts.capability import Capability, CoreParts
 from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
@@ -20,48 +25,64 @@ from veil.objects.writer import ChainWriter
 from veil.pods.namespace import KubernetesNamespace
 from veil.types import Obj, ReplicaKey
 from veil.wire.objects import KINDS, object_id
+from veil.wire.peers.backups import BACKUP
 from veil.wire.policy import least_version_in
 from veil.wire.presence import knows_backups
 from veil.wire.steering import place_of
 
 
-@dataclass(frozen=True, slots=True, kw_only=True)
-class BackupParts:
-    """Holds both sides of copies."""
+class BackupCapability(Capability):
+    """Copies and restores claims: as a home node of their namespace, and as the node that has their data."""
 
-    claims: LocalClaims
-    jobs: BackupJobs
-    errands: Errands
-    supervision: BackupSupervision
+    def __init__(self, node: CoreParts) -> None:
+        self._jobs = _make_jobs(node.base, node.state, node.work)
+        self._supervision = _make_supervision(node.base, node.state, node.upkeep.writer, self._jobs)
+
+    def loops(self) -> list[Periodic]:
+        return [
+            Periodic("copies of claims", self._supervision.sync, BACKUPS_S, needs_chain=True),
+            Periodic("jobs on claims", self._jobs.sync, JOBS_S),
+        ]
+
+    def protocols(self) -> Mapping[str, Handler]:
+        return {BACKUP: self._jobs.serve}
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        return replace(sources, backups=self._supervision)
+
+    async def close(self) -> None:
+        await self._supervision.close()
+        await self._jobs.close()
 
 
-def make_backups(base: Foundation, state: ClusterState, work: Execution, writer: ChainWriter) -> BackupParts:
-    """Makes the parts, and registers their protocol with the mesh."""
-    store, here = state.store, place_of(base.identity.peer_id)
-    acts = partial(state.acting.acts, able=knows_backups)
+def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> BackupJobs:
     claims = LocalClaims(
         base.settings.directory / CLAIMS,
         state.projection,
         work.hosting.agent.sessions,
-        here=here,
+        here=place_of(base.identity.peer_id),
+        desired=work.hosting.agent.desired,
         phase=partial(_phase, work),
         ending=lambda: [one.key for one in work.placement.bindings() if one.state == "superseded"],
     )
     has_directories = not isinstance(base.runtime, KubernetesNamespace)
     engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
     claim_work = ClaimWork(claims, engine, base.clock, owns=state.viewpoint.owns, has_directories=has_directories)
-    jobs = BackupJobs(state.mesh, state.view.access, base.clock, claim_work.carry_out)
+    return BackupJobs(state.view.access, base.clock, claim_work.carry_out)
+
+
+def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:
+    store, acts = state.store, partial(state.acting.acts, able=knows_backups)
     errands = Errands(store, state.mesh, base.random, access_of=access_of, here=jobs.serve, name_of=state.viewpoint.name_of)
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
     standing = BackupStanding(
         acts=acts,
-        place=here,
+        place=place_of(base.identity.peer_id),
         least_version=lambda: least_version_in(state.projection.policy()),
         tidy=BackupLeftovers(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete).sync,
     )
     restores = Restores(store, errands, ledger, base.clock, base.random)
-    supervision = BackupSupervision(store, base.clock, standing, errands, ledger, restores)
-    return BackupParts(claims=claims, jobs=jobs, errands=errands, supervision=supervision)
+    return BackupSupervision(store, base.clock, standing, errands, ledger, restores)
 
 
 def _is_newest(state: ClusterState, obj: Obj) -> bool:

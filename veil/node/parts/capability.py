@@ -1,0 +1,67 @@
+"""A capability is work that a node does beside placing and running replicas, such as backups or GitOps.
+
+It is one class in its own package, made from the node's :class:`CoreParts` and listed in :mod:`veil.node.parts.assembly`. It only
+describes what it has: the node runs its loops, serves its protocols and reports its conditions. No core part knows a capability.
+"""
+
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from typing import Protocol
+
+from veil.api.sources import ApiSources
+from veil.mesh.ports import Handler
+from veil.node.conditions.health import Condition
+from veil.node.loop import Periodic
+from veil.node.parts.circles import Circles
+from veil.node.parts.cluster_state import ClusterState
+from veil.node.parts.execution import Execution
+from veil.node.parts.foundation import Foundation
+from veil.node.parts.key_epochs import KeyEpochs
+from veil.node.parts.protocols import PeerProtocols
+from veil.node.parts.traffic import Traffic
+from veil.node.parts.upkeep import Upkeep
+
+
+@dataclass(frozen=True, slots=True)
+class CoreParts:
+    """Holds the parts from which capabilities are made, in the order in which they are made themselves."""
+
+    circles: Circles
+    base: Foundation
+    state: ClusterState
+    keys: KeyEpochs
+    work: Execution
+    protocols: PeerProtocols
+    upkeep: Upkeep
+    traffic: Traffic
+
+
+class Capability(Protocol):
+    """Describes what one capability adds to a node. A class that inherits from this one defines only what it has."""
+
+    def loops(self) -> Sequence[Periodic]:
+        """Returns its loops, each with what wakes it."""
+        return ()
+
+    def protocols(self) -> Mapping[str, Handler]:
+        """Returns what it answers other members, by protocol. Each needs its readers in :data:`veil.access.table.REQUESTS`."""
+        return {}
+
+    def conditions(self) -> Sequence[Condition]:
+        """Returns its conditions of the node. Each needs its line in docs/reference/conditions.md."""
+        return ()
+
+    def extend_api(self, sources: ApiSources) -> ApiSources:
+        """Returns ``sources`` with those that it provides."""
+        return sources
+
+    async def close(self) -> None:
+        """Ends the tasks that it has started. Its loops have ended or never ran, and no request of the API is open."""
+        return
+
+
+def refuse_repeats(what: str, names: Iterable[str]) -> None:
+    """Raises ValueError if a name occurs twice: one of its owners would silently take the other's place."""
+    if repeated := sorted(name for name, count in Counter(names).items() if count > 1):
+        raise ValueError(f"two parts of the node claim the {what} {', '.join(repeated)}: rename one")

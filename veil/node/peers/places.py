@@ -1,0 +1,16 @@
+"""The chain names the node that has a claim's data by a place. These functions find the member at a place."""
+
+from veil.mesh.ports import Member, Mesh, PeerState
+from veil.types import PeerId
+from veil.wire.steering import is_at
+
+
+def member_at(mesh: Mesh, place: str) -> Member | None:
+    """Returns the member that ``place`` names, in whatever state."""
+    return next((one for one in mesh.members() if place and is_at(place, one.peer)), None)
+
+
+def node_at(mesh: Mesh, place: str) -> PeerId | None:
+    """Returns the node that ``place`` names, unless it is dead or has left."""
+    member = member_at(mesh, place)
+    return member.peer if member is not None and member.state in (PeerState.ALIVE, PeerState.SUSPECT) else None
