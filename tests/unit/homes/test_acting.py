@@ -19,6 +19,7 @@ from veil.wire.presence import Presence, knows_autoscalers, knows_backups
 SPACE = object_id("default", "")[:16]
 IDENTITIES = [Identity(Secret(bytes([number]) * 32)) for number in (1, 2, 3)]
 FIRST, HERE, THIRD = (one.peer_id for one in IDENTITIES)
+NAMES = {FIRST: "first", HERE: "here", THIRD: "third"}
 
 
 class SecondHome:
@@ -51,7 +52,9 @@ async def home() -> SecondHome:
 
 
 @pytest.mark.parametrize(
-    ("state", "acting"), [(PeerState.ALIVE, FIRST), (PeerState.SUSPECT, FIRST), (PeerState.DEAD, HERE), (PeerState.LEFT, HERE)]
+    ("state", "acting"),
+    [(PeerState.ALIVE, FIRST), (PeerState.SUSPECT, FIRST), (PeerState.DEAD, HERE), (PeerState.LEFT, HERE)],
+    ids=NAMES.get,
 )
 async def test_a_suspect_keeps_its_work_and_a_dead_node_loses_it(home: SecondHome, state: PeerState, acting: PeerId) -> None:
     home.hears(THIRD)
@@ -94,6 +97,7 @@ async def test_a_node_that_is_cut_off_keeps_waiting_and_counts_anew_in_company(h
 @pytest.mark.parametrize(
     ("status", "proven", "acting"),
     [("Cordoned", True, HERE), ("Gone", True, THIRD), ("Pending", True, THIRD), ("Active", False, THIRD)],
+    ids=NAMES.get,
 )
 def test_only_members_act_and_this_node_is_no_exception(home: SecondHome, status: str, proven: bool, acting: PeerId) -> None:
     home.hears(FIRST)
@@ -103,7 +107,7 @@ def test_only_members_act_and_this_node_is_no_exception(home: SecondHome, status
     assert home.acting.of(SPACE) == acting
 
 
-@pytest.mark.parametrize(("version", "acting"), [("0.6.0", FIRST), ("0.5.0", HERE), ("", HERE)])
+@pytest.mark.parametrize(("version", "acting"), [("0.6.0", FIRST), ("0.5.0", HERE), ("", HERE)], ids=NAMES.get)
 def test_a_release_that_lacks_the_kind_is_passed_over_for_it(home: SecondHome, version: str, acting: PeerId) -> None:
     home.hears(FIRST, version=version)
     assert [home.acting.of(SPACE, able) for able in (knows_autoscalers, knows_backups)] == [acting, acting]
