@@ -23,7 +23,7 @@ SERVE = "trap 'exit 0' TERM; echo $0 $TOKEN; sleep 100000 & wait $!"
 
 def workload(name: str, *, namespace: str = "default", replicas: int = 1, says: str = "one", **spec: Any) -> dict[str, Any]:
     """One that says ``says`` and its token. What else the specification has is in ``spec``."""
-    probe = {"exec": {"command": ["true"]}, "initialDelaySeconds": READY_AFTER_S, "periodSeconds": 1}
+    probe = {"exec": {"command": ["true"]}, "initialDelaySeconds": READY_AFTER_S, "periodSeconds": 5}
     container = {
         "name": name,
         "image": "veil.dev/busybox:1",

@@ -21,6 +21,8 @@ SMALLER_BYTES = WHOLE_MAX_BYTES + (1 << 20)
 def monorepo(work: Work) -> Work:
     """Sources of 12 MB beside what is deployed, in files that are small enough to be manifests."""
     contents = random.Random(1)
+    for git in (work.git, work.served):  # random bytes have no deltas, and the search for some takes seconds in each fetch
+        git("config", "pack.window", "0")
     for number in range(24):
         path = work.folder / "src" / f"part{number % 4}" / f"{number}.bin"
         path.parent.mkdir(parents=True, exist_ok=True)

@@ -1,6 +1,7 @@
 """What a node can ask another one: the questions of each request, by its name."""
 
 import secrets
+from functools import cache
 from itertools import count
 
 from msgspec import inspect
@@ -102,8 +103,13 @@ def _of_a_round(peer: Peer) -> list[Message]:
     return [_an(kind, **known) for kind in kinds if kind is not Message]
 
 
+@cache
+def _example_of(kind: type[Message]) -> Message:
+    return example(inspect.type_info(kind), count(1))
+
+
 def _an(kind: type[Message], **known: object) -> Message:
-    value: Message = example(inspect.type_info(kind), count(1))
+    value = _example_of(kind)
     return kind(**{name: known.get(name, getattr(value, name)) for name in value.__struct_fields__})
 
 

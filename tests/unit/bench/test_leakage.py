@@ -61,6 +61,7 @@ def test_the_bound_would_notice_levels_of_what_is_left_over_alone() -> None:
     assert told(earlier, Rounds(), 1)[8] > EIGHT[1]
 
 
+@pytest.mark.long
 def test_a_committee_member_that_asks_sees_more_than_who_won(cluster: Cluster) -> None:
     """Of one decision: who won, who is among the best, all in their order."""
     found = [told(cluster, Rounds(sees=sees), 1, decisions=1)[1] for sees in ("winner", "marks", "order")]
@@ -106,6 +107,7 @@ class SeekingOut(Spreading):
         return super().offered(np.where(np.isfinite(keys) & (np.arange(keys.shape[1]) == 0), -1.0, keys), left)
 
 
+@pytest.mark.long
 def test_spreading_tells_no_more_than_anti_affinity(cluster: Cluster) -> None:
     def bits(kind: type[Spreading], *organisations: int) -> float:
         return bulk(cluster, kind(replicas=3, organisations=organisations), every=EVERY)[1]

@@ -103,6 +103,7 @@ def test_the_order_of_nodes_is_a_tie_break_only(past: History) -> None:
     assert len(set(keys[0].tolist())) == 32
 
 
+@pytest.mark.long
 def test_the_default_profile_packs_better_than_first_fit_and_its_twins(past: History) -> None:
     encoding = default_encoding()
     policies = {name: make for name, make in packing.POLICIES.items() if name != "random"} | {

@@ -52,6 +52,7 @@ def pieces_of(keys: JointKeys, member: int) -> list[Secret]:
 
 
 @pytest.mark.parametrize("dealers", DEALERS)
+@pytest.mark.simulation
 def test_the_secret_is_bits_and_each_dealers_terms_are_whole_words(dealers: int) -> None:
     run, _ = made(dealers)
     assert set(run.secret(0).tolist()) == {0, 1}
@@ -62,6 +63,7 @@ def test_the_secret_is_bits_and_each_dealers_terms_are_whole_words(dealers: int)
 
 
 @pytest.mark.parametrize("changed", range(3))
+@pytest.mark.simulation
 def test_one_dealers_seed_changes_half_of_all_joint_bits(changed: int) -> None:
     """So the others together know neither the secret nor the noise."""
     before, _ = made(3)
