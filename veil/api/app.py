@@ -3,6 +3,7 @@
 from aiohttp import web
 from aiohttp.typedefs import Middleware
 
+from veil.api.access.authentication import as_oneself
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
 from veil.api.routes.documents import DocumentRoutes
@@ -15,7 +16,9 @@ from veil.api.routes.requests import API_BODY_MAX_BYTES
 
 def application(backend: Backend, *middlewares: Middleware) -> web.Application:
     """Returns a fresh application with all routes. ``middlewares`` run inside the one that renders errors."""
-    app = web.Application(client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, with_remarks])
+    app = web.Application(
+        client_max_size=API_BODY_MAX_BYTES, middlewares=[timed, as_status, *middlewares, as_oneself, with_remarks]
+    )
     for routes in (
         DocumentRoutes(backend),
         ReportRoutes(backend),

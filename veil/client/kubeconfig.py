@@ -21,6 +21,7 @@ VARIABLE = "VEIL_KUBECONFIG"
 DEFAULT_PATH = Path("~/.veil/config")
 FILE_MAX_BYTES = 1024 * 1024
 
+_ANOTHER_USER = ("as", "as-groups", "as-uid", "as-user-extra")
 _HINT = "start a cluster with `veil dev up`, or set VEIL_KUBECONFIG to a node's api/kubeconfig (in its directory)"
 
 
@@ -66,6 +67,11 @@ def load(path: Path | None = None, context: str = "") -> KubeConfig:
     server = str(cluster.get("server", ""))
     if not server.startswith(("https://", "unix://")):
         raise ConfigInvalid(f"{path}: the server {server!r} is not https:// or unix://", hint=_HINT)
+    if other := [key for key in _ANOTHER_USER if user.get(key)]:
+        raise ConfigInvalid(
+            f"{path}: the user {chosen['user']!r} has {other[0]}, and Veil does not act as another user or group",
+            hint="remove it to act with the token's own rights",
+        )
     token = user.get("token")
     return KubeConfig(
         server=server.rstrip("/"),

@@ -52,6 +52,11 @@ def test_the_variable_names_the_file(tmp_path: Path) -> None:
             "clusters: [{name: y, cluster: {server: 'https://a', certificate-authority-data: '?'}}]}",
             "cannot be read",
         ),
+        (
+            "{current-context: x, contexts: [{name: x, context: {cluster: y, user: z}}], "
+            "clusters: [{name: y, cluster: {server: 'https://a'}}], users: [{name: z, user: {token: t, as: reader}}]}",
+            "does not act as another user",
+        ),
     ],
 )
 def test_a_damaged_file_is_said_so_with_a_hint(tmp_path: Path, text: str | None, said: str) -> None:

@@ -2,6 +2,7 @@
 
 import hmac
 import os
+import re
 import secrets
 from pathlib import Path
 
@@ -13,7 +14,7 @@ from veil.api.discovery import entries_of
 from veil.api.kinds import KINDS, find_kind
 from veil.api.ports import Caller
 from veil.api.status import Rejected
-from veil.errors import ConfigInvalid
+from veil.errors import ConfigInvalid, Forbidden
 from veil.inbound.web_port import recognised
 from veil.types import Obj, Secret
 
@@ -21,6 +22,9 @@ TOKEN_BYTES = 32
 
 OPEN_PATHS = frozenset({"/healthz", "/livez", "/readyz"})
 """What answers without a token."""
+
+_DISCOVERY = re.compile(r"/(api(/v1)?|apis(/[^/]+){0,2}|openapi/.+)/?")
+"""The same for every user. kubectl asks here first, and shows no message if it is refused here."""
 
 
 def ensure_token(path: Path) -> Secret:
@@ -52,6 +56,15 @@ def bearer(token: Secret) -> Middleware:
         return await handler(request)
 
     return check
+
+
+@web.middleware
+async def as_oneself(request: web.Request, handler: Handler) -> web.StreamResponse:
+    """Refuses a request in another user's name (`kubectl --as`), which would otherwise have all rights of its sender."""
+    is_discovery = request.method == "GET" and _DISCOVERY.fullmatch(request.url.raw_path)
+    if not is_discovery and any(name.lower().startswith("impersonate-") for name in request.headers):
+        raise Forbidden("Veil does not act as another user or group", hint="leave out --as, --as-group and --as-uid")
+    return await handler(request)
 
 
 def rules(caller: Caller, asked: Obj) -> Obj:
