@@ -307,13 +307,16 @@ soak-storms: setup ## the same with four organisations for an hour (MINUTES=, SE
 	@$(FRESH) STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py
 
 # ------------------------------------------------------------------ building it
-.PHONY: contracts docs format
+.PHONY: contracts docs protobuf format
 contracts: setup ## compile the contracts and write their reference; both are committed and reproducible
 	@cd contracts && node build.js
 	@$(BIN)/python contracts/reference.py
 
 docs: setup ## write the reference pages that are made from the code
 	@$(BIN)/python -m docs.reference.generate
+
+protobuf: ## write the table by which the API decodes Kubernetes' protobuf, and its examples (Go)
+	@cd packaging/protobuf && go run . $(CURDIR)/veil/api/kubernetes/protobuf.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
 
 .PHONY: image
 image: setup .setup/image-tools ## Veil's image for Kubernetes, as an OCI layout in dist/image (BASE= an image of Debian 12; root)

@@ -651,13 +651,22 @@ async def test_cronjobs(served: FakeNode, kubectl: Run) -> None:
     assert (await kubectl("delete", "cronjob", "backup", "tick")).code == 0
 
 
-async def test_what_protobuf_cannot_say_of_a_template_is_refused(served: FakeNode, kubectl: Run) -> None:
+async def test_a_template_comes_whole_as_protobuf(served: FakeNode, kubectl: Run) -> None:
     await kubectl("apply", "-f", "-", stdin=CRONJOB)
     live = served.store.get("CronJob", "default", "backup")
     live["spec"]["workload"]["spec"]["template"]["hostname"] = "db"
     served.store.put(live)
-    refused = await kubectl("create", "job", "by-hand", "--from=cronjob/backup")
-    assert (refused.code, "apply it as a manifest" in refused.err) == (1, True), refused
+    made = await kubectl("create", "job", "by-hand", "--from=cronjob/backup")
+    assert (made.code, "the host name is the pod's name" in made.err) == (0, True), made
+
+
+@pytest.mark.parametrize("other", [("--as=reader",), ("--as=reader", "--as-group=viewers")])
+async def test_acting_as_another_user_is_refused(served: FakeNode, kubectl: Run, other: tuple[str, ...]) -> None:
+    assert (await kubectl("create", "configmap", "kept")).code == 0
+    for words in (("delete", "configmap", "kept"), ("get", "secrets"), ("get", "namespaces"), ("auth", "can-i", "get", "pods")):
+        refused = await kubectl(*other, *words)
+        assert (refused.code, "does not act as another user" in refused.err) == (1, True), refused
+    assert served.store.find("ConfigMap", "default", "kept")
 
 
 DAEMONSET = """

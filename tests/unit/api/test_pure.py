@@ -11,7 +11,7 @@ from tests.doubles.api import a_workload, an_instance
 from veil.api import discovery
 from veil.api.field_managers import apply, noted
 from veil.api.kinds import INSTANCE, NODE, POD, WORKLOAD, Column
-from veil.api.kubernetes import openapi, protobuf
+from veil.api.kubernetes import openapi
 from veil.api.kubernetes.pods import pod
 from veil.api.kubernetes.tables import age, cell, table
 from veil.api.status import Rejected, status_of
@@ -409,37 +409,6 @@ def test_openapi_is_made_of_the_schemas() -> None:
     assert "$defs" not in str(document)
     patch = document["paths"]["/apis/veil.dev/v1alpha1/namespaces/{namespace}/workloads/{name}"]["patch"]
     assert "fieldValidation" in str(patch["parameters"])
-
-
-# kubectl's protobuf
-
-
-def field(number: int, content: bytes) -> bytes:
-    return bytes([number << 3 | 2, len(content)]) + content
-
-
-def wrapped(version: str, kind: str, raw: bytes) -> bytes:
-    named = field(1, field(1, version.encode()) + field(2, kind.encode()))
-    return protobuf.MAGIC + named + field(2, raw) + field(3, b"") + field(4, b"")
-
-
-def test_protobuf_bodies_are_read() -> None:
-    label = field(11, field(1, b"a") + field(2, b"b"))
-    raw = field(1, field(1, b"team") + field(2, b"") + label + b"\x38\x00") + field(2, b"") + field(3, b"")
-    assert protobuf.decode(wrapped("v1", "Namespace", raw)) == {
-        "apiVersion": "v1",
-        "kind": "Namespace",
-        "metadata": {"name": "team", "labels": {"a": "b"}},
-    }
-
-
-@given(st.binary(max_size=64))
-def test_any_other_bytes_are_refused(data: bytes) -> None:
-    for body in (data, protobuf.MAGIC + data, wrapped("v1", "Namespace", data)):
-        try:
-            assert isinstance(protobuf.decode(body), dict)
-        except InvalidInput:
-            continue
 
 
 # assembling

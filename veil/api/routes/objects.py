@@ -99,7 +99,9 @@ class ObjectRoutes:
     async def _delete(self, request: web.Request, target: RequestTarget) -> web.Response:
         options, asked = options_of(request), await body_of(request)
         asked = _grace(request.query) | (asked if isinstance(asked, dict) else {})
-        if asked.get("dryRun") == ["All"]:
+        if dry_run := asked.get("dryRun"):
+            if dry_run != ["All"]:
+                raise InvalidInput(f'dryRun: {dry_run!r}: the only value is ["All"]')
             options = replace(options, dry_run=True)
         if target.name:
             last = await self._delete_one(target, options, asked)

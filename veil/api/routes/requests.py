@@ -1,4 +1,4 @@
-"""Reads the options and the body of a request: JSON, YAML for apply patches, or one of the few protobuf messages of kubectl."""
+"""Reads the options and the body of a request: JSON, YAML for apply patches, or the protobuf of kubectl and client-go."""
 
 from typing import Any
 
