@@ -7,12 +7,13 @@ service manager, a shell and `veil dev` configure it in the same way. Secrets ar
 import difflib
 import os
 import re
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import MISSING, Field, dataclass, field, fields
 from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
+from veil import env_file
 from veil import setting_values as value
 from veil.errors import ConfigInvalid
 
@@ -543,10 +544,12 @@ _GROUPS = {"": NodeSettings, "mesh": MeshLimits, "kubernetes": KubernetesSetting
 
 def read_env_file(path: Path) -> dict[str, str]:
     """The lines ``NAME=value`` in ``path``, if there is one."""
-    if not path.exists():
-        return {}
-    lines = (line.strip() for line in path.read_text().splitlines())
-    return dict(line.split("=", 1) for line in lines if "=" in line and not line.startswith("#"))
+    return env_lines(path).values
+
+
+def env_lines(path: Path) -> env_file.EnvFile:
+    """Returns the values in ``path``, and what is wrong with its other lines. Raises ConfigInvalid if it is unreadable."""
+    return env_file.read(path, settings_by_variable())
 
 
 def settings_by_variable() -> "dict[str, tuple[str, Field[Any]]]":
@@ -556,37 +559,54 @@ def settings_by_variable() -> "dict[str, tuple[str, Field[Any]]]":
 
 def unknown_variables(environment: Mapping[str, str] | None = None) -> list[str]:
     """A sentence for each VEIL_… in the environment that means nothing: somebody may have mistyped a setting."""
-    found = sorted((os.environ if environment is None else environment).items())
-    own = [name for name, value in found if name.startswith("VEIL_") and not _OF_SERVICES.search(f"{name}={value}")]
-    return _unknown(name for name in own if name not in NO_SETTINGS and not name.startswith(_OF_TESTS))
+    return [_unknown(name) for name in _strays(os.environ if environment is None else environment)]
 
 
-def _unknown(names: Iterable[str]) -> list[str]:
-    known = settings_by_variable()
-    near = {name: difflib.get_close_matches(name, known, 1, 0.8) for name in names if name not in known}
-    return [f"{name}: no such setting" + (f"; did you mean {found[0]}?" if found else "") for name, found in near.items()]
+def _strays(environment: Mapping[str, str]) -> list[str]:
+    taken = {*settings_by_variable(), *NO_SETTINGS}
+    own = [name for name, text in environment.items() if name.startswith("VEIL_") and not _OF_SERVICES.search(f"{name}={text}")]
+    return sorted(name for name in own if name not in taken and not name.startswith(_OF_TESTS))
+
+
+def _unknown(name: str) -> str:
+    near = difflib.get_close_matches(name, settings_by_variable(), 1, 0.8)
+    return f"{name}: no such setting" + (f"; did you mean {near[0]}?" if near else "")
+
+
+def _lost_limits(file: env_file.EnvFile, environment: Mapping[str, str]) -> Iterator[str]:
+    """Yields a sentence for each limit that the environment empties or misspells."""
+    for name in env_file.LIMITS:
+        if file.values.get(name, "") not in ("", "0") and environment.get(name) == "":
+            yield f"{name}: is empty in the environment, which would lift the limit of {file.places[name]}: remove one of them"
+    for name in _strays(environment):
+        if environment[name] and env_file.meant(name, settings_by_variable()) in env_file.LIMITS:
+            yield f"in the environment, {_unknown(name)}"
 
 
 def load_settings(directory: Path, environment: Mapping[str, str] | None = None) -> NodeSettings:
     """The settings of the node in ``directory`` (whatever VEIL_DIR says): the environment first, then ``node.env``.
 
-    Raises ConfigInvalid, naming every variable that is missing, unknown or wrong.
+    Raises ConfigInvalid, naming every variable that is missing, unknown or wrong, and every limit that would be lost.
     """
     environment = os.environ if environment is None else environment
     known = settings_by_variable()
-    values = read_env_file(directory / ENV_FILE)
-    wrong = _unknown(values)
-    values |= {name: value for name, value in environment.items() if name in known} | {"VEIL_DIR": str(directory)}
+    file = env_lines(directory / ENV_FILE)
+    wrong = [f"{place}: {_unknown(name)}" for name, place in file.places.items() if name not in known]
+    wrong += [*file.refused, *_lost_limits(file, environment)]
+    values = file.values | {name: value for name, value in environment.items() if name in known} | {"VEIL_DIR": str(directory)}
     parsed: dict[str, dict[str, Any]] = {group: {} for group in _GROUPS}
     for variable, (group, item) in known.items():
         if values.get(variable, "") == "":
             if item.default is MISSING:
                 wrong.append(f"{variable}: not set ({item.metadata['doc']})")
             continue
+        place = "" if variable in environment or variable not in file.places else f"{file.places[variable]}: "
         try:
             parsed[group][item.name] = item.metadata["parse"](values[variable])
         except ValueError as error:
-            wrong.append(f"{variable}: {values[variable]!r} {error}")
+            wrong.append(f"{place}{variable}: {values[variable]!r} {error}")
+        if variable in env_file.LIMITS and parsed[group].get(item.name) == ():
+            wrong.append(f"{place}{variable}: {values[variable]!r} names nothing, and so sets no limit: fill it in, or remove it")
     if wrong:
         raise ConfigInvalid("\n".join(wrong), hint=f"set them in the environment or in {directory / ENV_FILE}")
     if "docker_socket" in parsed[""] and "runtime" not in parsed[""] and _may_choose_docker(directory):

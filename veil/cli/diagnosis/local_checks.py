@@ -20,7 +20,7 @@ from veil.chain.endpoints.rpc import Call, Header, Rpc, RpcAnswer
 from veil.chain.events.first_block import check_first_block
 from veil.cli.diagnosis import cluster_checks, route_checks
 from veil.cli.diagnosis.node_checks import CheckResult, Level
-from veil.config import NodeSettings, load_settings
+from veil.config import ENV_FILE, NodeSettings, env_lines, load_settings
 from veil.errors import ChainUnavailable, ConfigInvalid, VeilError
 from veil.fhe.evaluation import installed
 from veil.identity import Identity, peer_id_text
@@ -46,7 +46,10 @@ def findings(directory: Path, now_s: float) -> Iterator[CheckResult]:
     except ConfigInvalid as error:
         yield CheckResult("settings", Level.FAIL, error.message.replace("\n", "; "), error.hint)
         return
-    yield CheckResult("settings", Level.OK, f"{directory}: node {settings.name}")
+    if ignored := env_lines(directory / ENV_FILE).ignored:
+        yield CheckResult("settings", Level.WARN, "; ".join(ignored), f"correct {directory / ENV_FILE}")
+    else:
+        yield CheckResult("settings", Level.OK, f"{directory}: node {settings.name}")
     yield from _keys(settings)
     yield from _journal(settings)
     yield from asyncio.run(_chain(settings, now_s))

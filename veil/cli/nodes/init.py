@@ -11,6 +11,7 @@ from typing import Any
 
 import click
 
+from veil.cli.output import print_warning
 from veil.cli.registry.administration import KEYSTORE, PATH, output_option, print_fields, signer_of
 
 PORT = 4001
@@ -74,14 +75,19 @@ def _is_in_a_pod() -> bool:
 
 
 def _settings_in(registry: Path | None) -> dict[str, str]:
-    from veil.config import read_env_file, settings_by_variable
+    from veil.config import env_lines, settings_by_variable
     from veil.errors import ConfigInvalid
 
     if registry is None:
         return {}
     if not registry.is_file():
         raise ConfigInvalid(f"{registry}: there is no such file", hint="ask the registry's administrator for it")
-    values = read_env_file(registry)
+    file = env_lines(registry)
+    if file.refused:
+        raise ConfigInvalid("\n".join(file.refused), hint="correct the file, or ask the registry's administrator for it again")
+    for sentence in file.ignored:
+        print_warning(sentence)
+    values = file.values
     unknown = sorted(values.keys() - settings_by_variable().keys())
     if unknown or not values.get("VEIL_CONTRACT_ADDRESS"):
         said = f"no such setting: {', '.join(unknown)}" if unknown else "no VEIL_CONTRACT_ADDRESS"

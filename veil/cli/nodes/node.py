@@ -66,7 +66,7 @@ node.add_old_name("payee", set_payee)
 def run(directory: Path, log_level: str) -> None:
     """Run the node in --dir until SIGTERM or SIGINT. Its containers keep running when it stops."""
     from veil import memory
-    from veil.config import ENV_FILE, load_settings, read_env_file, unknown_variables
+    from veil.config import ENV_FILE, env_lines, load_settings, unknown_variables
     from veil.node import log_lines
     from veil.node.lock import only_node
 
@@ -74,9 +74,10 @@ def run(directory: Path, log_level: str) -> None:
     memory.collect_rarely()
     settings = load_settings(directory)
     log_lines.begin(log_level, settings.log_format)
-    for sentence in unknown_variables():
+    file = env_lines(settings.directory / ENV_FILE)
+    for sentence in (*file.ignored, *unknown_variables()):
         log.warning("%s", sentence)
-    given = read_env_file(settings.directory / ENV_FILE) | os.environ
+    given = file.values | os.environ
     if given.get("VEIL_DOCKER_SOCKET") and not given.get("VEIL_RUNTIME") and settings.runtime != "docker":
         log.warning("VEIL_DOCKER_SOCKET is not used: this node's containers are in containerd, until VEIL_RUNTIME=docker is set")
     with only_node(settings.directory):

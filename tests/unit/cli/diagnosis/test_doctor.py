@@ -284,6 +284,13 @@ def test_a_directory_that_is_none_says_which_settings_are_missing(tmp_path: Path
     assert "VEIL_CHAIN_RPC" in found["settings"].said
 
 
+def test_a_line_of_the_settings_without_effect_is_named(directory: Path) -> None:
+    with (directory / "node.env").open("a") as file:
+        file.write("VEIL_LOG_FORMAT: json\n")
+    found = local(directory)["settings"]
+    assert (found.level, "node.env:5: " in found.said) == (Level.WARN, True)
+
+
 def test_keys_that_are_missing_open_or_another_nodes_are_found(directory: Path) -> None:
     assert local(directory)["keys"].level is Level.OK
     (directory / "peer.key").chmod(0o644)

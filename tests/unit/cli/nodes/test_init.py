@@ -136,3 +136,10 @@ def test_what_cannot_be_used_leaves_nothing_behind(
     assert run(["node", "init", "--dir", str(tmp_path / "a"), *(one.format(tmp=tmp_path) for one in arguments)]) == 1
     assert said in capsys.readouterr().err
     assert not (tmp_path / "a").exists()
+
+
+def test_a_limit_in_the_registrys_file_is_not_lost(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+    (tmp_path / "sent").write_text(f"{WHERE}VEIL_ALLOWED_OWNERS: {REGISTRY}\n")
+    assert run(["node", "init", "--dir", str(tmp_path / "node"), "--registry", str(tmp_path / "sent")]) != 0
+    assert "sent:4" in capsys.readouterr().err
+    assert not (tmp_path / "node").exists()
