@@ -2,7 +2,7 @@
 
 People set with annotations what the kind has no fields for. Two of them are fields of ours. Some only lift a controller's own
 limits, which are none here. All others change who gets in, or where to. One that was overlooked would open a door, so they are
-errors.
+errors. :mod:`veil.manifest.network.exposure` judges classes, and the annotations of all other controllers.
 """
 
 from collections.abc import Iterator
@@ -73,8 +73,8 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
     """Yields the rules that an Ingress breaks and that its schema cannot say."""
     spec = obj["spec"]
     for name, value in (obj["metadata"].get("annotations") or {}).items():
-        controller, said = _split(name)
-        if controller in _CONTROLLERS and said not in _LIFTED and _USUAL.get(said) != value:
+        said = _split(name)[1]
+        if is_of_known_controller(name) and said not in _LIFTED and _USUAL.get(said) != value:
             yield ("metadata", "annotations", name), "is not supported: remove it, and check that the site works without it"
     if "defaultBackend" not in spec and not spec.get("rules"):
         yield ("spec",), "has no backend: name rules, or a defaultBackend"
@@ -94,6 +94,11 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
                 ("spec", "tls", index),
                 "an issuer certifies only single names: get the certificate for *.… elsewhere, or name each host",
             )
+
+
+def is_of_known_controller(annotation: str) -> bool:
+    """True if :func:`broken` judges the annotation."""
+    return _split(annotation)[0] in _CONTROLLERS
 
 
 def hosts(spec: Obj) -> list[str]:

@@ -12,7 +12,7 @@ from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.git_sources import broken_source
 from veil.manifest.kubernetes import cronjobs
 from veil.manifest.kubernetes.pods import is_bare
-from veil.manifest.network import ingresses, network_policies, node_ports
+from veil.manifest.network import exposure, ingresses, network_policies, node_ports
 from veil.manifest.parse import Path
 from veil.manifest.placement import contradictions
 from veil.manifest.references import references
@@ -71,6 +71,7 @@ def broken_rules(obj: dict[str, Any]) -> Iterator[Broken]:
         yield from _service(obj["spec"])
     if obj["kind"] == "Ingress":
         yield from ingresses.broken(obj)
+    yield from exposure.broken(obj)
     if obj["kind"] == "NetworkPolicy":
         yield from network_policies.broken(obj)
     if obj["kind"] == autoscalers.KIND:
