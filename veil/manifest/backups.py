@@ -19,7 +19,7 @@ SECRET = "veil.dev/backup-secret"  # noqa: S105 - an annotation
 HOOK = "veil.dev/backup-hook"
 HOOK_CONTAINER = "veil.dev/backup-hook-container"
 HOOK_TIMEOUT = "veil.dev/backup-hook-timeout-seconds"
-_ANNOTATIONS = (EVERY, KEEP, SECRET, HOOK, HOOK_CONTAINER, HOOK_TIMEOUT)
+ANNOTATIONS = (EVERY, KEEP, SECRET, HOOK, HOOK_CONTAINER, HOOK_TIMEOUT)
 
 PERIODS_S = {"hourly": 3600, "daily": 86400, "weekly": 7 * 86400}
 DEFAULT_SECRET = "veil-backup"  # noqa: S105 - a name
@@ -78,8 +78,8 @@ def _rule(annotations: object) -> BackupRule | None:
 
 def _read(said: Mapping[str, str]) -> BackupRule:
     """Raises ValueError, with a sentence for the user."""
-    if unknown := sorted(said.keys() - _ANNOTATIONS):
-        raise ValueError(f"{unknown[0]} is unknown: there are {', '.join(_ANNOTATIONS)}")
+    if unknown := sorted(said.keys() - ANNOTATIONS):
+        raise ValueError(f"{unknown[0]} is unknown: there are {', '.join(ANNOTATIONS)}")
     if said.get(EVERY) not in PERIODS_S:
         raise ValueError(f"{EVERY} must be hourly, daily or weekly")
     return BackupRule(

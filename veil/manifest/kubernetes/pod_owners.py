@@ -114,8 +114,8 @@ class PodOwner(NamedTuple):
         if notes.get(TOGETHER, "false") not in ("false", False):
             said = notes.pop(TOGETHER)
             spec["together"], kept.wishes["together"] = said == "true" or said, True
-        if whole and spec["template"].get("hostNetwork"):
-            spec["template"].pop("network", None)
+        if whole and spec["template"].get("hostNetwork") and spec["template"].pop("network", None) == "none":
+            notes["veil.dev/network"] = "none"  # it has no effect, and validation says so
         notes |= {self.note: kept.text(self._own)}
         notes = {name: note for name, note in notes.items() if note}
         return {**new, "metadata": {**metadata, "annotations": notes}, "spec": spec}

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from veil.errors import LimitExceeded
-from veil.manifest import autoscalers
+from veil.manifest import autoscalers, own_names
 from veil.manifest.ending import ends
 from veil.manifest.envelope_room import WIDEST_RUN_NAME, require_room
 from veil.manifest.git_sources import broken_source
@@ -54,8 +54,9 @@ CONTAINERS_MAX = 32
 Broken = tuple[Path, str]
 
 
-def broken_rules(obj: dict[str, Any]) -> Iterator[Broken]:
-    """Yields every rule that ``obj``, which its schema allows, breaks."""
+def broken_rules(obj: dict[str, Any], *, in_file: bool = False) -> Iterator[Broken]:
+    """Yields every rule that ``obj``, which its schema allows, breaks. ``in_file``: it comes from a file, not from a request."""
+    yield from own_names.broken(obj, in_file=in_file)
     metadata = obj["metadata"]
     if obj["kind"] in ("Namespace", "Node") and "namespace" in metadata:
         yield ("metadata", "namespace"), f"a {obj['kind']} is in no namespace: remove it"
@@ -401,6 +402,7 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
         )
     if obj["kind"] == autoscalers.KIND:
         yield from autoscalers.remarks(obj)
+    yield from own_names.remarks(obj)
     yield from _without_network(obj)
     yield from _revealing_policy(obj)
     yield from _unheard_capabilities(obj["spec"]["template"] if obj["kind"] == "Workload" else {})

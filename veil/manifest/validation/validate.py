@@ -156,7 +156,7 @@ def _errors(located: Located, kinds: Sequence[str]) -> Iterator[FieldError]:
         if path not in (("apiVersion",), ("kind",)):
             yield from explain(located, path, error)
     if not found:
-        for path, message in broken_rules(value):
+        for path, message in broken_rules(value, in_file=bool(located.file)):
             yield located.error(path, message)
 
 

@@ -1,0 +1,108 @@
+"""An annotation below veil.dev/ takes effect, or its author hears why not."""
+
+import json
+
+import pytest
+
+from tests.unit.manifest.kubernetes.charts import manifest
+from veil.api.validation import admissible
+from veil.errors import ManifestInvalid
+from veil.gitops.annotations import FROM_GIT
+from veil.gitops.plan import KEPT_NOTES
+from veil.manifest.kubernetes.cronjobs import workload_for
+from veil.manifest.kubernetes.forms import form_of
+from veil.manifest.kubernetes.volume_claims import asked_of
+from veil.manifest.validation.validate import read, validate_object
+from veil.rollout.instance import STOPPED
+from veil.rollout.lives import BEGUN_ANEW, ENDING_SINCE, RUNS_SINCE
+from veil.rollout.names import TEMPLATE_GENERATION
+from veil.types import Obj
+
+NO_NETWORK, DAILY = {"veil.dev/network": "none"}, {"veil.dev/backup": "daily"}
+OWNERS = ("Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod")
+
+
+def at(obj: Obj, path: str, names: Obj, field: str = "annotations") -> Obj:
+    """Returns ``obj`` with ``names`` in the metadata below ``path``."""
+    part = obj
+    for step in path.split():
+        part = part[step]
+    part.setdefault("metadata", {}).setdefault(field, {}).update(names)
+    return obj
+
+
+def database(annotations: Obj) -> Obj:
+    claim = {"metadata": {"name": "data", "annotations": annotations}, "spec": asked_of("1Gi")}
+    return manifest({}, "StatefulSet", volumeClaimTemplates=[claim])
+
+
+def plain(kind: str, **more: Obj) -> Obj:
+    return {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}, **more}
+
+
+def ours(obj: Obj) -> Obj:
+    form = form_of(obj["apiVersion"], obj["kind"])
+    assert form is not None
+    return form.read(obj)
+
+
+@pytest.mark.parametrize(
+    ("obj", "said"),
+    [
+        (at(manifest({}), "spec template", NO_NETWORK), r"spec.template.metadata.annotations.*the Deployment, .* itself"),
+        (at(manifest({}, "Job"), "spec template", {"veil.dev/runtime-class": "gvisor"}), "has no effect here"),
+        (at(manifest({}, "CronJob"), "", NO_NETWORK), "the CronJob's jobTemplate"),
+        (at(manifest({}, "CronJob"), "spec jobTemplate spec template", NO_NETWORK), r"spec.jobTemplate.spec.template.metadata"),
+        (at(ours(manifest({})), "", NO_NETWORK), "field spec.template.network"),
+        (at(manifest({}), "", NO_NETWORK, "labels"), "write veil.dev/network as an annotation"),
+        (at(manifest({}), "spec template", {"veil.dev/runtimeClass": "gvisor"}, "labels"), "write veil.dev/runtime-class as"),
+        (at(plain("Namespace"), "", NO_NETWORK), "has no effect here"),
+        (manifest({"hostNetwork": True}, notes=NO_NETWORK), "hostNetwork is set"),
+        (manifest({}, notes={"veil.dev/runtimeClass": "gvisor"}), r"did you mean veil.dev/runtime-class\?"),
+        (manifest({}, "CronJob", notes={"veil.dev/netwrok": "none"}), r"did you mean veil.dev/network\?"),
+        (manifest({}, "Pod", notes={"veil.dev/xyz": "1"}), "use another prefix"),
+        (at(database({}), "", DAILY), "an entry of a StatefulSet's volumeClaimTemplates"),
+        (at(database({}), "spec template", DAILY), "belongs on a PersistentVolumeClaim"),
+        (database({"veil.dev/bakup": "daily"}), r"volumeClaimTemplates\[0\].*did you mean veil.dev/backup\?"),
+        (at(plain("PersistentVolumeClaim", spec=asked_of("1Gi")), "", {"veil.dev/backups": "daily"}), "did you mean"),
+        (at(plain("ConfigMap"), "", DAILY), "belongs on a PersistentVolumeClaim"),
+    ],
+)
+def test_an_unknown_or_misplaced_name_is_refused(obj: Obj, said: str) -> None:
+    with pytest.raises(ManifestInvalid, match=said) as caught:
+        validate_object(obj)
+    assert len(caught.value.errors) == 1
+
+
+@pytest.mark.parametrize("kind", OWNERS)
+def test_what_veil_shows_is_accepted_again(kind: str) -> None:
+    written = manifest({"enableServiceLinks": False}, kind, notes=NO_NETWORK | {"veil.dev/runtime-class": "gvisor"})
+    form = form_of(written["apiVersion"], kind)
+    assert form is not None
+    own = dict.fromkeys((FROM_GIT, *KEPT_NOTES, STOPPED, BEGUN_ANEW, ENDING_SINCE, RUNS_SINCE, TEMPLATE_GENERATION), "1")
+    stored = at(validate_object(written), "", own)
+    for shown in (stored, form.show(stored)):
+        read(json.dumps(shown), "shown.json")
+
+
+def test_a_copy_of_an_annotation_that_takes_effect_is_accepted() -> None:
+    """Kustomize and charts write one set of annotations everywhere."""
+    said = NO_NETWORK | {"veil.dev/confidential": "true"}
+    validate_object(at(manifest({}, notes=said), "spec template", said))
+    validate_object(at(database(DAILY), "", DAILY))
+    (warning,) = admissible(ours(at(plain("ConfigMap"), "", NO_NETWORK)), None, "Strict")[1]
+    assert "has no effect here" in warning
+
+
+def test_a_stored_workload_is_still_scaled_and_its_file_is_refused() -> None:
+    live = at(ours(at(manifest({}), "spec template", NO_NETWORK)), "", {TEMPLATE_GENERATION: "1"})
+    admitted, warnings = admissible({**live, "spec": {**live["spec"], "replicas": 3}}, live, "Strict")
+    assert admitted.spec["replicas"] == 3
+    assert any("veil.dev/network" in warning for warning in warnings)
+    with pytest.raises(ManifestInvalid, match=r"web\.json:1.*has no effect here"):
+        read(json.dumps(live), "web.json")
+
+
+def test_a_stored_cronjob_still_runs() -> None:
+    stored = ours(at(manifest({}, "CronJob"), "spec jobTemplate spec template", NO_NETWORK))
+    admissible(workload_for(stored, "web-1"), None, "Strict")

@@ -1,0 +1,147 @@
+"""Finds annotations below ``veil.dev/`` that Veil does not know, or does not read where they stand. Pure.
+
+Users ask with them for a sandbox, for no network or for backups, so one without effect is an error. Veil's controllers write some
+objects again, which must keep working whatever was stored: there it is a warning.
+"""
+
+from collections.abc import Iterator
+from difflib import get_close_matches
+from typing import Any, NamedTuple
+
+from veil.manifest import backups
+from veil.manifest.kubernetes import autoscaling, cronjobs, statefulsets
+from veil.manifest.kubernetes.pod_owners import ANNOTATED, TOGETHER
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.parse import Path
+from veil.manifest.runtime_class import class_of
+from veil.manifest.withheld import WITHHELD
+from veil.types import Obj
+
+PREFIX = "veil.dev/"
+
+_OF_USERS = (*ANNOTATED, TOGETHER, *backups.ANNOTATIONS)
+
+_STORED = f"{PREFIX}template-generation"
+"""The API puts this annotation on each write of a Workload that exists, and takes it off a new one."""
+
+WRITTEN_BY_VEIL = {
+    *(_STORED, WITHHELD, autoscaling.REST),
+    *(f"{PREFIX}{kind}" for kind in ("deployment", "statefulset", "daemonset", "job", "pod")),
+    *(f"{PREFIX}{name}" for name in ("restartedAt", "annotations-from-git", "supplied", "stopped")),
+    *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since")),
+}
+"""Users read these annotations back and apply them again, so they are accepted anywhere."""
+
+_WITH_PODS_BELOW = ("Workload", cronjobs.KIND, "Namespace", "GitSource")
+"""On other kinds an annotation for pods is harmless: tools copy one set of annotations to all objects."""
+
+
+class _Fault(NamedTuple):
+    path: Path
+    message: str
+    is_harmless: bool = False
+
+
+def broken(obj: Obj, *, in_file: bool) -> Iterator[tuple[Path, str]]:
+    """Yields the names for which an object that its schema allows is refused."""
+    if in_file or not _is_written_again(obj):
+        yield from ((fault.path, fault.message) for fault in _faults(obj) if not fault.is_harmless)
+
+
+def remarks(obj: Obj) -> Iterator[tuple[Path, str]]:
+    """Yields the names of a valid object that have no effect."""
+    return ((fault.path, fault.message) for fault in _faults(obj))
+
+
+def _is_written_again(obj: Obj) -> bool:
+    """True if the write may be an autoscaler's, a CronJob's run, or the record of a GitSource."""
+    metadata = obj["metadata"]
+    is_known = _STORED in _part(metadata, "annotations") or cronjobs.LABEL_CRONJOB in _part(metadata, "labels")
+    return obj["kind"] == "GitSource" or (obj["kind"] == "Workload" and is_known)
+
+
+def _faults(obj: Obj) -> Iterator[_Fault]:
+    for path, metadata, read_here in _places(obj):
+        for field in ("annotations", "labels"):
+            for name, value in _part(metadata, field).items():
+                if not name.lower().startswith(PREFIX) or name in WRITTEN_BY_VEIL:
+                    continue
+                where = (*path, field, name)
+                if field == "labels":
+                    if meant := _meant(name, alike=0.85):
+                        yield _Fault(where, f"has no effect as a label: write {meant} as an annotation")
+                elif name not in _OF_USERS:
+                    yield _Fault(where, f"is not an annotation of Veil{_guess(name)}")
+                elif name not in read_here and not _is_so_anyway(obj, name, value):
+                    is_harmless = name not in backups.ANNOTATIONS and obj["kind"] not in _WITH_PODS_BELOW
+                    yield _Fault(where, f"has no effect here: {_way_out(obj, name)}", is_harmless)
+
+
+def _places(obj: Obj) -> Iterator[tuple[Path, Obj, tuple[str, ...]]]:
+    """Yields each metadata of an object, and the names that are in order there.
+
+    Kubernetes' forms have turned the annotations for pods into fields by now. :mod:`veil.manifest.kubernetes.wishes` warns of a
+    misplaced ``together``.
+    """
+    workload = _workload(obj)
+    yield ("metadata",), obj["metadata"], backups.ANNOTATIONS if obj["kind"] == CLAIM else (TOGETHER,) if workload else ()
+    above: Path = ("spec", "workload") if obj["kind"] == cronjobs.KIND else ()
+    if above:
+        yield (*above, "metadata"), _part(workload, "metadata"), (TOGETHER,)
+    yield (*above, "spec", "template", "metadata"), _part(workload, "spec", "template", "metadata"), (TOGETHER,)
+    for index, claim in enumerate(_claim_templates(obj)):
+        yield ("spec", statefulsets.TEMPLATES, index, "metadata"), _part(claim, "metadata"), backups.ANNOTATIONS
+
+
+def _is_so_anyway(obj: Obj, name: str, value: object) -> bool:
+    """True if the object also says the same where it has an effect."""
+    if name not in ANNOTATED:
+        return any(_part(claim, "metadata", "annotations").get(name) == value for claim in _claim_templates(obj))
+    spec, (*above, field) = _part(_workload(obj), "spec"), ANNOTATED[name][0]
+    if field == "network" and _part(spec, "template").get("hostNetwork"):
+        return value != "none"
+    held = class_of(_part(spec, "template")) if field == "runtimeClass" else _part(spec, *above).get(field)
+    return value == (str(held).lower() if isinstance(held, bool) else held)
+
+
+def _way_out(obj: Obj, name: str) -> str:
+    if name in backups.ANNOTATIONS:
+        return f"it belongs on a {CLAIM}, or on an entry of a StatefulSet's {statefulsets.TEMPLATES}"
+    if name == f"{PREFIX}network" and _part(_workload(obj), "spec", "template").get("hostNetwork"):
+        return "hostNetwork is set: remove one of them"
+    field = ".".join(("spec", *(ANNOTATED[name][0] if name in ANNOTATED else ("together",))))
+    owner = (
+        "the CronJob's jobTemplate"
+        if obj["kind"] == cronjobs.KIND
+        else "the Deployment, StatefulSet, DaemonSet, Job or Pod itself"
+    )
+    return f"it belongs in the metadata of {owner}; in Veil's own form, set the Workload's field {field}"
+
+
+def _guess(name: str) -> str:
+    meant = _meant(name, alike=0.6)
+    return f", did you mean {meant}?" if meant else f": use another prefix for your own. There are {', '.join(_OF_USERS)}"
+
+
+def _meant(name: str, *, alike: float) -> str:
+    """Returns the annotation for users that is nearest to ``name``, and at least ``alike`` (0 to 1); empty for none."""
+    known = [one.removeprefix(PREFIX) for one in _OF_USERS]
+    near = get_close_matches(name.lower().removeprefix(PREFIX), known, 1, alike)
+    return PREFIX + near[0] if near else ""
+
+
+def _workload(obj: Obj) -> Obj:
+    """Returns the object if it is a Workload, and that of each run for a CronJob; empty for other kinds."""
+    return obj if obj["kind"] == "Workload" else _part(obj, "spec", "workload") if obj["kind"] == cronjobs.KIND else {}
+
+
+def _claim_templates(obj: Obj) -> list[Any]:
+    claims = statefulsets.OWNER.kept_of(obj).get(statefulsets.TEMPLATES) if obj["kind"] == "Workload" else None
+    return claims if isinstance(claims, list) else []
+
+
+def _part(value: object, *path: str) -> Obj:
+    """Returns the mapping at ``path``, or an empty one: no schema has checked the claim templates."""
+    for name in path:
+        value = value.get(name) if isinstance(value, dict) else None
+    return value if isinstance(value, dict) else {}
