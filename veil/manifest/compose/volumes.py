@@ -92,7 +92,9 @@ def _volume(draft: ServiceDraft, mount: _Mount) -> None:
     said = (draft.project.document.get("volumes") or {}).get(mount.source) or {}
     options = said.get("driver_opts") or {}
     device, kind = text(options.get("device")), text(options.get("type"))
-    if kind == "tmpfs":
+    if isinstance(said.get("external"), dict) or is_true(said.get("external")):
+        _existing(draft, mount, said)
+    elif kind == "tmpfs":
         tmpfs(draft, mount.target)
     elif device and kind in ("", "none") and "bind" in text(options.get("o")).split(","):
         _bind(draft, device, mount.target, read_only=mount.read_only)
@@ -105,16 +107,38 @@ def _volume(draft: ServiceDraft, mount: _Mount) -> None:
         _claim(draft, source, mount.target, read_only=mount.read_only, part=mount.part, storage_class=IMAGE_FILES)
 
 
+def _existing(draft: ServiceDraft, mount: _Mount, said: Obj) -> None:
+    """Mounts an external volume. Docker never creates one, so it gets no claim: a new one would be empty."""
+    named = said["external"] if isinstance(said["external"], dict) else {}
+    source = text(said.get("name") or named.get("name") or mount.source)
+    name = _claim_name(draft, dns_name(source), f"the external volume {source}")
+    draft.remarks.append(
+        f"{source}: is external, so no claim is made for it; {draft.name} waits for a {CLAIM} {name}. "
+        f"Before you apply {draft.name}, create that claim and copy the data into a Pod that mounts it (`veil cp`)"
+    )
+    _mount_claim(draft, name, mount.target, read_only=mount.read_only, part=mount.part)
+
+
+def _claim_name(draft: ServiceDraft, name: str, source: str) -> str:
+    """Returns ``name``, which from now on stands for ``source``. Raises ValueError if it stands for something else."""
+    claimed = draft.project.claimed
+    if claimed.setdefault(name, source) != source:
+        raise ValueError(f"{source} and {claimed[name]} would both be called {name}: rename one")
+    return name
+
+
 def _claim(
     draft: ServiceDraft, source: str, target: str, *, read_only: bool = False, part: str = "", storage_class: str = ""
 ) -> None:
-    name, shared, claimed = dns_name(source), draft.project.shared, draft.project.claimed
-    if claimed.setdefault(name, source) != source:
-        raise ValueError(f"{source} and {claimed[name]} would both be called {name}: rename one")
+    name, shared = _claim_name(draft, dns_name(source), source), draft.project.shared
     if f"{CLAIM}/{name}" not in shared:
         spec = asked_of(VOLUME_SIZE) | ({"storageClassName": storage_class} if storage_class else {})
         shared[f"{CLAIM}/{name}"] = {"apiVersion": "v1", "kind": CLAIM, "metadata": {"name": name}, "spec": spec}
         draft.remarks.append(f"{name}: {VOLUME_SIZE}; set the size that you need in its claim")
+    _mount_claim(draft, name, target, read_only=read_only, part=part)
+
+
+def _mount_claim(draft: ServiceDraft, name: str, target: str, *, read_only: bool, part: str) -> None:
     more = {**({"subPath": part} if part else {}), **({"readOnly": True} if read_only else {})}
     draft.mount({"name": name, "persistentVolumeClaim": {"claimName": name}}, target, **more)
 

@@ -375,3 +375,18 @@ def test_who_applies_a_compose_file_hears_of_the_way() -> None:
     with pytest.raises(ManifestInvalid, match="`veil convert -f` converts it to manifests") as caught:
         read("services: {web: {image: a}}", "compose.yaml")
     assert len(caught.value.errors) == 1
+
+
+@pytest.mark.parametrize(
+    ("said", "claim"),
+    [("{external: true}", "old"), ("{external: 'true', name: shop_db}", "shop-db"), ("{external: {name: db}}", "db")],
+)
+def test_an_external_volume_gets_no_new_claim(said: str, claim: str) -> None:
+    (web,) = of("volumes: ['old:/data']", top=f"volumes: {{old: {said}}}")
+    assert web.manifest["spec"]["template"]["spec"]["volumes"] == [{"name": claim, "persistentVolumeClaim": {"claimName": claim}}]
+    assert any("is external" in remark and f"PersistentVolumeClaim {claim}" in remark for remark in web.remarks)
+
+
+def test_a_new_volume_does_not_stand_in_for_an_external_one() -> None:
+    with pytest.raises(ManifestInvalid, match="would both be called db"):
+        of("volumes: ['old:/a', 'db:/b']", top="volumes: {old: {external: true, name: db}, db: {external: false}}")
