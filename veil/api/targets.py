@@ -8,6 +8,7 @@ from urllib.parse import unquote
 from veil.api.kinds import Kind, find_kind
 from veil.api.status import Rejected
 from veil.errors import InvalidInput
+from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS
 from veil.types import Obj
 
 Validation = Literal["Strict", "Warn", "Ignore"]
@@ -51,6 +52,8 @@ class Options:
     manager: str = ""
     force: bool = False
     validation: Validation = "Strict"
+    written_as: str = ""
+    """The kind of Kubernetes that a Workload stands for. A stored one of another kind is not the one that is meant."""
 
 
 def parse_target(raw_path: str) -> RequestTarget:
@@ -92,7 +95,10 @@ def parse_options(query: Mapping[str, str], user_agent: str = "") -> Options:
     manager = query.get("fieldManager") or user_agent.split("/", 1)[0]
     if len(manager) > MANAGER_MAX_CHARS or not manager.isprintable():
         raise InvalidInput("fieldManager: must be printable and at most MANAGER_MAX_CHARS=128 long")
-    return Options(dry_run=dry_run == "All", manager=manager, force=is_true(query.get("force", "")), validation=validation)
+    force, written_as = is_true(query.get("force", "")), query.get("writtenAs", "")
+    if written_as and written_as not in WORKLOAD_FORMS:
+        raise InvalidInput(f"writtenAs: {written_as!r}: one of {', '.join(WORKLOAD_FORMS)}")
+    return Options(dry_run=dry_run == "All", manager=manager, force=force, validation=validation, written_as=written_as)
 
 
 def is_true(text: str) -> bool:

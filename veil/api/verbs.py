@@ -31,6 +31,7 @@ from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.manifest import earlier_releases
 from veil.manifest.git_sources import unmasked
+from veil.manifest.kubernetes.shared_names import is_other_kind, kind_of
 from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
 from veil.manifest.records import record_of
@@ -203,6 +204,7 @@ class Verbs:
         live = self._store.find(kind.stored, target.namespace, target.name)
         if live is not None and not is_shown(kind, live):
             self._require_free(kind, target.namespace, target.name)
+        _require_kind(live, options)  # before another manager's fields are reported as conflicts
         applied = unmasked(applied, live)
         new = apply_fields(live, applied, manager=options.manager, force=options.force, now=self._now())
         if live is not None:
@@ -232,6 +234,11 @@ class Verbs:
     async def delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         """Deletes the object, and returns it as it was. An object with finalizers stays until they are gone."""
         kind, live = target.kind, self.deletable(caller, target, preconditions)
+        if is_other_kind(live, options.written_as):
+            raise NotFound(
+                f'{options.written_as} "{target.name}" not found',
+                hint=f"a {kind_of(live)} has that name: `veil delete {kind_of(live).lower()}/{target.name}` deletes that one",
+            )
         if options.dry_run:
             return live
         if live["metadata"].get("deletionTimestamp"):
@@ -259,6 +266,7 @@ class Verbs:
         kind, status_only = target.kind, target.subresource == "status"
         rights.check_update(caller, kind, status=status_only)
         rights.check_free_standing(live)
+        _require_kind(live, options)
         metadata = new["metadata"]
         wanted = metadata.get("resourceVersion")
         known = {live["metadata"]["resourceVersion"]}
@@ -444,6 +452,17 @@ def _object(kind: Kind, obj: Obj) -> Obj:
     if not isinstance((obj.get("metadata") or {}).get("annotations") or {}, dict):
         raise InvalidInput("metadata.annotations: must be a map of strings")
     return {**obj, "apiVersion": expected, "kind": name, "metadata": dict(obj.get("metadata") or {})}
+
+
+def _require_kind(live: Obj | None, options: Options) -> None:
+    """Raises AlreadyExists if the write would replace an object of another kind than its author wrote."""
+    if live is not None and is_other_kind(live, options.written_as):
+        kind, name = kind_of(live), live["metadata"]["name"]
+        raise AlreadyExists(
+            f'{options.written_as} "{name}" cannot be applied: a {kind} has that name, and all kinds that are Workloads share '
+            "their names",
+            hint=f"choose another name, or first run `veil delete {kind.lower()}/{name}`",
+        )
 
 
 def _without_node(pod: Obj, shown: Obj) -> Obj:

@@ -90,9 +90,11 @@ class ApiClient:
     async def create(self, resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool = False) -> Obj:
         return await self.send(requests.create(resource, obj, namespace, dry_run=dry_run))
 
-    async def update(self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False) -> Obj:
+    async def update(
+        self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = ""
+    ) -> Obj:
         """Replace; fails with Conflict when the object's resourceVersion is not the current one."""
-        return await self.send(requests.update(resource, obj, subresource=subresource, dry_run=dry_run))
+        return await self.send(requests.update(resource, obj, subresource=subresource, dry_run=dry_run, written_as=written_as))
 
     async def apply(self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False) -> Obj:
         """Server-side apply."""

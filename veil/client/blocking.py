@@ -130,9 +130,11 @@ class BlockingClient:
     def create(self, resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool = False) -> Obj:
         return self.send(requests.create(resource, obj, namespace, dry_run=dry_run))
 
-    def apply(self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False) -> Obj:
+    def apply(
+        self, resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
+    ) -> Obj:
         """Server-side apply."""
-        return self.send(requests.apply(resource, obj, manager=manager, force=force, dry_run=dry_run))
+        return self.send(requests.apply(resource, obj, manager=manager, force=force, dry_run=dry_run, written_as=written_as))
 
     def update(self, resource: Resource, obj: Obj) -> Obj:
         """Replace; fails with Conflict when the object's resourceVersion is not the current one."""
@@ -142,8 +144,10 @@ class BlockingClient:
         """JSON merge patch."""
         return self.send(requests.patch(resource, name, change, namespace))
 
-    def delete(self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", dry_run: bool = False) -> Obj:
-        return self.send(requests.delete(resource, name, namespace, uid=uid, dry_run=dry_run))
+    def delete(
+        self, resource: Resource, name: str, namespace: str = "", *, uid: str = "", dry_run: bool = False, written_as: str = ""
+    ) -> Obj:
+        return self.send(requests.delete(resource, name, namespace, uid=uid, dry_run=dry_run, written_as=written_as))
 
     def fits(self, objects: Sequence[Obj], namespace: str = "", *, timeout_s: float = 0) -> Obj:
         """Returns a FitReview (:mod:`veil.client.fits`) of the workloads among ``objects``. Nothing is started or reserved.

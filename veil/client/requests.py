@@ -2,6 +2,9 @@
 
 Both clients (:mod:`veil.client.api` on asyncio, :mod:`veil.client.blocking` for the command line) send what is built here,
 so that they cannot differ in what they ask.
+
+``written_as`` names the kind of Kubernetes, such as Deployment, that a Workload stands for. The node then refuses to change a
+Workload of another such kind, and finds none to delete.
 """
 
 from collections.abc import Sequence
@@ -91,13 +94,13 @@ def create(resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool =
     )
 
 
-def update(resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False) -> Call:
+def update(resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = "") -> Call:
     """Replace the object of that name; its resourceVersion, when it has one, must still be the current one."""
     meta = obj["metadata"]
     return Call(
         method="PUT",
         path=resource.path(meta.get("namespace", ""), meta["name"], subresource),
-        query=_options(dryRun=_dry(dry_run), fieldValidation="Strict"),
+        query=_options(dryRun=_dry(dry_run), fieldValidation="Strict", writtenAs=written_as),
         body=msgspec.json.encode(obj),
     )
 
@@ -112,25 +115,29 @@ def patch(resource: Resource, name: str, change: Any, namespace: str = "", *, fo
     )
 
 
-def apply(resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False) -> Call:
+def apply(
+    resource: Resource, obj: Obj, *, manager: str, force: bool = False, dry_run: bool = False, written_as: str = ""
+) -> Call:
     """Server-side apply: make the object's fields, owned by ``manager``, what ``obj`` says; creates it when missing."""
     meta = obj["metadata"]
     return Call(
         method="PATCH",
         path=resource.path(meta.get("namespace", ""), meta["name"]),
-        query=_options(fieldManager=manager, force=force, dryRun=_dry(dry_run), fieldValidation="Strict"),
+        query=_options(fieldManager=manager, force=force, dryRun=_dry(dry_run), fieldValidation="Strict", writtenAs=written_as),
         body=msgspec.json.encode(obj),
         content_type=APPLY,
     )
 
 
-def delete(resource: Resource, name: str, namespace: str = "", *, uid: str = "", dry_run: bool = False) -> Call:
+def delete(
+    resource: Resource, name: str, namespace: str = "", *, uid: str = "", dry_run: bool = False, written_as: str = ""
+) -> Call:
     """``uid`` makes it fail with Conflict when another object has the name by now."""
     options: Obj = {"apiVersion": "v1", "kind": "DeleteOptions"} | ({"preconditions": {"uid": uid}} if uid else {})
     return Call(
         method="DELETE",
         path=resource.path(namespace, name),
-        query=_options(dryRun=_dry(dry_run)),
+        query=_options(dryRun=_dry(dry_run), writtenAs=written_as),
         body=msgspec.json.encode(options),
     )
 

@@ -25,7 +25,9 @@ class SyncApi(Protocol):
 
     async def create(self, resource: Resource, obj: Obj, namespace: str = "", *, dry_run: bool = False) -> Obj: ...
 
-    async def update(self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False) -> Obj: ...
+    async def update(
+        self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = ""
+    ) -> Obj: ...
 
     async def patch(self, resource: Resource, name: str, change: Obj, namespace: str = "", *, subresource: str = "") -> Obj: ...
 
@@ -80,18 +82,18 @@ class Cluster:
             return []
         return [{"apiVersion": resource.api_version, "kind": resource.kind, **obj} for obj in items]
 
-    async def try_out(self, obj: Obj, *, exists: bool) -> Obj:
+    async def try_out(self, obj: Obj, *, exists: bool, written_as: str) -> Obj:
         """Returns the object as the API would show it; nothing is written. Raises what the API refuses it with."""
-        return await self._send(obj, exists=exists, dry_run=True)
+        return await self._send(obj, exists=exists, dry_run=True, written_as=written_as)
 
-    async def write(self, obj: Obj, *, exists: bool) -> Obj:
+    async def write(self, obj: Obj, *, exists: bool, written_as: str) -> Obj:
         """Creates the object, or puts it in the place of the one that is there."""
-        return await self._send(obj, exists=exists, dry_run=False)
+        return await self._send(obj, exists=exists, dry_run=False, written_as=written_as)
 
-    async def _send(self, obj: Obj, *, exists: bool, dry_run: bool) -> Obj:
+    async def _send(self, obj: Obj, *, exists: bool, dry_run: bool, written_as: str) -> Obj:
         resource = resource_of(obj["kind"])
         if exists:
-            return await self._api.update(resource, obj, dry_run=dry_run)
+            return await self._api.update(resource, obj, dry_run=dry_run, written_as=written_as)
         return await self._api.create(resource, obj, obj["metadata"].get("namespace", ""), dry_run=dry_run)
 
     async def remove(self, identity: Identity, uid: str) -> bool:

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from typing import Generic, Protocol, TypeVar
 
 from veil.client.kinds import GITSOURCES
-from veil.errors import FieldError, ManifestInvalid, VeilError
+from veil.errors import AlreadyExists, FieldError, ManifestInvalid, VeilError
 from veil.gitops import nested
 from veil.gitops.cluster import Cluster, together
 from veil.gitops.owner import Identity
@@ -35,6 +35,9 @@ class Described(Protocol):
 
     @property
     def line(self) -> int: ...
+
+    @property
+    def written_as(self) -> str: ...
 
 
 class NamedCommit(Protocol):
@@ -132,10 +135,11 @@ class CommitReader(Generic[R]):
         before = known.objects if known is not None else {}
 
         async def try_out(identity: Identity) -> DescribedObject:
-            obj, exists = found[identity][0], identity in live
-            if identity in before and before[identity].obj == obj:
+            obj, written_as = found[identity][0], found[identity][1].written_as
+            if identity in before and (before[identity].obj, before[identity].written_as) == (obj, written_as):
                 return before[identity]
-            return with_defaults(obj, await self._cluster.try_out(whole(obj, uid, identity, None), exists=exists))
+            answer = await self._cluster.try_out(whole(obj, uid, identity, None), exists=identity in live, written_as=written_as)
+            return with_defaults(obj, answer, written_as)
 
         objects, failed = await together(try_out, found)
         if passing := [refusal for refusal in failed.values() if refusal.retryable]:
@@ -209,7 +213,7 @@ def _in_namespace(obj: Obj, namespace: str) -> Obj:
     return {**obj, "metadata": metadata}
 
 
-def with_defaults(obj: Obj, answer: Obj) -> DescribedObject:
+def with_defaults(obj: Obj, answer: Obj, written_as: str) -> DescribedObject:
     """Returns ``obj`` with the defaults that it has in the API's answer; a node's notes in metadata are not the commit's."""
     obj = as_granted(obj, answer)
     labels = answer["metadata"].get("labels") or {}
@@ -218,13 +222,15 @@ def with_defaults(obj: Obj, answer: Obj) -> DescribedObject:
         spec = nested.described(obj["spec"], spec)
     if obj["kind"] == "Workload" and "replicas" not in obj["spec"] and "replicas" in spec:
         spec = {**spec, "replicas": DEFAULT_REPLICAS}  # the answer may have an autoscaler's number, which will change
-    return DescribedObject(obj, {**obj, "metadata": {**obj["metadata"], "labels": labels}, "spec": spec}, digest_of(masked(obj)))
+    shown = {**obj, "metadata": {**obj["metadata"], "labels": labels}, "spec": spec}
+    return DescribedObject(obj, shown, digest_of(masked(obj)), written_as)
 
 
 def _invalid(refused: Sequence[tuple[Described, VeilError]]) -> ManifestInvalid:
     """Returns what the API refuses, with the file and line of the object."""
     errors = []
     for one, error in sorted(refused, key=lambda pair: (pair[0].file, pair[0].line)):
-        causes = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", error.message)]
+        said = f"{error.message}: {error.hint}" if isinstance(error, AlreadyExists) and error.hint else error.message
+        causes = error.errors if isinstance(error, ManifestInvalid) and error.errors else [FieldError("", said)]
         errors += [FieldError(item.path, item.message, one.file, one.line) for item in causes]
     return ManifestInvalid(errors, hint=NOTHING_APPLIED)

@@ -54,6 +54,8 @@ class DescribedObject(NamedTuple):
     """This is the object as the API would show it: with defaults, and without what no reader may see."""
     digest: str = ""
     """This is the digest of ``obj``."""
+    written_as: str = ""
+    """This is the kind that the commit has, if that shares its names with others."""
 
 
 class Left(NamedTuple):

@@ -200,15 +200,20 @@ class Syncer(Generic[R]):
         changed = {identity_of(obj): (obj, False) for obj in step.create} | {identity_of(obj): (obj, True) for obj in step.change}
         written: dict[Identity, Obj] = {}
         failed: dict[Identity, VeilError] = {}
+
+        async def write(identity: Identity) -> Obj:
+            obj, exists = changed[identity]
+            return await self._cluster.write(obj, exists=exists, written_as=described.objects[identity].written_as)
+
         for kinds in APPLIED_TOGETHER:
             turn = [identity for identity in changed if identity[0] in kinds]
-            done, refused = await together(lambda one: self._cluster.write(changed[one][0], exists=changed[one][1]), turn)
+            done, refused = await together(write, turn)
             written |= done
             failed |= refused
         inventory = {**step.unchanged, **{identity: str(obj["metadata"].get("uid", "")) for identity, obj in written.items()}}
         for identity in written.keys() & {identity_of(obj) for obj in step.create}:
-            obj = described.objects[identity].obj
-            described.objects[identity] = with_defaults(obj, written[identity])
+            one = described.objects[identity]
+            described.objects[identity] = with_defaults(one.obj, written[identity], one.written_as)
         if failed:
             raise ApplyFailed(
                 f"{len(failed)} of {len(changed)} changed objects could not be applied: {_reasons(failed)}", hint=_hint(failed)

@@ -37,4 +37,4 @@ def test_a_folder_has_the_objects_that_kustomize_makes_of_it(name: str, kustomiz
     assert asked.returncode == 0, asked.stderr
     expected = by_identity(read(asked.stdout, kinds=ANCHORED_KINDS, left_out=[].append))
     assert expected
-    assert by_identity(build_folder(folder, left_out=[].append)) == expected
+    assert by_identity([one.obj for one in build_folder(folder, left_out=[].append)]) == expected

@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from veil.client.kinds import GITSOURCES, NAMESPACES, WORKLOADS, Resource
 from veil.errors import AlreadyExists, Conflict, ManifestInvalid, NotFound, RefNotFound, VeilError
 from veil.manifest.git_sources import masked, unmasked
+from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.validation.validate import default, validate_object
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
@@ -112,7 +113,9 @@ class MemoryApi:
         new = {**obj, "metadata": {**obj["metadata"], "name": name}}
         return await self._take(resource, new, None, dry_run)
 
-    async def update(self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False) -> Obj:
+    async def update(
+        self, resource: Resource, obj: Obj, *, subresource: str = "", dry_run: bool = False, written_as: str = ""
+    ) -> Obj:
         metadata = obj["metadata"]
         await self._enter(f"{'try' if dry_run else 'update'} {resource.kind} {metadata['name']}")
         live = self.objects.get((resource.kind, metadata.get("namespace", ""), metadata["name"]))
@@ -190,6 +193,7 @@ class Described(NamedTuple):
     obj: Obj
     file: str
     line: int
+    written_as: str = ""
 
 
 class Resolved(NamedTuple):
@@ -239,7 +243,8 @@ class MemoryGit:
             if file.startswith(path):
                 if isinstance(content, VeilError):
                     raise content
-                found.append(Described(deepcopy(content), file, 1))
+                obj = validate_object(content) if content["apiVersion"] == "apps/v1" else deepcopy(content)
+                found.append(Described(obj, file, 1, written_as(content["kind"], obj)))
         ancestors, one = [], resolved.commit
         while one:
             ancestors.append(one)

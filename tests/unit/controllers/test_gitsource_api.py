@@ -8,8 +8,9 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
+from tests.doubles.manifests import a_pod_owner
 from tests.unit.controllers.gitsource_doubles import MemoryGit
-from veil.client.kinds import GITSOURCES, WORKLOADS
+from veil.client.kinds import GITSOURCES, STATEFULSETS, WORKLOADS
 from veil.gitops.cluster import Cluster
 from veil.gitops.reports import SyncReport
 from veil.gitops.sync import Syncer
@@ -30,6 +31,11 @@ class Site:
             await self.syncer.sync(await self.controllers.get(GITSOURCES, "shop", "default"))
             ready = (await self.people.get(GITSOURCES, "shop", "default"))["status"]["conditions"][0]
             assert (ready["status"], ready["reason"]) == ("True", "Applied"), ready["message"]
+
+    async def ready(self) -> Any:
+        """Syncs the newest commit, and returns the condition Ready."""
+        await self.syncer.sync(await self.controllers.get(GITSOURCES, "shop", "default"))
+        return (await self.people.get(GITSOURCES, "shop", "default"))["status"]["conditions"][0]
 
     async def live(self, name: str = "hello") -> Any:
         return await self.people.get(WORKLOADS, name, "default")
@@ -137,3 +143,23 @@ async def test_a_sync_leaves_the_number_to_an_autoscaler(site: Site) -> None:
     await site.syncer.sync(await site.controllers.get(GITSOURCES, "shop", "default"))
     assert (await site.live())["metadata"]["generation"] == generation
     assert (await site.syncer.preview(await site.controllers.get(GITSOURCES, "shop", "default"))).changes == {}
+
+
+async def test_a_commit_replaces_no_object_of_another_kind(site: Site) -> None:
+    await site.sync(a_pod_owner("StatefulSet"))
+    before = await site.live("db")
+    site.git.push(a_pod_owner("Deployment"))
+    said = (await site.ready())["message"]
+    assert 'db.yaml:1: Deployment "db" cannot be applied' in said
+    assert "`veil delete statefulset/db`" in said
+    assert await site.live("db") == before
+    await site.people.delete(STATEFULSETS, "db", "default")
+    assert (await site.ready())["reason"] == "Applied"
+
+
+async def test_correcting_drift_replaces_no_object_of_another_kind(site: Site) -> None:
+    await site.sync(a_pod_owner("Deployment"))
+    await site.people.delete(WORKLOADS, "db", "default")
+    await site.people.create(STATEFULSETS, a_pod_owner("StatefulSet"), "default")
+    assert (await site.ready())["reason"] == "ApplyFailed"
+    assert await site.people.find(STATEFULSETS, "db", "default")

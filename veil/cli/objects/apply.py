@@ -8,13 +8,14 @@ import click
 from veil.cli.connection import NodeConnection, namespace_option, selector_option
 from veil.cli.examples import examples
 from veil.cli.objects.batches import Deed, independent, several
-from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
+from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_warning, without_notes
 
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
+    from veil.manifest.validation.validate import GivenObject
 
 CONFLICT_HINT = "leave these fields out of the manifest, or take them over with --force-conflicts"
 MANAGER = "veil"
@@ -70,9 +71,10 @@ def apply(
 
     if prune and (bool(selector) == everything or dry_run == "client"):
         raise click.UsageError("--prune needs -l or --all, to say what it may delete. It does not work with --dry-run=client.")
-    objects = list(filter(matching(labels=selector), given_objects(files, kustomize, recursive=recursive)))
+    is_selected = matching(labels=selector)
+    given = [one for one in given_objects(files, kustomize, recursive=recursive) if is_selected(one.obj)]
     if dry_run == "client":
-        for obj in objects:
+        for obj in (one.obj for one in given):
             name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
             if output in ("json", "yaml"):
                 click.echo(dump(obj, output))
@@ -82,15 +84,23 @@ def apply(
     note = " (dry run)" if dry_run == "server" else ""
     found: dict[int, Obj | None] = {}
 
-    def apply_one(client: "BlockingClient", obj: "Obj") -> "tuple[Obj | None, Obj]":
+    def apply_one(client: "BlockingClient", one: "GivenObject") -> "tuple[Obj | None, Obj]":
         """Returns the object as it was before this command, and as it is now."""
-        resource, metadata = of_object(obj), obj["metadata"]
+        obj, resource, metadata = one.obj, of_object(one.obj), one.obj["metadata"]
         if id(obj) not in found and not output:  # only the words "created" and "unchanged" need it
             found[id(obj)] = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         before = found.get(id(obj))
         try:
             known = as_known_to(client, obj)
-            return before, client.apply(resource, known, manager=MANAGER, force=force_conflicts, dry_run=dry_run == "server")
+            with at_its_line(one):
+                return before, client.apply(
+                    resource,
+                    known,
+                    manager=MANAGER,
+                    force=force_conflicts,
+                    dry_run=dry_run == "server",
+                    written_as=one.written_as,
+                )
         except Conflict as error:
             raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
         except NotSeenYet as error:
@@ -105,10 +115,10 @@ def apply(
         else:
             click.echo(name if output else f"{name} {_what_happened(before, after)}{note}")
 
-    placed = [in_namespace(obj, connection, namespace) for obj in objects]
+    placed = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
     several(
         connection,
-        independent(placed, identity_of),
+        independent(placed, lambda one: identity_of(one.obj)),
         apply_one,
         tell,
         Deed(
@@ -118,20 +128,20 @@ def apply(
             again="repeat the command: objects that were applied stay unchanged",
             tries=TRIES,
         ),
-        needed=lambda obj: obj["kind"] == "Namespace",
+        needed=lambda one: one.obj["kind"] == "Namespace",
     )
     if prune:
-        _prune(connection, placed, selector, note)
+        _prune(connection, [one.obj for one in placed], selector, note)
 
 
-def _namer(objects: "Sequence[Obj]") -> "Callable[[Obj], str]":
+def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
     """Returns what names an object by kind and name, and by namespace if ``objects`` are in several."""
-    places = {obj["metadata"].get("namespace") for obj in objects} - {None}
+    places = {one.obj["metadata"].get("namespace") for one in objects} - {None}
 
-    def name(obj: "Obj") -> str:
-        metadata = obj["metadata"]
+    def name(one: "GivenObject") -> str:
+        metadata = one.obj["metadata"]
         where = f"{metadata['namespace']}/" if len(places) > 1 and "namespace" in metadata else ""
-        return f"{obj['kind']} {where}{metadata['name']}"
+        return f"{one.obj['kind']} {where}{metadata['name']}"
 
     return name
 

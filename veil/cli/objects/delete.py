@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Resource
 
-    Doomed = tuple[Resource, str, str]
-    """Holds what is to be deleted: kind, namespace, name."""
+    Doomed = tuple[Resource, str, str, str]
+    """Holds what is to be deleted: kind, namespace, name, and the kind that a manifest has it as."""
 
 POLL_S = 0.5
 
@@ -59,9 +59,9 @@ def delete(
 
     def delete_one(client: "BlockingClient", one: "Doomed") -> "tuple[Doomed, str | None]":
         """Deletes the object, and returns it with its uid if it was there."""
-        resource, place, name = one
+        resource, place, name, written_as = one
         try:
-            answer = client.delete(resource, name, place)
+            answer = client.delete(resource, name, place, written_as=written_as)
             return one, str((answer.get("details") or answer["metadata"]).get("uid", ""))
         except NotSeenYet as error:
             print_warning(error.message)
@@ -84,8 +84,10 @@ def delete(
     where = connection.namespace(namespace)
     with connection.client() as client:
         if files or kustomize:
-            objects = [in_namespace(obj, connection, namespace) for obj in given_objects(files, kustomize, recursive=recursive)]
-            doomed = [(of_object(obj), obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) for obj in objects[::-1]]
+            doomed = []
+            for given in reversed(given_objects(files, kustomize, recursive=recursive)):
+                metadata = in_namespace(given.obj, connection, namespace)["metadata"]
+                doomed.append((of_object(given.obj), metadata.get("namespace", ""), metadata["name"], given.written_as))
         else:
             doomed = _named(client, words, where, selector, everything)
             if not doomed:
@@ -105,10 +107,10 @@ def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selecto
     found = []
     for resource, name in names_of(words, kind_needed=True):
         if name:
-            found.append((resource, where, name))
+            found.append((resource, where, name, ""))
         elif selector or everything:
             items = client.list(resource, where, labels=selector)["items"]
-            found += [(resource, item["metadata"].get("namespace", ""), item["metadata"]["name"]) for item in items]
+            found += [(resource, item["metadata"].get("namespace", ""), item["metadata"]["name"], "") for item in items]
         else:
             raise ConfigInvalid(f"which {resource.plural}?", hint="name them, select them with -l, or say --all")
     return found
@@ -119,7 +121,7 @@ def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: flo
     from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS
     from veil.errors import DeadlineExceeded
 
-    resource, where, name = one
+    resource, where, name, _ = one
     while True:
         live = client.find(resource, name, where)
         left = [name] if live and live["metadata"].get("uid", uid) == uid else []

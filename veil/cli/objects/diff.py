@@ -8,7 +8,7 @@ import click
 
 from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.objects.batches import Deed, several
-from veil.cli.objects.manifests import given_objects, in_namespace, manifest_options
+from veil.cli.objects.manifests import at_its_line, given_objects, in_namespace, manifest_options
 from veil.cli.older_nodes import as_known_to
 from veil.cli.output import dump, print_error
 from veil.cli.usage_errors import explained
@@ -17,6 +17,7 @@ from veil.errors import VeilError
 if TYPE_CHECKING:
     from veil.client.blocking import BlockingClient
     from veil.client.kinds import Obj
+    from veil.manifest.validation.validate import GivenObject
 
 DIFFERENT = 1
 FAILED = 2
@@ -83,16 +84,21 @@ def diff(
     from veil.manifest.git_sources import masked
     from veil.manifest.validation.validate import default
 
-    objects = [in_namespace(obj, connection, namespace) for obj in given_objects(files, kustomize, recursive=recursive)]
-    made = {obj["metadata"]["name"] for obj in objects if obj["kind"] == "Namespace"}
+    given = given_objects(files, kustomize, recursive=recursive)
+    objects = [one._replace(obj=in_namespace(one.obj, connection, namespace)) for one in given]
+    made = {one.obj["metadata"]["name"] for one in objects if one.obj["kind"] == "Namespace"}
     changes: list[_Change] = []
 
-    def compare(client: "BlockingClient", obj: "Obj") -> _Change:
-        resource, metadata = of_object(obj), obj["metadata"]
+    def compare(client: "BlockingClient", one: "GivenObject") -> _Change:
+        obj, resource, metadata = one.obj, of_object(one.obj), one.obj["metadata"]
         before = client.find(resource, metadata["name"], metadata.get("namespace", ""))
         _require_whole(before)
         try:
-            after = client.apply(resource, as_known_to(client, obj), manager=MANAGER, force=force_conflicts, dry_run=True)
+            known = as_known_to(client, obj)
+            with at_its_line(one):
+                after = client.apply(
+                    resource, known, manager=MANAGER, force=force_conflicts, dry_run=True, written_as=one.written_as
+                )
         except Conflict as error:
             raise Conflict(error.message, hint=error.hint or CONFLICT_HINT) from error
         except NotFound:
@@ -112,7 +118,7 @@ def diff(
         [objects],
         compare,
         tell,
-        Deed("comparing", "compared", lambda obj: f"{obj['kind']} {obj['metadata']['name']}"),
+        Deed("comparing", "compared", lambda one: f"{one.obj['kind']} {one.obj['metadata']['name']}"),
     )
     if output is not None:
         click.echo(dump({"items": [_entry(change) for change in changes]}, output))

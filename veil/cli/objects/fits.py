@@ -59,7 +59,7 @@ def fits(
 
     if not (timeout_s := parse_duration(timeout)):
         raise ConfigInvalid("--timeout must be more than 0", hint="for example 30s, or 5m")
-    given = filter(matching(labels=selector), given_objects(files, kustomize, recursive=recursive))
+    given = filter(matching(labels=selector), (one.obj for one in given_objects(files, kustomize, recursive=recursive)))
     objects = [in_namespace(obj, connection, namespace) for obj in given]
     asked, others = ([obj for obj in objects if (obj["kind"] in ASKED_KINDS) is wanted] for wanted in (True, False))
     if not asked:

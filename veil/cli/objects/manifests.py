@@ -1,7 +1,8 @@
 """Loads the objects that a command is given, by -f (files, directories, standard input) or -k, and checks all of them first."""
 
 import sys
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
@@ -9,30 +10,31 @@ import click
 
 from veil.cli.connection import NodeConnection
 from veil.cli.output import print_warning
-from veil.errors import ConfigInvalid, FieldError, ManifestInvalid
+from veil.errors import AlreadyExists, ConfigInvalid, FieldError, ManifestInvalid
 
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
+    from veil.manifest.validation.validate import GivenObject
 
 FILES_MAX = 1000
 STDIN = "-"
 
 
-def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[Obj]":
+def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[GivenObject]":
     """Returns the valid objects of all manifests, namespaces first.
 
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
     from veil.manifest.dialects import read_otherwise
     from veil.manifest.schemas import ANCHORED_KINDS
-    from veil.manifest.validation.validate import read
+    from veil.manifest.validation.validate import read_given
 
-    objects: list[Obj] = []
+    objects: list[GivenObject] = []
     errors: list[FieldError] = []
     hint = ""
     for name, text in _texts(paths, recursive):
         try:
-            objects += read(text, name, kinds=ANCHORED_KINDS, left_out=print_warning)
+            objects += read_given(text, name, kinds=ANCHORED_KINDS, left_out=print_warning)
             for difference in read_otherwise(text, name):
                 print_warning(difference)
         except ManifestInvalid as invalid:
@@ -40,7 +42,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[Ob
             hint = invalid.hint or hint
     if errors:
         raise ManifestInvalid(errors, hint=hint)
-    return sorted(objects, key=lambda obj: ANCHORED_KINDS.index(obj["kind"]))
+    return sorted(objects, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"]))
 
 
 def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
@@ -57,6 +59,20 @@ def in_namespace(obj: "Obj", connection: NodeConnection, given: str) -> "Obj":
             hint="leave out -n, or change the manifest",
         )
     return {**obj, "metadata": {**obj["metadata"], "namespace": own or connection.namespace(given)}}
+
+
+@contextmanager
+def at_its_line(given: "GivenObject") -> Iterator[None]:
+    """Adds the file and line of ``given`` to the errors with which a node refuses it."""
+    try:
+        yield
+    except ManifestInvalid as invalid:
+        errors = [error._replace(file=given.file, line=given.line) for error in invalid.errors]
+        if not errors:
+            raise
+        raise ManifestInvalid(errors, hint=invalid.hint) from invalid
+    except AlreadyExists as error:
+        raise AlreadyExists(f"{given.file}:{given.line}: {error.message}", hint=error.hint) from error
 
 
 def _texts(paths: Sequence[str], recursive: bool) -> list[tuple[str, bytes]]:
@@ -114,7 +130,7 @@ def manifest_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: bool) -> "list[Obj]":
+def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: bool) -> "list[GivenObject]":
     """Returns the valid objects, namespaces first. Raises what :func:`load_manifests` raises."""
     if kustomize is None:
         if not files:

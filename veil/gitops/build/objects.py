@@ -7,7 +7,6 @@ what is Veil's own in docs/reference/gitsource.md.
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from posixpath import join
-from typing import Any, NamedTuple
 
 from dulwich.ignore import IgnoreFilter
 
@@ -20,9 +19,10 @@ from veil.gitops.build.names import followed
 from veil.gitops.build.origins import BuiltObject, has_metadata
 from veil.gitops.build.problems import Problems, invalid
 from veil.gitops.build.tree import EntryKind, Tree
+from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import SUFFIXES, Located
 from veil.manifest.schemas import ANCHORED_KINDS, identity_of
-from veil.manifest.validation.validate import NEEDLESS, validate
+from veil.manifest.validation.validate import NEEDLESS, GivenObject, validate
 from veil.types import Obj
 
 OBJECTS_MAX = 10_000
@@ -34,14 +34,6 @@ LOCAL_CONFIG = "config.kubernetes.io/local-config"
 """This annotation marks objects that are there for kustomize alone."""
 
 
-class Built(NamedTuple):
-    """Holds one valid object, without defaults, and where it begins."""
-
-    obj: dict[str, Any]
-    file: str
-    line: int
-
-
 def build(
     tree: Tree,
     path: str,
@@ -49,7 +41,7 @@ def build(
     ignore: Sequence[str] = (),
     namespace: str = "",
     needless: Callable[[FieldError], None] | None = None,
-) -> list[Built]:
+) -> list[GivenObject]:
     """Returns the objects that the folder ``path`` of a commit describes, namespaces first; none for a folder without any.
 
     ``ignore``: files and folders below ``path`` that are no manifests, as .gitignore names them.
@@ -188,7 +180,7 @@ class _Building:
 
     def finished(
         self, objects: list[BuiltObject], namespace: str, needless: Callable[[FieldError], None] | None = None
-    ) -> list[Built]:
+    ) -> list[GivenObject]:
         """Checks each object, and that no two are the same."""
         built = []
         first: dict[tuple[str, str, str], BuiltObject] = {}
@@ -205,7 +197,7 @@ class _Building:
                     also = f", and both are {valid['kind']}s: give one another name" if other.kind != obj.kind else ""
                     message = f"{other.kind} {obj.name} already exists, {_where(other, obj)}{also}"
                     raise invalid(obj, ("metadata", "name"), message)
-                built.append(Built(valid, *obj.begins))
+                built.append(GivenObject(valid, *obj.begins, written_as(obj.kind, valid)))
         return built
 
 

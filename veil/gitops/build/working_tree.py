@@ -8,10 +8,10 @@ from veil.errors import FieldError, ManifestInvalid, NotFound
 from veil.gitops.build.objects import build
 from veil.gitops.build.tree import EntryKind, TreeEntry
 from veil.manifest.parse import MANIFEST_MAX_BYTES
-from veil.types import Obj
+from veil.manifest.validation.validate import GivenObject
 
 
-def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None) -> list[Obj]:
+def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None) -> list[GivenObject]:
     """Returns the objects that ``folder`` describes, as a GitSource that follows it would find them.
 
     ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
@@ -20,12 +20,15 @@ def build_folder(folder: Path, *, left_out: Callable[[str], None] | None = None)
     """
     tree = WorkingTree(_repository_of(folder))
 
+    def from_here(file: str) -> str:
+        return os.path.relpath(tree.root / file)
+
     def named(error: FieldError) -> FieldError:
-        return error._replace(file=os.path.relpath(tree.root / error.file))
+        return error._replace(file=from_here(error.file))
 
     needless = None if left_out is None else lambda error: left_out(str(named(error)))
     try:
-        return [one.obj for one in build(tree, tree.path_of(folder), needless=needless)]
+        return [one._replace(file=from_here(one.file)) for one in build(tree, tree.path_of(folder), needless=needless)]
     except ManifestInvalid as invalid:
         raise ManifestInvalid([named(error) for error in invalid.errors], hint=invalid.hint) from None
 

@@ -28,12 +28,13 @@ from veil.errors import (
     StorageUnavailable,
     VeilError,
 )
-from veil.gitops.build.objects import Built, build, left_out
+from veil.gitops.build.objects import build, left_out
 from veil.gitops.fetch import partial_clone, signatures, transport
 from veil.gitops.fetch.address import Remote
 from veil.gitops.fetch.commits import CommitTree
 from veil.gitops.fetch.redaction import redacted
 from veil.gitops.fetch.refs import BRANCHES, TAGS, ResolvedRef
+from veil.manifest.validation.validate import GivenObject
 from veil.types import Secret
 
 ANSWER_MAX_BYTES = 64 << 20
@@ -109,7 +110,7 @@ class FetchFailure(msgspec.Struct, frozen=True):
 class FetchAnswer(msgspec.Struct, kw_only=True):
     """Holds what the parent gets."""
 
-    objects: list[Built] = []
+    objects: list[GivenObject] = []
     left_out: list[str] = []
     """Holds files and folders that were not read (ignored, hidden or submodules), and objects of kinds that are not needed here.
     """

@@ -8,10 +8,11 @@ say (unique names, limits that are no less than requests, room in the public env
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import deepcopy
 from dataclasses import replace
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from veil.errors import FieldError, ManifestInvalid
 from veil.manifest.kubernetes.forms import FORMS, in_our_form
+from veil.manifest.kubernetes.shared_names import written_as
 from veil.manifest.parse import Located, load
 from veil.manifest.schemas import API_VERSION, DEFAULT_NAMESPACE, KINDS, Schema, identity_of, is_namespaced, schema
 from veil.manifest.validation.explain import explain, near, shown
@@ -47,14 +48,31 @@ REFUSED_KINDS = frozenset(_INSTEAD)
 """Kinds of Kubernetes that are known and not taken."""
 
 
+class GivenObject(NamedTuple):
+    """Holds one valid object in our form, without defaults, and where it begins."""
+
+    obj: Obj
+    file: str
+    line: int
+    written_as: str = ""
+    """Names the kind that its author wrote, if that shares its names with others (see ``shared_names``)."""
+
+
 def read(
     text: str | bytes, file: str = "", *, kinds: Sequence[str] = KINDS, left_out: Callable[[str], None] | None = None
 ) -> list[Obj]:
+    """Returns the objects alone of :func:`read_given`."""
+    return [one.obj for one in read_given(text, file, kinds=kinds, left_out=left_out)]
+
+
+def read_given(
+    text: str | bytes, file: str = "", *, kinds: Sequence[str] = KINDS, left_out: Callable[[str], None] | None = None
+) -> list[GivenObject]:
     """Returns the valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
 
     ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
     """
-    objects: list[Obj] = []
+    objects: list[GivenObject] = []
     errors: list[FieldError] = []
     faulty: list[object] = []
     seen: dict[tuple[str, str, str], int] = {}
@@ -74,7 +92,7 @@ def read(
             errors.append(located.error(("metadata", "name"), f"{key[0]} {key[2]} is already defined, in line {seen[key]}"))
             faulty.append(kind)
         seen.setdefault(key, located.line_of(("metadata", "name")))
-        objects.append(obj)
+        objects.append(GivenObject(obj, file, located.line_of(()), written_as(kind, obj)))
     if errors:
         raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint(faulty))
     return objects
