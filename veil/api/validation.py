@@ -8,10 +8,11 @@ from typing import Any
 
 from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
-from veil.errors import Forbidden, ManifestInvalid
+from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.kubernetes.forms import KubernetesForm, unheard
 from veil.manifest.kubernetes.pod_placement import reads_back_as
 from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
+from veil.manifest.network import ingresses
 from veil.manifest.parse import Located, Path, as_is, path_text
 from veil.manifest.placement import rules_in
 from veil.manifest.records import record_of
@@ -21,6 +22,9 @@ from veil.manifest.validation.validate import validate
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
 from veil.types import Obj
+
+_STAND_INS: dict[str, Obj] = {"Ingress": {"defaultBackend": {"service": {"name": "any", "port": {"number": 80}}}}}
+"""Valid specs in place of those that this node cannot read, for kinds whose annotations have rules of their own."""
 
 
 def admissible(
@@ -33,13 +37,9 @@ def admissible(
     """
     written_at = form.written_at if form else as_is
     _require_readable(new, live)
-    _require_mutable(new, live)
     new = _counted(new, live)
     warnings: tuple[str, ...] = ()
-    metadata = {key: new["metadata"][key] for key in ("name", "namespace", "labels", "annotations") if new["metadata"].get(key)}
-    clean: Obj = {"apiVersion": new["apiVersion"], "kind": new["kind"], "metadata": metadata}
-    if "spec" in new:
-        clean["spec"] = new["spec"]
+    clean = _manifest_of(new)
     if validation != "Strict":
         dropped: list[Path] = []
         clean = _prune(clean, schema(new["kind"]), (), dropped)
@@ -52,6 +52,33 @@ def admissible(
     warnings += tuple(f"{path_text(written_at(path))} {remark}" for path, remark in said) + newly_unheard(new, live)
     checked = _placed_as_before(checked, live) if form else checked
     return Admitted.of({**checked, "status": record} if record else checked), warnings
+
+
+def check_annotations(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple[str, ...]:
+    """Judges a write that changes only annotations as a new object is judged, and returns warnings for the client.
+
+    Raises ManifestInvalid with the errors that ``live`` does not have already: those must not keep anybody from mending it.
+    """
+    if (new["metadata"].get("annotations") or {}) == (live["metadata"].get("annotations") or {}):
+        return ()
+    (errors, warnings), (known_errors, known_warnings) = _judged(new, form), _judged(live, form)
+    if errors := [error for error in errors if error not in known_errors]:
+        raise ManifestInvalid(errors)
+    return tuple(text for text in warnings if text not in known_warnings)
+
+
+def with_annotated_fields(new: Obj, live: Obj) -> Obj:
+    """Returns an Ingress in our form with the fields that its changed annotations stand for; other objects as they are.
+
+    `kubectl annotate ingress` and `veil annotate` patch our form, in which an issuer is a field.
+    """
+    if new["kind"] != ingresses.KIND or not isinstance(new.get("spec"), dict):
+        return new
+    before, after = (ingresses.ours({"metadata": obj["metadata"], "spec": {}})["spec"] for obj in (live, new))
+    spec = {
+        name: value for name, value in new["spec"].items() if name in after or before.get(name) != value or name not in before
+    }
+    return {**new, "spec": spec | {name: value for name, value in after.items() if before.get(name) != value}}
 
 
 def newly_unheard(new: Obj, live: Obj | None) -> tuple[str, ...]:
@@ -109,13 +136,24 @@ def _counted(new: Obj, live: Obj | None) -> Obj:
     return {**new, "spec": {**spec, "replicas": before["replicas"]}}
 
 
-def _require_mutable(new: Obj, live: Obj | None) -> None:
-    before, after = (live or {}).get("spec") or {}, new.get("spec") or {}
-    if new["kind"] in ("ConfigMap", "Secret") and before.get("immutable") and after != before:
-        raise Forbidden(
-            f"{new['kind']} {new['metadata'].get('name')} is immutable",
-            hint="delete it, or create one under another name and use that name in the workloads",
-        )
+def _manifest_of(obj: Obj) -> Obj:
+    """Returns the parts of an object that its schema judges."""
+    metadata = {key: obj["metadata"][key] for key in ("name", "namespace", "labels", "annotations") if obj["metadata"].get(key)}
+    return {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata} | (
+        {"spec": obj["spec"]} if "spec" in obj else {}
+    )
+
+
+def _judged(obj: Obj, form: KubernetesForm | None) -> tuple[list[FieldError], list[str]]:
+    """Returns the errors of an object, and the warnings if it has none."""
+    written_at, clean = form.written_at if form else as_is, _manifest_of(obj)
+    if "spec" in withheld_from(obj):
+        clean["spec"] = _STAND_INS.get(obj["kind"], {})
+    try:
+        checked = validate(Located(clean, written_at=written_at, fields=form and form.schema), kinds=(obj["kind"],))
+    except ManifestInvalid as invalid:
+        return invalid.errors, []
+    return [], [f"{path_text(written_at(path))} {remark}" for path, remark in remarks(checked)]
 
 
 def _prune(value: Any, allowed: Schema, path: Path, dropped: list[Path]) -> Any:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from veil.api import autoscaled
 from veil.api.access import rights
 from veil.api.backups import record_rules
+from veil.api.changes import check_change, is_unchecked
 from veil.api.field_managers import apply as apply_fields
 from veil.api.field_managers import noted
 from veil.api.fields import check_fields
@@ -24,16 +25,17 @@ from veil.api.kubernetes.views import also_about, identity_of, is_shown, served,
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
-from veil.api.validation import admissible, granted, newly_unheard
+from veil.api.validation import admissible, check_annotations, granted, newly_unheard, with_annotated_fields
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.manifest import earlier_releases
 from veil.manifest.git_sources import unmasked
-from veil.manifest.kubernetes.shared_names import is_other_kind, kind_of
+from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.kubernetes.strategic import strategic as strategic_merge
 from veil.manifest.network.node_ports import with_node_ports
+from veil.manifest.parse import as_is
 from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.values import patches
@@ -187,7 +189,8 @@ class Verbs:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
         changed = patched(form, self._shown(caller, kind, live), change, strategic=kind.resource.group != GROUP)
-        return await self._replace(caller, target, live, _object(kind, stored(kind, changed)), options)
+        new = with_annotated_fields(_object(kind, stored(kind, changed)), live)
+        return await self._replace(caller, target, live, new, options)
 
     async def _apply(self, caller: Caller, target: RequestTarget, change: object, options: Options) -> Written:
         kind = target.kind
@@ -333,8 +336,11 @@ class Verbs:
                     f"spec.template.spec.restartPolicy: not allowed for a {kind.resource.kind}",
                     hint="pods of a Job have OnFailure or Never, all others Always",
                 )
-        elif kind.stored == "Workload":
-            warnings += newly_unheard(new, live)
+            if live is not None:
+                warnings += _checked_change(kind, live, admitted, options)
+        elif kind.anchored and live is not None:
+            warnings += () if caller.controllers else check_annotations(new, live, form=written_as(kind))
+            warnings += newly_unheard(new, live) if kind.stored == "Workload" else ()
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}
@@ -452,6 +458,14 @@ def _object(kind: Kind, obj: Obj) -> Obj:
     if not isinstance((obj.get("metadata") or {}).get("annotations") or {}, dict):
         raise InvalidInput("metadata.annotations: must be a map of strings")
     return {**obj, "apiVersion": expected, "kind": name, "metadata": dict(obj.get("metadata") or {})}
+
+
+def _checked_change(kind: Kind, live: Obj, admitted: Admitted, options: Options) -> tuple[str, ...]:
+    """Returns a warning for what this node cannot compare. Raises what :func:`check_change` raises."""
+    form = WORKLOAD_FORMS.get(options.written_as) or written_as(kind)
+    check_change(live, admitted.spec, form.written_at if form else as_is)
+    unchecked = "this node cannot read the stored claims: check on a home node that their names stay and their sizes only grow"
+    return (unchecked,) if is_unchecked(live) else ()
 
 
 def _require_kind(live: Obj | None, options: Options) -> None:

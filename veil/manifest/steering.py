@@ -55,6 +55,14 @@ def has_data(spec: Obj) -> bool:
     return names_claims(spec) or any("claim" in volume for volume in (spec.get("template") or {}).get("volumes") or ())
 
 
+def keeps_claims(workload: Obj) -> bool:
+    """True if its replicas have claims of their own, which end with it. Without the template, the places of its data tell."""
+    spec = workload.get("spec") or {}
+    if spec.get("template"):
+        return has_data(spec) and not names_claims(spec)
+    return bool(spec.get("ordered")) and any(places_of(workload))
+
+
 def names_claims(spec: Obj) -> bool:
     """True if the workload names PersistentVolumeClaims. All of its replicas are where these are."""
     return any("persistentVolumeClaim" in volume for volume in (spec.get("template") or {}).get("volumes") or ())

@@ -40,7 +40,8 @@ def served(caller: Caller, kind: Kind, obj: Obj, store: ObjectStore) -> Obj:
     if kind.resource == REPLICASETS:
         return with_defaults(deployments.replica_set(obj, _present(obj, store)))
     if kind.resource == CONTROLLERREVISIONS:
-        return controller_revisions.controller_revision(obj)
+        of = store.find("Workload", obj["metadata"]["namespace"], obj["metadata"]["labels"][LABEL_WORKLOAD])
+        return controller_revisions.controller_revision(obj, of)
     if kind.resource in (ENDPOINTS, ENDPOINTSLICES):
         return (endpoints if kind.resource == ENDPOINTS else endpoint_slice)(obj, store)
     if kind.stored == volume_claims.KIND:

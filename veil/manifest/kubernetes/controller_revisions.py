@@ -1,7 +1,7 @@
 """Shows the templates that DaemonSets and StatefulSets had, as `kubectl rollout history` and `undo` look for them.
 
-Each has the patch that brings its template back. Here, that is all in which a Workload's template differs: also annotations, and
-volumeClaimTemplates.
+Each has the patch that brings its template back. Here, that is all in which a Workload's template differs: also annotations. Its
+volumeClaimTemplates are the present ones, because claims stay and only grow.
 """
 
 from veil.manifest.kubernetes import daemonsets, statefulsets
@@ -16,12 +16,13 @@ def holds(workload: Obj) -> bool:
     return daemonsets.holds(workload) or statefulsets.holds(workload)
 
 
-def controller_revision(revision: Obj) -> Obj:
-    """Returns an object of :mod:`veil.objects.revisions` as a ControllerRevision."""
+def controller_revision(revision: Obj, present: Obj | None) -> Obj:
+    """Returns an object of :mod:`veil.objects.revisions` as a ControllerRevision. ``present``: its Workload as it is now."""
     workload, number = revision["spec"]["workload"], revision["spec"]["revision"]
     was = statefulsets.statefulset_of(workload) if statefulsets.holds(workload) else daemonsets.daemonset_of(workload)
     spec, notes = was["spec"], was["metadata"].get("annotations") or {}
-    claims = {name: spec[name] for name in (statefulsets.TEMPLATES,) if name in spec}
+    now = statefulsets.statefulset_of(present)["spec"] if present and statefulsets.holds(workload) else {}
+    claims = {name: now.get(name) or spec[name] for name in (statefulsets.TEMPLATES,) if name in spec or name in now}
     owner = {"apiVersion": APPS_VERSION, "kind": was["kind"], "name": was["metadata"]["name"], "uid": was["metadata"]["uid"]}
     return {
         "apiVersion": APPS_VERSION,

@@ -8,6 +8,7 @@ import pytest
 import yaml
 
 from tests.doubles.api import FakeNode, a_workload
+from tests.doubles.manifests import a_pod_owner
 from tests.doubles.waiting import until
 from tests.unit.cli.invocation import CommandWatches, Veil
 from tests.unit.manifest.kubernetes.charts import HOST, avoiding, manifest, term
@@ -118,6 +119,21 @@ async def test_replicas_that_belong_to_nodes_go_back_too(veil: Veil, served: Fak
         revisions.keep(served.store, seen[-1])
     assert (await veil("rollout", "undo", "wl", "agent")).out == "workload.veil.dev/agent rolled back to revision 1\n"
     assert served.store.get("Workload", "default", "agent")["spec"] == seen[0]["spec"]
+
+
+async def test_undo_keeps_the_claims_as_they_are(veil: Veil, served: FakeNode, hello: Path) -> None:
+    for image, sizes in (("busybox:1", {"data": "1Gi"}), ("busybox:2", {"data": "2Gi", "logs": "1Gi"})):
+        wanted = a_pod_owner("StatefulSet", **sizes)
+        wanted["spec"]["template"]["spec"]["containers"][0]["image"] = image
+        hello.write_text(yaml.safe_dump(wanted))
+        await veil("apply", "-f", str(hello))
+        revisions.keep(served.store, served.store.get("Workload", "default", "db"))
+    assert (await veil("rollout", "undo", "wl", "db")).code == 0
+    template = served.store.get("Workload", "default", "db")["spec"]["template"]
+    assert (template["containers"][0]["image"], [one["claim"]["size"] for one in template["volumes"]]) == (
+        "busybox:1",
+        ["2Gi", "1Gi"],
+    )
 
 
 async def test_a_rollout_is_paused_and_goes_on(veil: Veil, served: FakeNode, hello: Path) -> None:

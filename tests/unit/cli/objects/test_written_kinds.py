@@ -59,6 +59,12 @@ async def test_no_command_mistakes_the_kind(veil: Veil, served: FakeNode, tmp_pa
     assert (bool(code), out, served.store.get("Workload", "default", "db")) == (fails, "", before)
 
 
+async def test_a_refused_change_is_named_as_it_was_written(veil: Veil, tmp_path: Path) -> None:
+    await veil("apply", "-f", file_of(tmp_path, a_pod_owner("StatefulSet", data="1Gi")))
+    file = file_of(tmp_path, a_pod_owner("StatefulSet", storage="1Gi"))
+    assert f"{file}:1: spec.volumeClaimTemplates: the claim data cannot be renamed" in (await veil("apply", "-f", file)).err
+
+
 async def test_a_workload_means_any_of_them(veil: Veil, tmp_path: Path) -> None:
     await veil("apply", "-f", file_of(tmp_path, a_pod_owner("StatefulSet")))
     assert (await veil("apply", "-f", file_of(tmp_path, a_workload("db")))).out == "workload.veil.dev/db configured\n"
