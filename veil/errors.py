@@ -176,7 +176,7 @@ class RemovalWaits(Refused):
 
 
 class PruneNeedsConfirmation(Refused):
-    """A commit would remove so many objects that a person has to agree. Nothing of it was applied."""
+    """A commit would remove so many objects, or such data, that a person has to agree. Nothing of it was applied."""
 
 
 class Unavailable(VeilError):

@@ -69,7 +69,7 @@ def diff(connection: NodeConnection, name: str, output: str | None, namespace: s
             of = "/".join(part for part in (item["namespace"], item["kind"].lower(), item["name"]) if part)
             show(difference(item["before"], item["after"], of))
         if found["needsConfirmation"]:
-            click.echo(f"removing so much needs confirmation: `veil gitops reconcile {name} --prune`", err=True)
+            click.echo(f"removing this needs confirmation: `veil gitops reconcile {name} --prune`", err=True)
     if found["items"]:
         raise click.exceptions.Exit(DIFFERENT)
 

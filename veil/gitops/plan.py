@@ -2,7 +2,8 @@
 
 A sync only ever removes what its inventory names and what still carries its mark, and nothing that another source of the
 namespace describes in its newest commit. So the inventory names an object before it is first written. A commit that would remove
-all, or most of several, does nothing until a person agrees.
+all, or most of several, or a workload with its claims, does nothing until a person agrees. Some objects are never removed
+(:mod:`veil.gitops.retention`).
 """
 
 from collections.abc import Mapping
@@ -13,6 +14,7 @@ from typing import NamedTuple
 from veil.gitops import nested
 from veil.gitops.annotations import merged
 from veil.gitops.owner import OWNER, Identity, is_owned, mark, owner_of
+from veil.gitops.retention import why_confirmed, why_kept
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.names import SUPPLIED
 from veil.types import Obj
@@ -105,8 +107,12 @@ class SyncPlan:
     unread: tuple[str, ...] = ()
     """Holds neighbours whose newest commit cannot be read."""
     handed_over: tuple[Identity, ...] = ()
+    kept: Mapping[Identity, str] = field(default_factory=dict)
+    """Holds the objects that leave the inventory and stay, each with the reason."""
+    guarded: Mapping[Identity, str] = field(default_factory=dict)
+    """Holds the objects of ``remove`` and ``waiting`` that go only if a person agrees, each with the reason."""
     needs_word: bool = False
-    """True if the removals are so many that a person has to agree before anything is done."""
+    """True if a person has to agree before anything is done: the removals are many, or some are ``guarded``."""
 
 
 def whole(obj: Obj, source_uid: str, identity: Identity, live: Obj | None) -> Obj:
@@ -169,15 +175,18 @@ def plan(facts: Facts) -> SyncPlan:
             continue
         if not _is_named(facts, identity, live):
             claimed[identity] = _uid(live)
-    remove, waiting, handed_over = {}, {}, []
+    remove, waiting, kept, handed_over = {}, {}, {}, []
     unread = tuple(one.name for one in facts.neighbours.values() if one.describes is None)
     for identity, uid in _candidates(facts).items():
         if any(identity in (one.describes or ()) for one in facts.neighbours.values()):
             handed_over.append(identity)
+        elif why := why_kept(facts.live[identity]):
+            kept[identity] = why
         elif unread:
             waiting[identity] = uid
         else:
             remove[identity] = uid
+    guarded = {identity: why for identity in (*remove, *waiting) if (why := why_confirmed(facts.live[identity]))}
     return SyncPlan(
         create=tuple(create),
         change=tuple(change),
@@ -189,7 +198,9 @@ def plan(facts: Facts) -> SyncPlan:
         waiting=waiting,
         unread=unread if waiting else (),
         handed_over=tuple(handed_over),
-        needs_word=_are_many(len(remove) + len(waiting), facts),
+        kept=kept,
+        guarded=guarded,
+        needs_word=bool(guarded) or _are_many(len(remove) + len(waiting), facts),
     )
 
 
@@ -265,5 +276,5 @@ def _are_many(removed: int, facts: Facts) -> bool:
     """
     if not removed:
         return False
-    known = len(_applied(facts))
+    known = sum(identity in facts.wanted or not why_kept(facts.live[identity]) for identity in _applied(facts))
     return not facts.wanted or (removed > 1 and removed == known) or (known >= SEVERAL and removed > known * REMOVED_SHARE_MAX)

@@ -40,6 +40,8 @@ class Synced:
     removed: Sequence[Identity] = ()
     handed_over: Sequence[Identity] = ()
     """Names the objects that the commit no longer describes, and that keep running for another source that does."""
+    kept: Mapping[Identity, str] = field(default_factory=dict)
+    """Holds the objects that the commit no longer describes and that no prune removes, each with the reason."""
     left: Sequence[Left] = ()
     overruled: Sequence[Identity] = ()
     """Names the workloads whose ``replicas`` an autoscaler sets, whatever the commit says."""
@@ -115,6 +117,9 @@ class SyncReport:
             await self._note("Removed", f"removed by commit {_short(done.commit)}: {listed(done.removed)}")
         if done.handed_over and done.is_new:
             await self._note("HandedOver", f"another source describes these objects now: {listed(done.handed_over)}")
+        for identity, why in done.kept.items():
+            command = f"veil delete {identity[0].lower()}/{identity[2]} -n {identity[1]}"
+            await self._note("Kept", f"{named(identity)} is not removed, because {why}: `{command}` deletes it", warning=True)
         if done.overruled and done.is_new:
             text = f"an autoscaler sets the replicas of {listed(done.overruled)}: remove spec.replicas from the repository"
             await self._note("ReplicasIgnored", text, warning=True)

@@ -92,8 +92,15 @@ class Syncer(Generic[R]):
         return Preview(commit=resolved.commit, changes=changes, needs_word=step.needs_word)
 
     async def remove_all(self, source: Obj) -> None:
-        """Removes what a deleted source has applied, but for what others describe. Raises RemovalFailed, RemovalWaits."""
-        await self._remove(await self._plan(source, {}))
+        """Removes what a deleted source has applied, but for what others describe and what needs a person's agreement.
+
+        Raises RemovalFailed, RemovalWaits.
+        """
+        step = await self._plan(source, {})
+        remove, waiting = (
+            {one: uid for one, uid in part.items() if one not in step.guarded} for part in (step.remove, step.waiting)
+        )
+        await self._remove(replace(step, remove=remove, waiting=waiting))
 
     async def _sync(self, source: Obj, report: SyncReport) -> None:
         status, spec = source.get("status") or {}, source["spec"]
@@ -105,9 +112,10 @@ class Syncer(Generic[R]):
         described = await self._reader.read(source, resolved)
         step = await self._plan(source, described.objects, resolved, is_new=is_new)
         if step.needs_word and (spec.get("request") or {}).get("prune") != commit:
+            reasons = "".join(f"; {named(identity)}: {why}" for identity, why in step.guarded.items())
             raise PruneNeedsConfirmation(
                 f"commit {commit[:SHORT_DIGITS]} would remove {counted(len(step.remove) + len(step.waiting))}: "
-                f"{listed([*step.remove, *step.waiting])}; nothing of it was applied",
+                f"{listed([*step.remove, *step.waiting])}{reasons}; nothing of it was applied",
                 hint=f"if you intend that: `veil gitops reconcile {source['metadata']['name']} --prune`",
             )
         if not is_new and spec.get("driftPolicy") == "Report" and step.drifted:
@@ -127,6 +135,7 @@ class Syncer(Generic[R]):
                 written=tuple(identity_of(obj) for obj in (*step.create, *step.change)) if is_new else step.drifted,
                 removed=tuple(step.remove),
                 handed_over=step.handed_over,
+                kept=step.kept,
                 left=step.left,
                 overruled=overruled(described.objects, autoscalers),
                 skipped=described.skipped,

@@ -8,12 +8,13 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
-from tests.doubles.manifests import a_pod_owner
+from tests.doubles.manifests import a_claim, a_pod_owner
 from tests.unit.controllers.gitsource_doubles import MemoryGit
-from veil.client.kinds import GITSOURCES, STATEFULSETS, WORKLOADS
+from veil.client.kinds import CLAIMS, GITSOURCES, STATEFULSETS, WORKLOADS
 from veil.gitops.cluster import Cluster
 from veil.gitops.reports import SyncReport
 from veil.gitops.sync import Syncer
+from veil.manifest.validation.validate import validate_object
 from veil.types import Obj
 
 
@@ -163,3 +164,50 @@ async def test_correcting_drift_replaces_no_object_of_another_kind(site: Site) -
     await site.people.create(STATEFULSETS, a_pod_owner("StatefulSet"), "default")
     assert (await site.ready())["reason"] == "ApplyFailed"
     assert await site.people.find(STATEFULSETS, "db", "default")
+
+
+async def test_a_claim_outlasts_its_file_and_is_taken_back(site: Site) -> None:
+    claim = validate_object(a_claim())
+    await site.sync(a_workload(), claim)
+    uid = (await site.people.get(CLAIMS, "files", "default"))["metadata"]["uid"]
+    await site.sync(a_workload())
+    (said,) = (event["message"] for event in site.node.store.list("Event") if event["reason"] == "Kept")
+    assert "`veil delete persistentvolumeclaim/files -n default`" in said
+    await site.sync(a_workload(), claim)
+    assert uid in [one["uid"] for one in (await site.people.get(GITSOURCES, "shop", "default"))["status"]["inventory"]]
+
+
+@pytest.mark.parametrize(
+    ("part", "name", "value", "stays"),
+    [
+        ("annotations", "kustomize.toolkit.fluxcd.io/prune", "disabled", True),
+        ("labels", "kustomize.toolkit.fluxcd.io/prune", "Disabled", True),
+        ("annotations", "kustomize.toolkit.fluxcd.io/prune", "enabled", False),
+        ("annotations", "argocd.argoproj.io/sync-options", "Validate=false, Prune=false", True),
+        ("annotations", "argocd.argoproj.io/sync-options", "PruneLast=true", False),
+        ("annotations", "helm.sh/resource-policy", "keep", True),
+    ],
+)
+async def test_the_marks_of_other_tools_keep_an_object(site: Site, part: str, name: str, value: str, stays: bool) -> None:
+    marked = a_workload("marked")
+    marked["metadata"][part] = {name: value}
+    await site.sync(a_workload(), marked)
+    await site.sync(a_workload())
+    assert bool(await site.people.find(WORKLOADS, "marked", "default")) == stays
+
+
+async def test_a_workload_with_claims_goes_only_when_a_person_agrees(site: Site) -> None:
+    await site.sync(a_workload(), a_pod_owner("StatefulSet", data="1Gi"))
+    commit = site.git.push(a_workload())
+    ready = await site.ready()
+    assert (ready["reason"], "its claims would end with it" in ready["message"]) == ("PruneNeedsConfirmation", True)
+    assert await site.live("db")
+    await site.people.patch(GITSOURCES, "shop", {"spec": {"request": {"at": "2026-01-01T00:00:00Z", "prune": commit}}}, "default")
+    assert (await site.ready())["reason"] == "Applied"
+    assert not await site.people.find(WORKLOADS, "db", "default")
+
+
+async def test_a_deleted_source_takes_no_data_along(site: Site) -> None:
+    await site.sync(a_workload(), a_pod_owner("StatefulSet", data="1Gi"), validate_object(a_claim()))
+    await site.syncer.remove_all(await site.controllers.get(GITSOURCES, "shop", "default"))
+    assert [obj["metadata"]["name"] for obj in site.node.writer.deleted] == ["hello"]

@@ -148,10 +148,15 @@ def _namer(objects: "Sequence[GivenObject]") -> "Callable[[GivenObject], str]":
 
 def _prune(connection: NodeConnection, placed: "list[Obj]", labels: str, note: str) -> None:
     from veil.cli.objects.prune import left_over
+    from veil.gitops.retention import why_confirmed, why_kept
 
     with connection.client() as client:
         for resource, obj in list(left_over(client, placed, labels=labels, manager=MANAGER)):
             metadata = obj["metadata"]
+            if why := why_kept(obj) or why_confirmed(obj):
+                command = f"veil delete {resource.kind.lower()}/{metadata['name']} -n {metadata['namespace']}"
+                print_warning(f"{resource.singular}/{metadata['name']} is not pruned, because {why}: `{command}` deletes it")
+                continue
             if not note:
                 client.delete(resource, metadata["name"], metadata["namespace"], uid=metadata["uid"])
             click.echo(f"{resource.singular}/{metadata['name']} pruned{note}")

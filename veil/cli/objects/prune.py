@@ -1,26 +1,31 @@
 """Finds what `veil apply --prune` removes: objects that it applied before, and that the manifests do not have any more."""
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from veil.client.blocking import BlockingClient
-    from veil.client.kinds import Obj, Resource
+from veil.client.blocking import BlockingClient
+from veil.client.kinds import Obj, Resource, of_object
+from veil.errors import NotFound
+from veil.manifest.schemas import ANCHORED_KINDS, API_VERSION, identity_of
+
+_WRITTEN = (of_object({"apiVersion": API_VERSION, "kind": kind}) for kind in reversed(ANCHORED_KINDS))
+SEARCHED = tuple(resource for resource in _WRITTEN if resource.namespaced)
+"""The kinds that users write, dependants first. Namespaces themselves stay: everything in them would go, too."""
 
 
-def left_over(
-    client: "BlockingClient", applied: "Iterable[Obj]", *, labels: str, manager: str
-) -> "Iterator[tuple[Resource, Obj]]":
-    """Yields what ``manager`` applied in the namespaces of ``applied`` and has these ``labels``, dependants first.
-
-    Namespaces themselves stay: everything in them would go, too.
-    """
-    from veil.client.kinds import CONFIGMAPS, CRONJOBS, GITSOURCES, SECRETS, WORKLOADS
-
-    described = {(obj["kind"], obj["metadata"].get("namespace", ""), obj["metadata"]["name"]) for obj in applied}
+def left_over(client: BlockingClient, applied: Iterable[Obj], *, labels: str, manager: str) -> Iterator[tuple[Resource, Obj]]:
+    """Yields what ``manager`` applied in the namespaces of ``applied`` and has these ``labels``, dependants first."""
+    described = set(map(identity_of, applied))
     for namespace in sorted({place for _, place, _ in described if place}):
-        for resource in (GITSOURCES, CRONJOBS, WORKLOADS, SECRETS, CONFIGMAPS):
-            for obj in client.list(resource, namespace, labels=labels)["items"]:
+        for resource in SEARCHED:
+            for obj in _listed(client, resource, namespace, labels):
                 managers = {entry["manager"] for entry in obj["metadata"].get("managedFields") or ()}
-                if manager in managers and (resource.kind, namespace, obj["metadata"]["name"]) not in described:
+                if manager in managers and identity_of(obj) not in described:
                     yield resource, obj
+
+
+def _listed(client: BlockingClient, resource: Resource, namespace: str, labels: str) -> list[Obj]:
+    """A node of an earlier release has no objects of a kind that it does not serve."""
+    try:
+        return list(client.list(resource, namespace, labels=labels)["items"])
+    except NotFound:
+        return []

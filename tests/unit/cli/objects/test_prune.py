@@ -12,11 +12,13 @@ from urllib.request import Request
 import pytest
 import yaml
 
-from tests.doubles.api import FakeNode, a_workload
+from tests.doubles.api import FakeNode, a_gitsource, a_workload
+from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress
 from tests.unit.cli.invocation import Veil
 from veil.cli.objects.manifest_urls import Redirects
 from veil.client.kinds import WORKLOADS
 from veil.manifest.parse import MANIFEST_MAX_BYTES
+from veil.manifest.schemas import ANCHORED_KINDS
 
 
 def names(served: FakeNode) -> list[str]:
@@ -46,6 +48,52 @@ async def test_what_was_applied_and_is_gone_is_deleted(veil: Veil, served: FakeN
     assert names(served) == ["blog", "by-hand", "db", "web"]
     await veil("apply", "--prune", "--all", "-f", written(file, "web"))
     assert names(served) == ["by-hand", "web"]
+
+
+OF_OTHER_KINDS = """
+{apiVersion: v1, kind: Namespace, metadata: {name: old}}
+---
+{apiVersion: v1, kind: ConfigMap, metadata: {name: old}}
+---
+{apiVersion: v1, kind: Secret, metadata: {name: old}}
+---
+{apiVersion: v1, kind: Service, metadata: {name: old}, spec: {selector: {app: old}, ports: [{port: 80}]}}
+---
+{apiVersion: networking.k8s.io/v1, kind: NetworkPolicy, metadata: {name: old}, spec: {podSelector: {}, ingress: [{}]}}
+---
+apiVersion: autoscaling/v2
+kind: HorizontalPodAutoscaler
+metadata: {name: old}
+spec: {scaleTargetRef: {apiVersion: apps/v1, kind: Deployment, name: old}, maxReplicas: 2}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata: {name: old}
+spec: {schedule: "0 0 * * *", jobTemplate: {spec: {template: {spec: {restartPolicy: Never, containers: [{name: a, image: b}]}}}}}
+"""
+
+
+async def test_every_kind_is_pruned_but_claims_and_namespaces(veil: Veil, served: FakeNode, tmp_path: Path) -> None:
+    def there() -> set[str]:
+        return {kind for kind in ANCHORED_KINDS if any(one["metadata"]["name"] == "old" for one in served.store.list(kind))}
+
+    more = [make("old") for make in (a_workload, a_gitsource, a_claim, an_ingress)]
+    (tmp_path / "old.yaml").write_text(yaml.safe_dump_all([*yaml.safe_load_all(OF_OTHER_KINDS), *more]))
+    await veil("apply", "-f", str(tmp_path / "old.yaml"))
+    assert there() == set(ANCHORED_KINDS), "a new kind needs an object here"
+    code, _, err = await veil("apply", "--prune", "--all", "-f", written(tmp_path / "web.yaml", "web"))
+    assert (code, there()) == (0, {"Namespace", "PersistentVolumeClaim"})
+    assert "is not pruned, because it holds data: `veil delete persistentvolumeclaim/old -n default`" in err
+
+
+async def test_workloads_with_claims_or_a_mark_are_not_pruned(veil: Veil, served: FakeNode, tmp_path: Path) -> None:
+    marked = a_workload("marked")
+    marked["metadata"]["annotations"] = {"helm.sh/resource-policy": "keep"}
+    objects = [marked, a_pod_owner("StatefulSet", data="1Gi"), a_pod_owner("StatefulSet", "dataless")]
+    (tmp_path / "old.yaml").write_text(yaml.safe_dump_all(objects))
+    await veil("apply", "-f", str(tmp_path / "old.yaml"))
+    _, _, err = await veil("apply", "--prune", "--all", "-f", written(tmp_path / "web.yaml", "web"))
+    assert (names(served), err.count("is not pruned")) == (["db", "marked", "web"], 2)
 
 
 async def test_a_selector_alone_applies_a_part(veil: Veil, served: FakeNode, tmp_path: Path) -> None:
