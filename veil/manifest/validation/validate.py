@@ -30,6 +30,27 @@ _INSTEAD = {
     "ReplicaSet": "write a Deployment",
     "ReplicationController": "write a Deployment",
     "PersistentVolume": "persistent data is in directories of nodes, which a PersistentVolumeClaim gets without it",
+    "IngressClass": "leave it out: home nodes serve each Ingress without a controller",
+    **dict.fromkeys(("HTTPRoute", "IngressRoute", "Route", "VirtualService", "HTTPProxy"), "write an Ingress"),
+    **dict.fromkeys(("Gateway", "GatewayClass"), "leave it out, and write an Ingress for each HTTPRoute"),
+    **dict.fromkeys(("GRPCRoute", "TCPRoute", "TLSRoute", "UDPRoute"), "write a Service of type LoadBalancer"),
+    **dict.fromkeys(("Endpoints", "EndpointSlice"), "write a Service with a selector"),
+    **dict.fromkeys(
+        ("Certificate", "Issuer", "ClusterIssuer"),
+        "leave it out, and annotate the Ingress with cert-manager.io/cluster-issuer, or put a certificate into a Secret",
+    ),
+    **dict.fromkeys(("SealedSecret", "ExternalSecret"), "apply a Secret, which Veil seals"),
+    **dict.fromkeys(
+        ("ServiceMonitor", "PodMonitor", "PrometheusRule"), "leave it out, and write the same into Prometheus' configuration"
+    ),
+    "PriorityClass": "leave it out: pods have no priorities here",
+    "LimitRange": "leave it out, and write the resources into each container",
+    "ResourceQuota": "leave it out: each node's operator decides how much the node offers",
+    "RuntimeClass": "leave it out: a pod's runtimeClassName names a class that nodes offer",
+    **dict.fromkeys(
+        ("CustomResourceDefinition", "MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"),
+        "Veil's API has no extensions: keep it and its operator in Kubernetes",
+    ),
 }
 """Kinds of Kubernetes that nobody writes here, and the way out."""
 
@@ -192,6 +213,12 @@ def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[
     if isinstance(kind, str) and kind in _INSTEAD:
         yield located.error(("kind",), f"{kind} is not supported: {_INSTEAD[kind]}")
         return
+    known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
+    if isinstance(kind, str) and kind not in known and isinstance(version, str) and not version.startswith("veil.dev"):
+        meant = near(kind, [form.kind for form in FORMS if form.api_version == version and form.kind in known])
+        way_out = meant or f": leave it out, or write one of {', '.join(known)}"
+        yield located.error(("kind",), f"Veil has no kind {shown(kind)} in {shown(version)}{way_out}")
+        return
     if "apiVersion" in value and version != API_VERSION:
         versions = [form.api_version for form in FORMS if form.kind == kind and form.stored in kinds]
         versions += [API_VERSION] if kind in kinds or not versions else []
@@ -201,7 +228,6 @@ def _wrong_type(located: Located, value: Obj, kinds: Sequence[str]) -> Iterator[
     if "kind" not in value:
         yield located.error((), f"kind is missing: one of {', '.join(kinds)}")
     elif kind not in kinds:
-        known = [*kinds, *(form.kind for form in FORMS if form.stored in kinds and form.kind not in kinds)]
         yield located.error(("kind",), f"unknown kind {shown(kind)}{near(str(kind), known) or ': known are ' + ', '.join(known)}")
     if "apiVersion" not in value and kind not in kinds:
         yield located.error((), f'apiVersion is missing: "{API_VERSION}"')

@@ -529,6 +529,27 @@ def test_kinds_of_kubernetes_that_nobody_writes_here() -> None:
     )
 
 
+@pytest.mark.parametrize(
+    ("version", "kind", "said"),
+    [
+        ("networking.k8s.io/v1", "IngressClass", "IngressClass is not supported: leave it out"),
+        ("gateway.networking.k8s.io/v1", "HTTPRoute", "HTTPRoute is not supported: write an Ingress"),
+        ("scheduling.k8s.io/v1", "PriorityClass", "PriorityClass is not supported: leave it out"),
+        ("v1", "LimitRange", "LimitRange is not supported: leave it out"),
+        ("v1", "ResourceQuota", "ResourceQuota is not supported: leave it out"),
+        ("monitoring.coreos.com/v1", "ServiceMonitor", "ServiceMonitor is not supported: leave it out"),
+        ("cert-manager.io/v1", "Certificate", "Certificate is not supported: leave it out, and annotate the Ingress"),
+        ("keda.sh/v1alpha1", "ScaledJob", 'Veil has no kind "ScaledJob" in "keda.sh/v1alpha1": leave it out, or write one of'),
+        ("apps/v1", "Deploymnet", 'Veil has no kind "Deploymnet" in "apps/v1", did you mean Deployment?'),
+    ],
+)
+def test_a_kind_that_veil_lacks_is_refused_by_name(version: str, kind: str, said: str) -> None:
+    with pytest.raises(ManifestInvalid) as raised:
+        read(f"apiVersion: {version}\nkind: {kind}\nmetadata: {{name: x}}\n", "m.yaml")
+    (error,) = raised.value.errors
+    assert str(error).startswith(f"m.yaml:2: kind: {said}")
+
+
 def test_a_secret_needs_a_sealed_template() -> None:
     assert "volumes[0].secret: would be published with the template: set spec.confidential" in with_volumes(
         {"name": "key", "secret": FILES}
