@@ -240,7 +240,7 @@ class Verbs:
         if is_other_kind(live, options.written_as):
             raise NotFound(
                 f'{options.written_as} "{target.name}" not found',
-                hint=f"a {kind_of(live)} has that name: `veil delete {kind_of(live).lower()}/{target.name}` deletes that one",
+                hint=f"a {kind_of(live)} has that name: `veil delete {kind_of(live).lower()}/{target.name}` deletes it",
             )
         if options.dry_run:
             return live

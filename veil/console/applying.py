@@ -10,7 +10,7 @@ from veil.console.guards import refusal
 from veil.console.upstream import FAILURES, Upstream
 from veil.errors import ManifestInvalid
 from veil.manifest.schemas import ANCHORED_KINDS
-from veil.manifest.validation.validate import read
+from veil.manifest.validation.validate import read_given
 from veil.types import Obj
 
 MANAGER = "veil"
@@ -29,16 +29,16 @@ _Readable.add_representer(
 async def respond(request: web.Request, node: Upstream, namespace: str) -> web.Response:
     """``done``, what became of each object, and ``errors``, a line for each. ``dryRun=All`` writes nothing."""
     try:
-        objects = read(await request.read(), "manifest", kinds=ANCHORED_KINDS)
+        objects = read_given(await request.read(), "manifest", kinds=ANCHORED_KINDS)
     except ManifestInvalid as error:
         return web.json_response({"done": [], "errors": [str(one) for one in error.errors]})
     dry_run = request.query.get("dryRun") == "All"
     done, errors = [], []
-    for obj in sorted(objects, key=lambda obj: ANCHORED_KINDS.index(obj["kind"])):
-        obj = _in_namespace(obj, namespace)
+    for given in sorted(objects, key=lambda one: ANCHORED_KINDS.index(one.obj["kind"])):
+        obj = _in_namespace(given.obj, namespace)
         name = f"{of_object(obj).singular}/{obj['metadata']['name']}"
         try:
-            problem = await _apply(obj, node, source=request.remote or "", dry_run=dry_run)
+            problem = await _apply(obj, given.written_as, node, source=request.remote or "", dry_run=dry_run)
         except FAILURES as error:
             return refusal(503, node.away(error).message)
         if problem:
@@ -68,9 +68,9 @@ async def show(request: web.Request, node: Upstream) -> web.Response:
     return web.Response(text=yaml.dump(manifest, Dumper=_Readable, sort_keys=False, allow_unicode=True))
 
 
-async def _apply(obj: Obj, node: Upstream, *, source: str, dry_run: bool) -> str:
+async def _apply(obj: Obj, written_as: str, node: Upstream, *, source: str, dry_run: bool) -> str:
     """What the node has against it; empty for nothing. Raises FAILURES."""
-    call = apply(of_object(obj), obj, manager=MANAGER, dry_run=dry_run)
+    call = apply(of_object(obj), obj, manager=MANAGER, dry_run=dry_run, written_as=written_as)
     headers = {"Content-Type": call.content_type}
     async with node.ask(call.method, call.target, source=source, headers=headers, body=call.body) as answer:
         content = await answer.read()

@@ -5,6 +5,7 @@ from typing import Any
 import yaml
 
 from tests.doubles.api import FakeNode, a_workload
+from tests.doubles.manifests import a_pod_owner
 from tests.unit.console.tab import Tab
 from veil.errors import Forbidden
 
@@ -56,3 +57,9 @@ async def test_what_is_there_can_be_changed_and_applied(tab: Tab, served: FakeNo
     assert served.writer.applied[-1]["spec"]["replicas"] == 3
     for path, status in (("/manifest/workloads/default/none", 404), ("/manifest/instances/default/hello", 404)):
         assert (await tab.ask(path)).status == status
+
+
+async def test_an_object_of_another_kind_is_not_replaced(tab: Tab) -> None:
+    await applied(tab, yaml.safe_dump(a_pod_owner("StatefulSet")))
+    (error,) = (await applied(tab, yaml.safe_dump(a_pod_owner("Deployment"))))["errors"]
+    assert "a StatefulSet has that name" in error
