@@ -8,6 +8,7 @@ from typing import NamedTuple
 
 from veil.manifest.ending import ended
 from veil.manifest.job_policies import is_met
+from veil.manifest.kubernetes.jobs import is_job
 from veil.rollout.instance import desired_of, observed_of
 from veil.rollout.state import TERMINATING
 from veil.types import Obj
@@ -53,13 +54,16 @@ def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
 
 
 def result(workload: Obj, instances: list[Obj]) -> str:
-    """Returns how the work has ended, as a condition's reason; empty while something is left to do, or may be."""
+    """Returns how the work has ended, as a condition's reason; empty while something is left to do, or may be.
+
+    A Job ends with its first failed replica, and the record then stops the others.
+    """
     desired, found = desired_of(workload), tally(workload, instances)
     if not desired.ends or not desired.replicas:
         return ""
     if found.is_enough:
         return ALL_SUCCEEDED  # nodes of earlier releases know no other word for a good end
-    if found.active:
+    if found.active and not is_job(workload["spec"]):
         return ""
     if found.failed and (desired.parallelism is not None or found.failed + found.succeeded >= found.wanted):
         return found.reason

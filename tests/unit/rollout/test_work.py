@@ -143,3 +143,21 @@ def test_a_pause_is_told() -> None:
     assert condition(workload_status(of, [running(of, 0, 2)], NOW), "Progressing") == ("Unknown", "Paused")
     assert condition(workload_status(of, [running(of, 0), running(of, 1)], NOW), "Progressing") == ("True", "Complete")
     assert observed_of(running(of, 0)).ready
+
+
+def test_a_job_fails_as_a_whole_and_stays_failed() -> None:
+    of = job(3, parallelism=2, template={"restartPolicy": "Never", "backoffLimit": 0})
+    there = [failed(of, 0), running(of, 1)]
+    assert result(of, there) == "BackoffLimitExceeded"
+    over = recorded(of, result(of, there), replicas=3)
+    step = plan(desired_of(over), [observed_of(one) for one in there])
+    assert (step.create, step.remove) == ((), ("web-3-1",)), "the failed one stays for its log"
+    for left in (there, there[:1], [], [ended_well(of, 1)]):
+        status = workload_status(over, left, NOW)
+        assert (status["active"], condition(status, "Failed")) == (0, ("True", "BackoffLimitExceeded"))
+        assert not plan(desired_of(over), [observed_of(one) for one in left]).create
+
+
+def test_a_workload_that_is_no_job_lets_its_other_replicas_finish() -> None:
+    of = job()
+    assert result(of, [failed(of, 0), running(of, 1)]) == ""

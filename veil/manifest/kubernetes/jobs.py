@@ -34,7 +34,7 @@ IGNORED = {
 
 _INSTEAD = {
     "backoffLimitPerIndex": "is not supported: write backoffLimit, which counts for each pod here",
-    "maxFailedIndexes": "is not supported: once a pod has failed permanently, no further one starts",
+    "maxFailedIndexes": "is not supported: once a pod has failed permanently, the Job has failed and its other pods stop",
 }
 """Maps each field that Veil refuses to what the author can do instead."""
 
@@ -45,6 +45,11 @@ def holds(workload: Obj) -> bool:
     """True if the Workload is shown as a Job: what runs for ever is a Deployment."""
     spec = workload.get("spec") or {}
     return is_to_end(spec) and not is_bare(spec)
+
+
+def is_job(spec: Obj) -> bool:
+    """True if a Workload has Kubernetes' rules for a Job: it has the two fields that every Job has, written or by default."""
+    return is_to_end(spec) and "parallelism" in spec and "backoffLimit" in (spec.get("template") or {})
 
 
 def workload_of(job: Obj) -> Obj:
