@@ -12,6 +12,7 @@ from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
 from veil.objects.contents import Contents
+from veil.rollout.finished import outcome_of
 from veil.rollout.names import SUPPLIED
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
@@ -63,13 +64,16 @@ class Resealing:
                     log.info("workload %s cannot get the objects that it refers to: %s", row.object_id.hex()[:16], error.message)
 
     async def _supply(self, row: ObjectRow) -> None:
-        """What a workload names and was not there when its template was sealed comes with another template."""
+        """What a workload names and was not there when its template was sealed comes with another template.
+
+        Finished work gets none: it would run again.
+        """
         envelope = envelope_of(row)
         if envelope is None or not envelope.template or self._acting.of(row.object_id[:16]) != self._mesh.peer_id:
             return
         live = self._store.find("Workload", envelope.namespace, envelope.name)
         template = live["spec"].get("template") if live is not None else None
-        if live is None or not template or not any(references(template)):
+        if live is None or not template or not any(references(template)) or outcome_of(live):
             return
         sealed = await self._contents.template(envelope)
         objects = (sealed.spec.get("objects") or {}) if sealed else {}

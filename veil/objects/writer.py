@@ -20,6 +20,7 @@ from veil.errors import Conflict, FheUnavailable, Forbidden, LimitExceeded, NotF
 from veil.gitops import finalizer
 from veil.homes.acting import ActingHome
 from veil.identity import Identity, parse_peer_id, peer_id_text
+from veil.manifest.ending import WorkOutcome, ended
 from veil.manifest.machine_needs import with_contents, with_digests
 from veil.manifest.network.services import OPEN, UNLISTED
 from veil.manifest.references import Objects as Contents
@@ -40,13 +41,14 @@ from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
 from veil.objects.sealing import EpochKeys, ForHomes, Sealed, seal_for_homes, seal_parts
 from veil.objects.split import ObjectParts
+from veil.rollout.finished import RUN_AGAIN, lasting_outcome
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
 from veil.types import Digest, Epoch, Generation, Obj, ObjectId, PeerId, SystemRandom
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.datasets import dataset_digests
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, object_id
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Annex, Body, DemandEnvelope, Envelope, object_id, same_template
 
 log = logging.getLogger(__name__)
 
@@ -114,6 +116,7 @@ class ChainWriter:
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Checks that the stored form has room for an object, see :class:`veil.api.ports.ObjectWriter`."""
         self._enveloping.check(wanted, live)
+        _lasting_outcome(wanted, live)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object, see :class:`veil.api.ports.ObjectWriter`.
@@ -129,6 +132,7 @@ class ChainWriter:
         kind, (row, before) = KINDS[wanted.parts.kind], self._before(wanted.parts, live)
         with unsent(what):
             self._enveloping.check(wanted, live)
+            outcome = _lasting_outcome(wanted, live)
             wanted = await self._with_builds(wanted, live, before)
             parts, spec = wanted.parts, wanted.spec
             self._announcing.tell(parts.object_id)
@@ -138,7 +142,10 @@ class ChainWriter:
             body = _encode_body(parts.body)
             private = seal_for_homes(parts, homes) if parts.kind in HOMES_KINDS else None
             secret = sealed or private
-            data, annex = await self._enveloping.write(self._envelope(parts, before, secret, body), before)
+            envelope = self._envelope(parts, before, secret, body)
+            if outcome and row:
+                envelope = await self._still_finished(envelope, before, row, outcome)
+            data, annex = await self._enveloping.write(envelope, before)
             contents = [*filter(None, (body, annex)), *(secret.contents if secret else [])]
             await self.copies.keep(contents, homes)
         expected = row.generation if row else Generation(0)
@@ -154,7 +161,28 @@ class ChainWriter:
         log.info("anchored %s, generation %d", what, generation)
         withheld = ["resources"] if sealed is None and "resources" in withheld_from(live) else []
         envelope = decode(data, Envelope).with_annex(decode(annex, Annex)) if annex else decode(data, Envelope)
-        return with_spec(replace(seen, generation=generation), envelope, spec, live, withheld=withheld, record=parts.record)
+        written = with_spec(replace(seen, generation=generation), envelope, spec, live, withheld=withheld, record=parts.record)
+        if envelope.steering.ended != parts.steering.ended:
+            self._show_with_record(written)
+        return written
+
+    async def _still_finished(
+        self, envelope: Envelope, before: Envelope | None, row: ObjectRow, outcome: WorkOutcome
+    ) -> Envelope:
+        """Returns ``envelope`` with the record of a finished Job, for the template generation that it is going to have."""
+        data, _ = await self._enveloping.write(envelope, before)
+        is_same = same_template(row.envelope, data)
+        if not is_same or (before is not None and envelope.replicas > before.replicas):
+            remark(f"Job {envelope.name} has finished and does not run again: for another run, {RUN_AGAIN}")
+        record = outcome._replace(generation=row.template_generation if is_same else row.generation + 1)
+        return structs.replace(envelope, steering=structs.replace(envelope.steering, ended=record))
+
+    def _show_with_record(self, written: Obj) -> None:
+        """Stores a Workload ahead of the reader. Its caller would store the new spec with the old record, which starts a run."""
+        metadata = written["metadata"]
+        shown = self._store.find("Workload", metadata["namespace"], metadata["name"])
+        if shown is not None and shown["metadata"]["generation"] < metadata["generation"]:
+            self._store.put(written)
 
     async def _anchor(
         self, kind: int, where: ObjectId, expected: Generation, data: bytes, sealed: Sealed | None, finalizers: int
@@ -368,6 +396,14 @@ class ChainWriter:
         body = wanted.parts.body
         parts = replace(wanted.parts, body=Body(spec=given | (body.spec if body else {})))
         return Admitted(parts, given | wanted.spec)
+
+
+def _lasting_outcome(wanted: Admitted, live: Obj | None) -> WorkOutcome | None:
+    """Returns the end of a finished Job that the write has to keep. A write that brings a new record needs none."""
+    if live is None or wanted.parts.kind != "Workload":
+        return None
+    record = wanted.parts.steering.ended
+    return None if record is not None and record != ended(live) else lasting_outcome(live, wanted.spec)
 
 
 def _object_id(obj: Obj) -> ObjectId:

@@ -39,7 +39,8 @@ def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     surplus = [one for one in current if one.replica >= desired.replicas and one.phase != TERMINATING]
     if desired.is_over or (desired.ends and desired.paused):
         idle = [one for one in _alive(keep) if not one.has_ended]
-        return _removal([*surplus, *idle, *(one for one in _alive(old) if desired.is_over or not one.has_ended)])
+        has_run_again = desired.is_over and bool(current)  # otherwise the old ones are the run that has ended
+        return _removal([*surplus, *idle, *(one for one in _alive(old) if has_run_again or not one.has_ended)])
     if desired.paused and (old or not keep):
         return _removal([one for one in _alive(observed) if one.replica >= desired.replicas])
     if desired.strategy.type is StrategyType.RECREATE:

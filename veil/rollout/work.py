@@ -39,7 +39,9 @@ def tally(workload: Obj, instances: list[Obj]) -> WorkTally:
     """Returns the tally over all ``instances`` of ``workload``."""
     desired, record = desired_of(workload), ended(workload)
     seen = [(observed_of(one), one.get("status") or {}) for one in instances]
-    current = [(one, status) for one, status in seen if one.generation == desired.generation and one.replica < desired.replicas]
+    # a finished Job that was changed has the Instances of an earlier generation
+    generation = max((one.generation for one, _ in seen), default=0) if desired.is_over else desired.generation
+    current = [(one, status) for one, status in seen if one.generation == generation and one.replica < desired.replicas]
     succeeded = sum(one.succeeded for one, _ in current)
     policy = ((workload.get("spec") or {}).get("template") or {}).get("successPolicy")
     reasons = Counter(str(status.get("reason") or REPLICA_FAILED) for one, status in current if one.failed)

@@ -22,8 +22,10 @@ KIND = "Job"
 BACKOFF_LIMIT_DEFAULT = 6
 """This is Kubernetes' default."""
 
-_OF_TEMPLATE = ("activeDeadlineSeconds", "podFailurePolicy", "successPolicy")
-"""A Workload has these fields of a Job in its template, besides backoffLimit."""
+_OPTIONAL = ("activeDeadlineSeconds", "podFailurePolicy", "successPolicy")
+
+OF_TEMPLATE = ("backoffLimit", *_OPTIONAL)
+"""A Workload has these fields of a Job in its template."""
 
 IGNORED = {
     "manualSelector": "",
@@ -64,7 +66,7 @@ def _ours(spec: Obj) -> None:
     if suspended := spec.pop("suspend", False):
         spec["paused"] = suspended
     own = {"backoffLimit": spec.pop("backoffLimit", BACKOFF_LIMIT_DEFAULT)}
-    own |= {name: spec.pop(name, None) for name in _OF_TEMPLATE}
+    own |= {name: spec.pop(name, None) for name in _OPTIONAL}
     if isinstance(spec.get("template"), dict):
         spec["template"] |= {name: value for name, value in own.items() if value is not None}
 
@@ -85,7 +87,7 @@ def job_of(workload: Obj) -> Obj:
             spec["suspend"] = True
         pod = spec["template"]["spec"] if "template" in spec else {}
         spec["backoffLimit"] = pod.pop("backoffLimit", None)
-        spec |= {name: pod.pop(name) for name in _OF_TEMPLATE if name in pod}
+        spec |= {name: pod.pop(name) for name in _OPTIONAL if name in pod}
         spec["selector"] = {"matchLabels": {JOB_NAME: workload["metadata"]["name"]}}
 
     shown = OWNER.shown(workload, change)
@@ -122,7 +124,7 @@ def schema() -> Schema:
             "completions": {**fields["replicas"], "description": "How many pods have to succeed. Public."},
             "parallelism": fields["parallelism"],
             "backoffLimit": {**template["backoffLimit"], "default": BACKOFF_LIMIT_DEFAULT},
-            **{name: template[name] for name in _OF_TEMPLATE},
+            **{name: template[name] for name in _OPTIONAL},
             "ttlSecondsAfterFinished": fields["ttlSecondsAfterFinished"],
             "suspend": fields["paused"],
             "selector": described("The pods that it owns: always those with its name.", {}),
@@ -137,6 +139,6 @@ def written_at(path: Path) -> Path:
             return ("spec", "completions")
         case ("spec", "paused"):
             return ("spec", "suspend")
-        case ("spec", "template", name, *rest) if name in ("backoffLimit", *_OF_TEMPLATE):
+        case ("spec", "template", name, *rest) if name in OF_TEMPLATE:
             return ("spec", name, *rest)
     return pod_owners.written_at(path)

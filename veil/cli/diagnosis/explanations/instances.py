@@ -82,7 +82,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
     "DeadlineExceeded": (
         Cause.CONTAINER,
         "It ran longer than its activeDeadlineSeconds, so the node stopped it.",
-        "Read its log. If it needs more time, raise the deadline and apply it again.",
+        "Read its log. If it needs more time, raise the deadline and apply it again. Delete a Job first.",
     ),
     "ContainerError": (
         Cause.CONTAINER,

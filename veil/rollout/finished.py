@@ -1,0 +1,64 @@
+"""Decides whether a change runs finished work again. Pure.
+
+Each template generation is new work, and a Job's limits and policies are part of its template. So a write that changes a finished
+Job takes the record of its end along to the new generation, where nodes of every release find it. Only a change of what its pods
+run, which Kubernetes refuses, asks for another run.
+"""
+
+from datetime import datetime
+
+from veil.errors import Forbidden
+from veil.manifest.ending import WorkOutcome, ended
+from veil.manifest.kubernetes.jobs import OF_TEMPLATE, is_job
+from veil.manifest.withheld import spec_without, withheld_from
+from veil.rollout.instance import desired_of
+from veil.rollout.names import SUPPLIED
+from veil.rollout.work import ALL_SUCCEEDED
+from veil.types import Obj
+
+RUN_AGAIN = "delete it and apply it again"
+
+
+def outcome_of(workload: Obj) -> WorkOutcome | None:
+    """Returns how the present template has ended. A Job's conditions say so a moment before the chain does."""
+    desired = desired_of(workload)
+    if desired.is_over:
+        return ended(workload)
+    if not desired.replicas or not is_job(workload["spec"]):
+        return None
+    conditions, generation = (workload.get("status") or {}).get("conditions") or (), workload["metadata"]["generation"]
+    true = {one["type"]: one for one in conditions if one["status"] == "True" and one.get("observedGeneration") == generation}
+    if (end := true.get("Complete") or true.get("Failed")) is None:
+        return None
+    reason = ALL_SUCCEEDED if end["type"] == "Complete" else end["reason"]
+    at_s = int(datetime.fromisoformat(end["lastTransitionTime"]).timestamp())
+    return WorkOutcome(desired.generation, desired.replicas, reason, at_s)
+
+
+def lasting_outcome(live: Obj, spec: Obj) -> WorkOutcome | None:
+    """Returns the end that still holds when ``live`` gets ``spec``; None unless it is a finished Job whose pods stay the same.
+
+    Where this node cannot read the pods, they count as the same. Raises Forbidden for more completions, which would be reported
+    as done. Those that only follow the parallelism are accepted, as in Kubernetes.
+    """
+    if not is_job(spec) or (outcome := outcome_of(live)) is None:
+        return None
+    unread = withheld_from(live)
+    if "template" not in unread and (
+        not is_job(live["spec"]) or _pods(live["spec"]) != _pods(spec_without(unread, {"spec": spec}))
+    ):
+        return None
+    if outcome.replicas < spec["replicas"] != spec["parallelism"]:
+        raise Forbidden(
+            f"Job {live['metadata']['name']} has finished, so its completions cannot grow from {outcome.replicas}",
+            hint=f"{RUN_AGAIN}, or give the new work another name",
+        )
+    return outcome._replace(replicas=max(outcome.replicas, spec["replicas"]))
+
+
+def _pods(spec: Obj) -> Obj:
+    """Returns the template without the Job's own fields, and without what a home node has noted there."""
+    template = {name: value for name, value in spec["template"].items() if name not in OF_TEMPLATE}
+    metadata = template.get("metadata") or {}
+    notes = {name: value for name, value in (metadata.get("annotations") or {}).items() if name != SUPPLIED}
+    return template | {"metadata": metadata | {"annotations": notes}}
