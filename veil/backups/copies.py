@@ -22,6 +22,9 @@ EARLIER_SERIES = 3
 """Of how many earlier claims of the same name the last copy is kept besides. A claim that was created again starts empty, and
 its copies must not push out the last one with the data."""
 
+CANNOT_RESTORE = "Veil cannot restore this copy into the claim"
+"""So begins the note of a copy that a restore would refuse. Home nodes know it by these words: keep them."""
+
 SERIES = re.compile(r"[A-Za-z0-9-]{0,64}")
 SNAPSHOT_ID = re.compile(r"[0-9a-f]{64}")
 _FIGURE = re.compile(r"[0-9]{1,18}")
@@ -46,6 +49,8 @@ class MadeCopy:
     kept: tuple[StoredCopy, ...]
     added_bytes: int
     warning: str = ""
+    obstacle: str = ""
+    """Why a restore into the claim as it is would refuse the new copy, and what to do; empty if it would not."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

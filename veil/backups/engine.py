@@ -7,6 +7,7 @@ import hmac
 import secrets
 import tempfile
 from collections.abc import AsyncIterator, Callable
+from dataclasses import replace
 from pathlib import Path
 from weakref import WeakValueDictionary
 
@@ -14,7 +15,7 @@ from veil.backups.copies import KEEP_MAX, SERIES, MadeCopy, RestoredCopy, Stored
 from veil.backups.copying import make_copy
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.folders import repository_folder
-from veil.backups.restoring import restore_copy
+from veil.backups.restoring import restore_copy, restore_obstacle
 from veil.backups.secret import ClaimRepository, FolderPlace
 from veil.backups.session import ResticSession
 from veil.config import BackupSettings
@@ -58,12 +59,14 @@ class BackupEngine:
         *,
         keep: int,
         series: str = "",
+        size_bytes: int = 0,
         progress: Progress | None = None,
         own: bool = False,
     ) -> MadeCopy:
         """Copies ``directory``, checks the repository, and then forgets all but ``keep`` copies. Makes the repository if needed.
 
-        ``series`` tells claims of one name apart (:data:`veil.backups.copies.EARLIER_SERIES`).
+        ``series`` tells claims of one name apart (:data:`veil.backups.copies.EARLIER_SERIES`). ``size_bytes`` is the claim's
+        size, if it is known: the result then says whether the copy fits into it.
         """
         if not 1 <= keep <= KEEP_MAX or not SERIES.fullmatch(series):
             raise InvalidInput(f"cannot keep {keep} copies of the series {series!r}", hint=f"keep 1 to {KEEP_MAX}")
@@ -71,7 +74,9 @@ class BackupEngine:
             if not await asyncio.to_thread(lambda: directory.is_dir() and not directory.is_symlink()):
                 raise BackupFailed(BackupReason.NO_DATA, "the claim has no directory on this node")
             async with self._session(repository, self._settings.timeout_s, own=own, create=True) as session:
-                return await make_copy(session, directory, keep=keep, series=series, progress=progress or _unobserved)
+                made = await make_copy(session, directory, keep=keep, series=series, progress=progress or _unobserved)
+                obstacle = await restore_obstacle(session, made.copy, directory, size_bytes=size_bytes) if size_bytes else ""
+                return replace(made, obstacle=obstacle)
 
     async def copies(self, repository: ClaimRepository, *, own: bool = False) -> tuple[StoredCopy, ...]:
         """Returns the copies, the oldest first. There are none only if the server says so."""

@@ -6,7 +6,7 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 
-from veil.backups.copies import RestoredCopy, StoredCopy
+from veil.backups.copies import CANNOT_RESTORE, RestoredCopy, StoredCopy
 from veil.backups.entries import named
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import DATA, TARGET
@@ -15,7 +15,7 @@ from veil.backups.process import ResticOutcome
 from veil.backups.session import ResticSession
 from veil.backups.space import SpaceWatch, free_bytes
 from veil.runtime.machine import libc
-from veil.runtime.machine.disk_use import remove_tree
+from veil.runtime.machine.disk_use import UNCOUNTABLE, remove_tree, tree_bytes
 
 SLACK_BYTES = 1 << 20
 """What a restore may take beyond the claim's size: the claim's own directory, and what file systems round differently."""
@@ -63,6 +63,24 @@ async def restore_copy(
         await asyncio.to_thread(remove_tree, beside)
     progress(listing.total_bytes, listing.total_bytes)
     return RestoredCopy(copy=copy, files=listing.files, size_bytes=listing.total_bytes, missing=missing)
+
+
+async def restore_obstacle(session: ResticSession, copy: StoredCopy, directory: Path, *, size_bytes: int) -> str:
+    """Returns why :func:`restore_copy` would refuse ``copy``, which was just made of ``directory``; empty if it would not."""
+    written_bytes = await asyncio.to_thread(tree_bytes, directory, inodes_count=True, holes_count=True)
+    if written_bytes == UNCOUNTABLE:
+        return f"{CANNOT_RESTORE}: it has too many files to count; keep fewer, or restore it with restic by hand"
+    try:  # the copy's own size counts each hard link, so only a larger one needs its list
+        least_bytes = (await _listing(session, copy)).least_bytes if copy.size_bytes > size_bytes else 0
+    except BackupFailed as failure:
+        return f"{CANNOT_RESTORE}: {failure.message}; {failure.hint}"
+    if least_bytes <= size_bytes and written_bytes <= size_bytes + SLACK_BYTES:
+        return ""
+    needs_mib = -(-max(least_bytes, written_bytes) // (1 << 20))
+    return (
+        f"{CANNOT_RESTORE}: with sparse files at their full length it takes more than the claim's "
+        f"{size_bytes / (1 << 20):g} MiB; raise the claim's size to {needs_mib}Mi or more, which makes this copy usable too"
+    )
 
 
 async def _listing(session: ResticSession, copy: StoredCopy) -> CopyListing:

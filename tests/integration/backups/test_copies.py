@@ -3,6 +3,7 @@
 import asyncio
 import contextlib
 import os
+import re
 import shutil
 import subprocess
 from collections.abc import Iterator
@@ -196,6 +197,30 @@ async def test_a_copy_that_does_not_fit_leaves_the_data(claim: CopiedClaim) -> N
     assert claim.is_untouched()
     with small_disk(claim.data.parent), fails("NodeDiskFull"):
         await claim.restore()
+
+
+@pytest.mark.parametrize("kind", ["sparse", "slightly over", "many small files", "many short holes"])
+async def test_a_copy_that_a_restore_would_refuse_says_which_size_it_needs(claim: CopiedClaim, kind: str) -> None:
+    if kind == "slightly over":
+        (claim.data / "table").write_bytes(bytes(1 << 20))
+    count, length = {"sparse": (1, 5 << 20), "many small files": (600, 1), "many short holes": (40, 1 << 16)}.get(kind, (0, 0))
+    for number in range(count):
+        (claim.data / str(number)).touch()
+        os.truncate(claim.data / str(number), length)
+    obstacle = (await claim.copy(size_bytes=1 << 20)).obstacle
+    with fails("CopyTooLarge"):
+        await claim.restore(size_bytes=1 << 20)
+    said = re.search(r"raise the claim's size to (\d+)Mi", obstacle)
+    assert said, obstacle
+    await claim.restore(size_bytes=int(said[1]) << 20)
+
+
+async def test_hard_links_count_once_against_the_size(claim: CopiedClaim) -> None:
+    (claim.data / "film").write_bytes(bytes(900_000))
+    for name in "abc":
+        os.link(claim.data / "film", claim.data / name)
+    assert (await claim.copy(size_bytes=1 << 20)).obstacle == ""
+    await claim.restore(size_bytes=1 << 20)
 
 
 async def test_a_node_without_restic_or_without_the_data_says_so(claim: CopiedClaim) -> None:

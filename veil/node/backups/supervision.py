@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 
 from msgspec.structs import replace
 
+from veil.backups.copies import CANNOT_RESTORE
 from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
@@ -17,7 +18,7 @@ from veil.node.backups.restores import Restores
 from veil.store.backup_records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
-from veil.wire.peers.backups import ListedCopy
+from veil.wire.peers.backups import BackupProgress, ListedCopy
 from veil.wire.policy import GROUPS_SINCE, Release, version_text
 
 log = logging.getLogger(__name__)
@@ -119,7 +120,7 @@ class BackupSupervision:
             raise
         self._not_before_s[_key(claim)] = self._clock.monotonic_s() + RETRY_S  # also if the record cannot be written
         job.notes = said.notes
-        await self._ledger.change(claim, lambda state: replace(state, copies=said.copies, copied_s=began_s, failing=False))
+        await self._ledger.change(claim, lambda state: _copied(state, said, began_s))
 
     # the API
 
@@ -206,6 +207,13 @@ def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None
 
     job.task = asyncio.create_task(run(), name=f"copies of {claim.name}")
     return job
+
+
+def _copied(state: BackupState, said: BackupProgress, at_s: int) -> BackupState:
+    """A copy that cannot be restored counts as a failure too: no user reads the notes of a scheduled copy."""
+    state = replace(state, copies=said.copies, copied_s=at_s)
+    obstacle = next((note for note in said.notes if note.startswith(CANNOT_RESTORE)), "")
+    return _failed(state, obstacle, at_s) if obstacle else replace(state, failing=False)
 
 
 def _failed(state: BackupState, why: str, at_s: int) -> BackupState:

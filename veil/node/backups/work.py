@@ -79,11 +79,19 @@ class ClaimWork:
         tell("copying")
         directory, progress = self._claims.directory(order.claim), partial(_tell_bytes, tell, "copying")
         copying = asyncio.ensure_future(
-            self._engine.copy(repository, directory, keep=order.keep, series=order.claim.uid.hex(), progress=progress, own=own)
+            self._engine.copy(
+                repository,
+                directory,
+                keep=order.keep,
+                series=order.claim.uid.hex(),
+                size_bytes=order.size_bytes,
+                progress=progress,
+                own=own,
+            )
         )
         await self._claims.while_here(order.claim, copying, held=False)
         made = copying.result()
-        return _result(made.kept, [made.warning] if made.warning else [])
+        return _result(made.kept, [note for note in (made.obstacle, made.warning) if note])
 
     async def _restore(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupProgress:
         await self._claims.require_accepted(order.claim)

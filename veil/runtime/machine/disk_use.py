@@ -8,6 +8,7 @@ limit allows.
 import contextlib
 import os
 import shutil
+import stat
 import subprocess
 from collections.abc import Iterator
 from pathlib import Path
@@ -35,10 +36,10 @@ def with_inodes(size_bytes: int, inodes: int) -> int:
     return max(size_bytes, inodes * FILE_LEAST_BYTES)
 
 
-def tree_bytes(root: Path, *, inodes_count: bool = False) -> int:
+def tree_bytes(root: Path, *, inodes_count: bool = False, holes_count: bool = False) -> int:
     """Returns what everything below ``root`` takes, hard links once, as far as it can be looked at. Nothing there = 0. Blocks.
 
-    ``inodes_count``: as :func:`with_inodes` says.
+    ``inodes_count``: as :func:`with_inodes` says. ``holes_count``: as if each file were written anew at its full length.
     """
     total, entries, inodes, linked = 0, 0, 0, set[tuple[int, int]]()
     for found in _walk(root):
@@ -50,7 +51,10 @@ def tree_bytes(root: Path, *, inodes_count: bool = False) -> int:
             if linked_as in linked:
                 continue
             linked.add(linked_as)
-        total += found.st_blocks * _BLOCK_BYTES
+        if holes_count and stat.S_ISREG(found.st_mode):
+            total += -(-found.st_size // FILE_LEAST_BYTES) * FILE_LEAST_BYTES
+        else:
+            total += found.st_blocks * _BLOCK_BYTES
         inodes += 1
     return with_inodes(total, inodes) if inodes_count else total
 

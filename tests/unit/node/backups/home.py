@@ -46,6 +46,8 @@ class BackupHome:
         self.least_version = GROUPS_SINCE
         self.faults: dict[str, VeilError] = {}
         """What jobs raise, by their action."""
+        self.notes: tuple[str, ...] = ()
+        """What jobs that succeed say besides."""
         self.copies: dict[str, list[ListedCopy]] = {}
         self.orders: list[tuple[str, BackupOrder]] = []
         self.held_at_restore: list[tuple[int, ...]] = []
@@ -84,7 +86,7 @@ class BackupHome:
                 copies.append(ListedCopy(id=f"{len(self.orders):08x}", at_s=int(self.clock.now_s())))
             if order.action == "restore":
                 self.held_at_restore.append(self.steering(order.name)[1])
-            return BackupProgress(done=True, copies=tuple(copies))
+            return BackupProgress(done=True, copies=tuple(copies), notes=self.notes)
 
         return carry_out
 

@@ -7,6 +7,7 @@ import pytest
 from tests.unit.node.backups.home import KEY, OLD, BackupHome
 from veil.api.backups import record_rules
 from veil.api.metrics.backups import backup_metrics
+from veil.backups.copies import CANNOT_RESTORE
 from veil.backups.secret import claim_password
 from veil.errors import Conflict, ContainerFailed
 from veil.manifest.kubernetes.volume_claims import KIND
@@ -68,6 +69,19 @@ async def test_the_same_failure_is_tried_again_and_written_once() -> None:
     await home.skip(RETRY_S)
     assert (home.done("copy"), home.writes, home.status()["copies"]) == (["old", "old"], writes, 0)
     assert home.status()["lastFailure"]["message"] == "old: the hook ended with 1"
+
+
+async def test_a_copy_that_cannot_be_restored_raises_the_alarm_until_one_can() -> None:
+    home = BackupHome()
+    await home.claim()
+    home.notes = (f"{CANNOT_RESTORE}: it is too large",)
+    await home.skip(FIRST_COPY_AFTER_S)
+    await home.skip(RETRY_S)
+    assert (home.status()["copies"], figures(home)["veil_backup_failing"]) == (1, 1), "it stays, and is not made again at once"
+    assert home.status()["lastFailure"]["message"] == home.notes[0]
+    home.notes = ("older copies may still take room",)
+    await home.skip(DAY_S)
+    assert (home.status()["copies"], figures(home)["veil_backup_failing"]) == (2, 0)
 
 
 @pytest.mark.parametrize(
