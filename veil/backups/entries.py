@@ -49,6 +49,22 @@ def is_gone(root: Path, path: str) -> bool:
     return False
 
 
+def altered_links(root: Path) -> list[str]:
+    """Returns the links below ``root``, where nothing else may write, whose target was not UTF-8 when restic 0.14 copied it.
+
+    That restic stores U+FFFD for each such byte, and its list of a copy has no targets. Blocks.
+    """
+    found, waiting = [], [str(root)]
+    while waiting:
+        with contextlib.suppress(OSError), os.scandir(waiting.pop()) as listed:
+            for entry in listed:
+                if entry.is_dir(follow_symlinks=False):
+                    waiting.append(entry.path)
+                elif entry.is_symlink() and "\ufffd".encode() in os.readlink(os.fsencode(entry.path)):
+                    found.append(DATA + entry.path.removeprefix(str(root)))
+    return sorted(found)
+
+
 def shown(path: str) -> str:
     """Returns a path of restic's as the claim's owner knows it."""
     return printable("." if path == DATA else path.removeprefix(f"{DATA}/"))[:NAME_MAX]

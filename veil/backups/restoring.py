@@ -7,7 +7,7 @@ from collections.abc import Callable
 from pathlib import Path
 
 from veil.backups.copies import CANNOT_RESTORE, RestoredCopy, StoredCopy
-from veil.backups.entries import named
+from veil.backups.entries import altered_links, named
 from veil.backups.failures import BackupFailed, BackupReason
 from veil.backups.invocation import DATA, TARGET
 from veil.backups.listing import LISTING_MAX_BYTES, CopyListing, too_many_files
@@ -147,6 +147,7 @@ def _verify(session: ResticSession, outcome: ResticOutcome, listing: CopyListing
     explained = {*differences.owners, *differences.bits}
     lacking = (
         ("the devices", listing.devices),
+        ("the targets, which are not UTF-8, of the links", altered_links(restored)),
         ("the owners of", differences.owners),
         ("the setuid or setgid bits of", differences.bits),
         ("extended attributes of", [path for path in attributes if path not in explained]),

@@ -223,6 +223,21 @@ async def test_hard_links_count_once_against_the_size(claim: CopiedClaim) -> Non
     await claim.restore(size_bytes=1 << 20)
 
 
+async def test_a_link_comes_back_with_its_target_or_is_named(claim: CopiedClaim) -> None:
+    latin = os.fsdecode(b"caf\xe9")
+    (claim.data / latin).mkdir()
+    links = [claim.data / "link", claim.data / latin / "inner"]
+    for link in links:
+        link.symlink_to(latin)
+    (claim.data / "plain").symlink_to("café")
+    await claim.copy()
+    missing = (await claim.restore()).missing
+    if claim.settings.restic == "restic":  # 0.14 alters the target as it copies
+        assert missing == ("the targets, which are not UTF-8, of the links caf\\udce9/inner, link",)
+    else:
+        assert (missing, [os.readlink(link) for link in links]) == ((), [latin, latin])
+
+
 async def test_a_node_without_restic_or_without_the_data_says_so(claim: CopiedClaim) -> None:
     claim.set(restic="no-such-restic")
     with fails("ResticUnavailable"):
