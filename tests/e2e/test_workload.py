@@ -125,6 +125,7 @@ stringData: {password: hunter2}
 """
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root mounts a ConfigMap")
 def test_a_deployment_gets_what_it_names_also_when_that_comes_later(cluster: Cluster, tmp_path: Path) -> None:
     """As `kubectl apply -f FOLDER` does, which knows no order."""
     for name, text in (("deployment", DEPLOYMENT), ("named", NAMED)):

@@ -76,9 +76,9 @@ def test_only_own_colours_reach_a_terminal() -> None:
 def test_the_command_guards_its_terminal_and_no_pipe() -> None:
     program = "import sys; from veil import screen; screen.begin()\nprint('a\\x1b[2Jb'); sys.stdout.buffer.write(b'\\x1b[1m')"
     ours, theirs = pty.openpty()
-    subprocess.run([sys.executable, "-c", program], stdout=theirs, check=True)
+    subprocess.run([sys.executable, "-u", "-c", program], stdout=theirs, check=True)
     assert os.read(ours, 1000) == b"a\\x1b[2Jb\r\n\x1b[1m"
     os.close(ours)
     os.close(theirs)
-    piped = subprocess.run([sys.executable, "-c", program], capture_output=True, check=True)
+    piped = subprocess.run([sys.executable, "-u", "-c", program], capture_output=True, check=True)
     assert (piped.stdout, piped.stderr) == (b"a\x1b[2Jb\n\x1b[1m", b"")

@@ -1,5 +1,6 @@
 """What a container reads of its machine: it has one of the size that it was given."""
 
+import os
 import time
 from pathlib import Path
 
@@ -108,6 +109,7 @@ def test_processors(monkeypatch: pytest.MonkeyPatch) -> None:
     assert cpuinfo(machine, 3) == machine
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root writes into files that are read-only")
 def test_a_container_keeps_the_same_files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     """It has them mounted: what changes is what is in them."""
     monkeypatch.setattr(proc_files, "_roots", lambda: [tmp_path / "cgroup"])
