@@ -69,6 +69,9 @@ class FakeWriter:
         if self._on_deleted is not None:
             self._on_deleted(obj)
 
+    async def undelete(self, namespace: str, name: str) -> Obj:
+        raise NotFound(f"no node holds data of a deleted claim {name} in namespace {namespace}")
+
     async def cordon(self, node: Obj, *, unschedulable: bool) -> None:
         await self.hold.wait()
         self._fail()

@@ -14,12 +14,12 @@ from veil.agent.grace import Grace
 from veil.agent.machine.image_pulls import EveryImage, Refusal
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.volumes.data_directories import KEPT_S
-from veil.agent.volumes.directories import claims_name
 from veil.errors import RuntimeUnavailable
 from veil.pods.instances.claims import LEFT, prune_claims
 from veil.pods.kinds import CLAIMS
 from veil.pods.namespace import KubernetesNamespace
 from veil.types import Obj, SystemClock
+from veil.wire.claims import home_name
 
 EVERYTHING = "deployments,statefulsets,jobs,pods,secrets"
 DEAF = "trap '' TERM; while true; do sleep 1; done"
@@ -238,7 +238,7 @@ async def test_data_outlives_its_instance_and_goes_a_week_after_its_workload(rig
     await eventually("its end", lambda: second.key in rig.gone)
     await rig.agent.keep_claims(set())
     assert await marks() == [True]
-    await rig.agent.keep_claims({claims_name(first.key.object_id, first.uid)})
+    await rig.agent.keep_claims({home_name(first.key.object_id, first.uid)})
     assert await marks() == [False]
     now_s = SystemClock().now_s()
     for later_s, left in ((0, [True]), (KEPT_S - 10, [True]), (KEPT_S, [])):

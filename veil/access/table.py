@@ -147,6 +147,7 @@ ROUTES: Mapping[str, Content] = {
     "/apis/veil.dev/v1alpha1/fits": Content.PLACES,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/copies": Content.SEALED,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/restore": Content.SECRETS,
+    "/apis/veil.dev/v1alpha1/namespaces/{namespace}/persistentvolumeclaims/{name}/undelete": Content.SECRETS,
     "/apis/veil.dev/v1alpha1/namespaces/{namespace}/workloads/{name}/rounds": Content.PLACES,
 }
 """Paths that are no object's. What discovery answers is the same for everybody."""

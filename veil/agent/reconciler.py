@@ -124,7 +124,8 @@ class InstanceReconciler:
         """True if nothing of the Instance runs, or may run, until it may be started."""
         actual = await self._containers.of(desired.key, [planned.spec.id for planned in plan.everything])
         running = [container for container in actual if container.state is ContainerState.RUNNING]
-        if (running and desired.runs) or (desired.starts and self._has_ended(desired.key, plan, actual)):
+        goes_on = running or (actual and desired.starts and desired.keeps_claims)
+        if (goes_on and desired.runs) or (desired.starts and self._has_ended(desired.key, plan, actual)):
             return False
         self._prober.forget(desired.key)
         await self._containers.stop_all(running, grace_s=plan.grace_s)

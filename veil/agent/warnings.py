@@ -1,6 +1,7 @@
 """Tells the node's operator which Instances go on with something that they would not be given now."""
 
 from collections.abc import Callable
+from pathlib import Path
 
 from veil.agent.assignments import Assignments, Plans
 from veil.agent.machine.consent import Consent
@@ -65,10 +66,10 @@ class InstanceWarnings:
         """Returns the plans of all Instances that have not ended for good."""
         return {key: plan for key, plan in self._plans.made().items() if self._assignments.goes_on(key)}
 
-    def claims(self) -> set[str]:
+    def claims(self) -> set[Path]:
         """Returns the directories with data that Instances here have, whatever has become of what names them."""
         volumes = [volume for plan in self._plans.made().values() for volume in plan.volumes]
-        return {volume.source.parent.name for volume in volumes if volume.kind is VolumeKind.CLAIM}
+        return {volume.source for volume in volumes if volume.kind is VolumeKind.CLAIM}
 
     def _would_wait(self, may_start: Callable[[InstancePlan], bool]) -> list[str]:
         return sorted(self._assignments.name(key) for key, plan in self.plans().items() if not may_start(plan))

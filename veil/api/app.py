@@ -6,6 +6,7 @@ from aiohttp.typedefs import Middleware
 from veil.api.access.authentication import as_oneself
 from veil.api.routes.backend import Backend
 from veil.api.routes.backups import BackupRoutes
+from veil.api.routes.claims import ClaimRoutes
 from veil.api.routes.documents import DocumentRoutes
 from veil.api.routes.fits import FitRoutes
 from veil.api.routes.objects import ObjectRoutes
@@ -24,6 +25,7 @@ def application(backend: Backend, *middlewares: Middleware) -> web.Application:
         ReportRoutes(backend),
         FitRoutes(backend),
         BackupRoutes(backend),
+        ClaimRoutes(backend),
         ObjectRoutes(backend),
     ):
         routes.add_to(app.router)

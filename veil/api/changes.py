@@ -37,13 +37,13 @@ def _claims_stay_and_only_grow(live: Obj, spec: Obj) -> Iterator[Broken]:
     """A replica finds its data by the name of its claim. A further claim is harmless."""
     volumes: Path = ("spec", "template", "volumes")
     if is_unchecked(live) and not has_data(spec):
-        yield (*volumes, 0, "claim"), "its replicas have data, and would lose it: keep their claims, or ask a home node"
+        yield (*volumes, 0, "claim"), "its replicas would run without their data: keep their claims, or ask a home node"
     wanted = _claims(spec)
     for name, (index, size) in _claims(live["spec"]).items():
         if name in wanted:
             yield from _shrunk((*volumes, wanted[name][0], "claim", "size"), size, wanted[name][1])
         else:
-            way_out = f"keep that name, or discard the data with `veil delete workload/{live['metadata']['name']}`"
+            way_out = f"keep that name, or first run `veil delete workload/{live['metadata']['name']}`, which keeps the claims"
             yield (*volumes, index, "claim"), f"the claim {name} cannot be renamed or removed, because it holds data: {way_out}"
 
 

@@ -177,7 +177,7 @@ CONTROLLERREVISION = Kind(
     categories=(),
 )
 _OF_CLAIMS = (
-    Column("Status", "status.phase", description="whether it is on a node yet"),
+    Column("Status", "lasting:status.phase", description="whether it is on a node yet, or is being deleted"),
     Column("Node", "status.veilNode", description="the node that has it; empty if that node has left"),
     Column("Capacity", "spec.resources.requests.storage", description="its capacity"),
     Column("StorageClass", "spec.storageClassName"),

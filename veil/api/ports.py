@@ -35,6 +35,13 @@ class ObjectWriter(Protocol):
         """Takes the finalizer from an object that is being deleted, so that it is gone. Raises Forbidden, Unavailable."""
         ...
 
+    async def undelete(self, namespace: str, name: str) -> Obj:
+        """Gives a PersistentVolumeClaim the data of the last deleted one of its name, and returns it. It makes a missing one.
+
+        Raises NotFound, Conflict, Forbidden, Unavailable.
+        """
+        ...
+
     async def cordon(self, node: Obj, *, unschedulable: bool) -> None:
         """Keeps new replicas off ``node``, or lets them come again. Returns once this node has seen it on the chain.
 

@@ -52,6 +52,8 @@ class Options:
     manager: str = ""
     force: bool = False
     validation: Validation = "Strict"
+    orphans: bool = False
+    """True if a deletion is to leave what depends on the object."""
     written_as: str = ""
     """The kind of Kubernetes that a Workload stands for. A stored one of another kind is not the one that is meant."""
 

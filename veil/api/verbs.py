@@ -11,7 +11,7 @@ import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
 
-from veil.api import autoscaled
+from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
 from veil.api.backups import record_rules
 from veil.api.changes import check_change, is_unchecked
@@ -31,6 +31,7 @@ from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
 from veil.gitops.finalizer import terminating, with_finalizer
 from veil.manifest import earlier_releases
+from veil.manifest.claims import terminating as claim_terminating
 from veil.manifest.git_sources import unmasked
 from veil.manifest.kubernetes.shared_names import WORKLOAD_FORMS, is_other_kind, kind_of
 from veil.manifest.kubernetes.strategic import strategic as strategic_merge
@@ -40,7 +41,6 @@ from veil.manifest.records import record_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.values import patches
 from veil.manifest.values.selectors import Match, lasting, selector
-from veil.objects import volume_claims
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
 from veil.store.objects import ObjectStore
@@ -228,7 +228,6 @@ class Verbs:
         """
         rights.check_delete(caller, target.kind)
         live = self._live(caller, target)
-        rights.check_free_standing(live)
         for key, known in (("uid", identity_of(target.kind, live)), ("resourceVersion", live["metadata"]["resourceVersion"])):
             if preconditions.get(key) and preconditions[key] != known:
                 raise Conflict(f"the precondition failed: {key} is {known}, not {preconditions[key]}")
@@ -242,13 +241,15 @@ class Verbs:
                 f'{options.written_as} "{target.name}" not found',
                 hint=f"a {kind_of(live)} has that name: `veil delete {kind_of(live).lower()}/{target.name}` deletes it",
             )
-        if options.dry_run:
+        orphaned = orphans.without_dependents(live) if options.orphans else live
+        if options.dry_run or live["metadata"].get("deletionTimestamp"):
             return live
-        if live["metadata"].get("deletionTimestamp"):
-            return live
+        if orphaned != live:
+            live = await self._writer.apply(Admitted.of(orphaned), live)
         if kind.anchored and not await self._writer.delete(live):
             waiting = self._store.find(kind.stored, target.namespace, target.name)
-            return self._store.put(terminating(waiting, self._now())) if waiting else live
+            mark = terminating if kind.stored == "GitSource" else claim_terminating
+            return self._store.put(mark(waiting, self._now())) if waiting else live
         if kind.stored == "Namespace":
             self._forget_needless(target.name)
         if not kind.anchored and live["metadata"].get("finalizers"):
@@ -268,7 +269,6 @@ class Verbs:
     ) -> Written:
         kind, status_only = target.kind, target.subresource == "status"
         rights.check_update(caller, kind, status=status_only)
-        rights.check_free_standing(live)
         _require_kind(live, options)
         metadata = new["metadata"]
         wanted = metadata.get("resourceVersion")
@@ -313,8 +313,6 @@ class Verbs:
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
         if kind.stored == "GitSource":
             new = with_finalizer(new)
-        if kind.stored == "Workload" and live is None:
-            new = volume_claims.placed(new, self._store)
         asked, new = new, autoscaled.with_count(new, live, self._store) if kind.scales else new
         if kind.stored == "Service":
             new = with_node_ports(new, live, self._store.list("Service"))
@@ -350,6 +348,7 @@ class Verbs:
             if admitted is not None:
                 self._writer.check(admitted, live)
             return Written(self._shown(caller, kind, _preview(new, live, self._now())), live is None, warnings)
+        unmade = claims.unmade(new, self._store) if admitted is not None and kind.stored == "Workload" else []
         if admitted is not None:
             merged = self._merged(await self._writer.apply(admitted, live), new, live)
             new = {**merged, "status": new["status"]} if record_of(new) != record_of(live or {}) else merged
@@ -357,7 +356,9 @@ class Verbs:
             warnings += await record_rules(new, live, self._store, self._writer, self._clock.now_s())
         if kind.anchored and _may_go(new):
             await self._writer.release(new)
-        return Written(self._shown(caller, kind, self._put(kind, new)), live is None, warnings)
+        new = self._put(kind, new)
+        warnings += await claims.make(new, unmade, self._store, self._writer)
+        return Written(self._shown(caller, kind, new), live is None, warnings)
 
     def _merged(self, anchored: Obj, wanted: Obj, before: Obj | None) -> Obj:
         """What was anchored, with the local part as it is now and the changes to it that the request asked for.

@@ -10,6 +10,7 @@ from veil.channel.ledgers import Ledgers
 from veil.channel.proposing import Proposing
 from veil.channel.remarks import remark
 from veil.channel.settling import Settling
+from veil.store.envelopes import leaves_data_behind
 from veil.store.projection import Projection
 from veil.types import Generation, ObjectId
 from veil.wire.channel import LEDGER_ROWS_MAX
@@ -17,7 +18,8 @@ from veil.wire.objects import KINDS
 
 log = logging.getLogger(__name__)
 
-NAMESPACE, GIT_SOURCE = KINDS["Namespace"], KINDS["GitSource"]
+NAMESPACE = KINDS["Namespace"]
+WITH_FINALIZERS = (KINDS["GitSource"], KINDS["PersistentVolumeClaim"])
 
 
 class Writing:
@@ -47,8 +49,12 @@ class Writing:
         return await self._settling.apply(kind, object_id, expected, envelope, finalizers=finalizers, tried=not obstacle)
 
     async def delete_object(self, kind: int, object_id: ObjectId, expected: Generation) -> None:
-        """As :meth:`apply_object`. What has finalizers is deleted on the chain, which holds it until they are gone."""
-        if kind != NAMESPACE and not await self._obstacle(kind, object_id, 0):
+        """As :meth:`apply_object`. What has finalizers is deleted on the chain, which holds it until they are gone.
+
+        So is what leaves data behind: nodes know of that data from the chain's events.
+        """
+        rows = filter(None, (self._projection.object(kind, object_id), self._projection.anchored_object(kind, object_id)))
+        if kind != NAMESPACE and not any(map(leaves_data_behind, rows)) and not await self._obstacle(kind, object_id, 0):
             try:
                 await self._propose(ObjectChange(kind, object_id, expected, b""))
                 return
@@ -59,7 +65,7 @@ class Writing:
     async def _obstacle(self, kind: int, object_id: ObjectId, finalizers: int) -> str:
         """Why this change belongs on the chain; empty when it does not."""
         anchored, ledger = self._projection.anchored_object(kind, object_id), self._ledgers.of(object_id[:16])
-        if kind == GIT_SOURCE:
+        if kind in WITH_FINALIZERS:
             held = (await self._chain.object_state(kind, object_id)).finalizers if anchored is not None else 0
             if finalizers != held:
                 return "the chain keeps finalizers"

@@ -37,6 +37,8 @@ SECTIONS = {
         "restart": ("instances.restart", "restart an instance on its node"),
         "backup": ("objects.backup", "list a claim's copies, or make one now"),
         "restore": ("objects.restore", "replace a claim's data with a copy"),
+        "undelete": ("objects.undelete", "take the data of a deleted claim back"),
+        "discard": ("objects.discard", "let a new claim start without a deleted one's data"),
         "convert": ("objects.convert", "turn a compose file into manifests"),
         "gitops": ("gitops", "follow Git repositories"),
     },

@@ -4,7 +4,6 @@ Sources: Flux's "Kustomization" (Prune), Argo CD's "Sync Options", and Helm's "C
 """
 
 from veil.manifest.kubernetes import volume_claims
-from veil.manifest.steering import keeps_claims
 from veil.types import Obj
 
 _ARGO = "argocd.argoproj.io/sync-options"
@@ -28,7 +27,7 @@ def why_kept(obj: Obj) -> str:
 
 def why_confirmed(obj: Obj) -> str:
     """Returns why a person has to agree before the object is removed; empty if nobody has to."""
-    if obj["kind"] == "Workload" and keeps_claims(obj):
+    if obj["kind"] == "Workload" and (obj.get("spec") or {}).get("claimsEndWithWorkload"):
         return "its claims would end with it"
     return f"it is marked {_ARGO}: Prune=confirm" if _has(obj, _ARGO, "Prune=confirm") else ""
 

@@ -2,13 +2,13 @@
 
 from veil.manifest import git_sources, steering
 from veil.manifest.ending import RECORD
-from veil.manifest.steering import PLACES, RESTORING
+from veil.manifest.steering import BY_CLAIMS, OF_CLAIMS, PLACES, RESTORING
 from veil.types import Obj
 
 RECORDED = {
     "GitSource": git_sources.RECORDED,
-    "Workload": (RECORD, PLACES, RESTORING),
-    "PersistentVolumeClaim": (PLACES, RESTORING),
+    "Workload": (RECORD, PLACES, RESTORING, BY_CLAIMS),
+    "PersistentVolumeClaim": OF_CLAIMS,
 }
 """The fields of the status, by kind."""
 

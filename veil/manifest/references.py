@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from typing import Any, NamedTuple
 
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.kubernetes.volume_claims import begins_with_image, size_of
+from veil.manifest.kubernetes.volume_claims import ONE_POD, begins_with_image, is_for_one_pod, size_of
 from veil.types import Obj
 
 LOGIN_KEY = ".dockerconfigjson"
@@ -91,7 +91,8 @@ def _contents(kind: str, obj: Obj) -> Obj:
     spec = obj["spec"]
     if kind == CLAIM:
         begins = {"imageFiles": True} if begins_with_image(spec) else {}
-        return {"size": size_of(spec), "uid": obj["metadata"]["uid"].replace("-", ""), **begins}
+        alone = {ONE_POD: True} if is_for_one_pod(spec) else {}
+        return {"size": size_of(spec), "uid": obj["metadata"]["uid"].replace("-", ""), **begins, **alone}
     if kind == "ConfigMap":
         return {"texts": dict(spec.get("data") or {}), "binary": dict(spec.get("binaryData") or {})}
     texts, binary = {}, {}

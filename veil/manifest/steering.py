@@ -4,11 +4,14 @@ A change of anything else that is public makes another template, whose replicas 
 (:func:`veil.wire.objects.same_template`).
 """
 
+import re
 from collections.abc import Iterable
+
+from msgspec.structs import replace
 
 from veil.manifest.ending import RECORD, WorkOutcome, ended
 from veil.types import Obj
-from veil.wire.steering import APART, Places, Steering, same_place
+from veil.wire.steering import APART, ClaimOrigin, Places, Steering, same_place
 
 SPEC_FIELDS = {
     "paused": "paused",
@@ -19,6 +22,8 @@ SPEC_FIELDS = {
     "ttl_s": "ttlSecondsAfterFinished",
     "min_ready_s": "minReadySeconds",
     "partition": "partition",
+    "claims_end_with_workload": "claimsEndWithWorkload",
+    "claims_end_with_replica": "claimsEndWithReplica",
 }
 """The fields of a spec by the fields of Steering that carry them."""
 
@@ -28,6 +33,14 @@ PLACES = "data"
 RESTORING = "restoring"
 """The field of their status that lists the replicas whose data is being restored."""
 
+BY_CLAIMS, ORIGIN, ENDS_WITH, DISCARDED = "byClaims", "origin", "endsWith", "discarded"
+"""These fields of their status stand for the fields of Steering that have the same names."""
+
+OF_CLAIMS = (PLACES, RESTORING, ORIGIN, ENDS_WITH, DISCARDED)
+"""The anchored fields of a claim's status."""
+
+_ORIGIN_TEXT = re.compile(r"([0-9a-f]{32})/([0-9]{1,3})")
+
 
 def steering_of(spec: Obj, record: WorkOutcome | None = None, places: Places = (), restoring: tuple[int, ...] = ()) -> Steering:
     """Returns what a Workload's ``spec`` and the anchored part of its status say of its steering."""
@@ -35,6 +48,23 @@ def steering_of(spec: Obj, record: WorkOutcome | None = None, places: Places = (
         places = (places or ("",))[:1] * max(1, int(spec.get("replicas", 1)))
     given = {field: spec[name] for field, name in SPEC_FIELDS.items() if name in spec}
     return Steering(**given, ended=record, places=(places or ("",)) if has_data(spec) else (), restoring=restoring)
+
+
+def workload_steering(workload: Obj) -> Steering:
+    """Returns what a valid Workload says, with the anchored part of its status."""
+    steering = steering_of(workload["spec"], ended(workload), places_of(workload), restoring_of(workload))
+    return replace(steering, by_claims=goes_by_claims(workload))
+
+
+def claim_steering(claim: Obj) -> Steering:
+    """Returns what the anchored part of a claim's status says."""
+    return Steering(
+        places=places_of(claim) or ("",),
+        restoring=restoring_of(claim),
+        origin=origin_of(claim, ORIGIN),
+        ends_with=origin_of(claim, ENDS_WITH),
+        discarded=(claim.get("status") or {}).get(DISCARDED) is True,
+    )
 
 
 def steered_spec(steering: Steering) -> Obj:
@@ -47,6 +77,8 @@ def steered_status(steering: Steering) -> Obj:
     """Returns the fields of a status that ``steering`` sets."""
     record: Obj = {RECORD: WorkOutcome(*steering.ended).shown()} if steering.ended else {}
     record |= {RESTORING: list(steering.restoring)} if steering.restoring else {}
+    record |= {name: True for name, is_set in ((BY_CLAIMS, steering.by_claims), (DISCARDED, steering.discarded)) if is_set}
+    record |= {name: origin_text(one) for name, one in ((ORIGIN, steering.origin), (ENDS_WITH, steering.ends_with)) if one}
     return record | ({PLACES: list(steering.places)} if any(steering.places) else {})
 
 
@@ -56,7 +88,7 @@ def has_data(spec: Obj) -> bool:
 
 
 def keeps_claims(workload: Obj) -> bool:
-    """True if its replicas have claims of their own, which end with it. Without the template, the places of its data tell."""
+    """True if its replicas have claims of their own. Without the template, the places of its data tell."""
     spec = workload.get("spec") or {}
     if spec.get("template"):
         return has_data(spec) and not names_claims(spec)
@@ -84,7 +116,24 @@ def record_of(workload: Obj) -> Obj:
     """Returns what of a Workload's status is anchored."""
     found = ended(workload)
     record = {RECORD: found and found.shown(), PLACES: list(places_of(workload)), RESTORING: list(restoring_of(workload))}
+    record |= {name: (workload.get("status") or {}).get(name) for name in (BY_CLAIMS, ORIGIN, ENDS_WITH, DISCARDED)}
     return {name: value for name, value in record.items() if value}
+
+
+def goes_by_claims(workload: Obj) -> bool:
+    """True if its replicas mount what their claims name. Those of a StatefulSet that a release before 0.8.0 stored do not yet."""
+    return (workload.get("status") or {}).get(BY_CLAIMS) is True
+
+
+def origin_text(origin: ClaimOrigin) -> str:
+    """Returns an origin as a status has it."""
+    return f"{origin[0].hex()}/{origin[1]}"
+
+
+def origin_of(claim: Obj, field: str) -> ClaimOrigin | None:
+    """Returns the origin in a field of a claim's status."""
+    found = _ORIGIN_TEXT.fullmatch(str((claim.get("status") or {}).get(field, "")))
+    return (bytes.fromhex(found[1]), int(found[2])) if found else None
 
 
 def restoring_of(obj: Obj) -> tuple[int, ...]:

@@ -6,12 +6,12 @@ from functools import cached_property, partial
 
 from veil.agent.grace import Grace
 from veil.agent.node_log_filter import FigureFilter
-from veil.agent.volumes.directories import claims_name
 from veil.node.conditions.disk import CHECK_S
 from veil.node.conditions.funds import PERIOD_S as FUNDS_S
 from veil.node.draining import PERIOD_S as DRAIN_S
 from veil.node.epochs.facts import sealing_keys
 from veil.node.hours import is_within
+from veil.node.instances.claims import LocalNode, kept_data
 from veil.node.instances.replicas import (
     BoundTemplates,
     desired_instances,
@@ -27,10 +27,8 @@ from veil.node.peers.down_marks import CHECK_S as MARKS_S
 from veil.node.peers.services import PERIOD_S as DIRECTORY_S
 from veil.node.peers.viewing import VIEW_S
 from veil.node.peers.words import WORDS_S
-from veil.placement.rules.eligibility import WORKLOAD
 from veil.services.supervisor import PERIOD_S as SERVICES_S
-from veil.store.envelopes import envelope_of
-from veil.wire.objects import KINDS
+from veil.wire.claims import opened_size
 from veil.wire.steering import place_of
 
 log = logging.getLogger(__name__)
@@ -82,7 +80,7 @@ class Duties:
             Periodic("health", self._sync_health, HEALTH_S),
             Periodic("operator's ether", parts.health.funds.sync, FUNDS_S),
             Periodic("old transcripts", self._prune_transcripts, PRUNE_S),
-            once_caught_up("data of deleted workloads", self._prune_claims, PRUNE_S),
+            once_caught_up("data of deleted claims", self._prune_claims, PRUNE_S),
             Periodic("keys of retired epochs", parts.keys.retired.sync, PRUNE_S),
             Periodic("spent sealing keys", parts.keys.spent_keys.sync, PRUNE_S),
             Periodic("leftovers of ceremonies", protocols.posts.sync, PRUNE_S),
@@ -95,7 +93,7 @@ class Duties:
             once_caught_up("reasons why instances do not run", protocols.words.sync, WORDS_S),
             once_caught_up(Duty.ENDINGS, upkeep.endings.sync, RESYNC_S),
             once_caught_up(Duty.EVERYWHERE, upkeep.replica_counts.sync, RESYNC_S),
-            once_caught_up(Duty.DATA, upkeep.claim_places.sync, RESYNC_S),
+            once_caught_up(Duty.DATA, self._sync_claims, RESYNC_S),
             *hosting.loops(),
             once_caught_up(Duty.SERVICES, self._sync_services, DIRECTORY_S, rest_s=SERVICES_REST_S),
             *(loop for capability in parts.capabilities for loop in capability.loops()),
@@ -168,7 +166,7 @@ class Duties:
             caught_up=caught_up,
             permit=placement.permit,
             owns=state.viewpoint.owns,
-            here=place_of(peer),
+            node=LocalNode(place_of(peer), partial(opened_size, base.identity), placement.said),
             templates=self._templates,
         )
         ended = [binding.key for binding in bindings if binding.state == "superseded"]
@@ -191,12 +189,12 @@ class Duties:
         if traffic.service_directory.waits:
             asyncio.get_running_loop().call_later(SOON_S, self._parts.circles.wake, Duty.SERVICES)
 
+    async def _sync_claims(self) -> None:
+        await self._parts.upkeep.claim_endings.sync()
+        await self._parts.upkeep.claim_places.sync()
+
     async def _prune_claims(self) -> None:
-        parts = self._parts
-        kinds = (WORKLOAD, KINDS["PersistentVolumeClaim"])
-        rows = [(row, envelope_of(row)) for kind in kinds for row in parts.state.projection.objects(kind)]
-        present = {claims_name(row.object_id, envelope.uid.hex()) for row, envelope in rows if envelope is not None}
-        await parts.work.hosting.keep_claims(present)
+        await self._parts.work.hosting.keep_claims(kept_data(self._parts.state.projection))
 
     async def _complete_demands(self) -> None:
         keeper = self._parts.keys.epochs

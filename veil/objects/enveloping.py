@@ -12,9 +12,10 @@ from veil.objects.canonical import Admitted
 from veil.objects.contents import fetch_annex
 from veil.store.projection import Projection
 from veil.types import Obj, PeerId, Random
-from veil.wire.codec import sha256
+from veil.wire.claims import sealed_size
+from veil.wire.codec import encode, sha256
 from veil.wire.forms import WrittenEnvelope, write_envelope
-from veil.wire.objects import Annex, Envelope
+from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope
 from veil.wire.policy import GROUPS_SINCE, least_version_in, reads_extensible, version_text
 from veil.wire.steering import SHORT_PLACE_CHARS, is_at, place_of
 
@@ -54,15 +55,25 @@ class Enveloping:
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
             )
         require_room_for_rules(obj)
-        if not self.extensible:
+        if not self.extensible and parts.steering.origin is None:
             require_released_room(obj)
+
+    def with_size(self, claim: Envelope, size_bytes: int) -> Envelope:
+        """Returns a claim's envelope with the size for its node. Without room for it, the size travels with templates alone."""
+        node = next((peer for peer in self._projection.members() if is_at(claim.steering.place(0), peer)), None)
+        if node is None or not (self.extensible or claim.steering.origin):
+            return claim
+        sized = replace(claim, steering=replace(claim.steering, size=sealed_size(node, size_bytes)))
+        return sized if len(encode(replace(sized, labels={}, annex=bytes(32)))) <= ENVELOPE_MAX_BYTES else claim
 
     async def write(self, envelope: Envelope, before: Envelope | None) -> WrittenEnvelope:
         """Returns the bytes of ``envelope``, which follows ``before``. Raises InvalidInput, MeshUnavailable, Untrusted.
 
         An annex whose lists are the same stays the same content, so that a change of replicas makes no node wait for a new one.
+        A claim with an origin is extensible in every cluster, because no older node is meant to read it.
         """
-        extensible, steering = self.extensible, envelope.steering
+        steering = envelope.steering
+        extensible = self.extensible or steering.origin is not None
         if extensible and any(steering.places):
             peers = [row.peer for row in self._projection.nodes() if row.proven]
             steering = replace(steering, places=tuple(_long(place, peers) for place in steering.places))

@@ -8,6 +8,7 @@ from contextlib import suppress
 from veil.errors import NotFound, Unavailable, Untrusted, WireInvalid
 from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
 from veil.mesh.ports import Mesh
+from veil.store.deleted_claims import deleted_claims
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
 from veil.types import Clock, Digest, ObjectId
@@ -30,10 +31,11 @@ class Outdated:
 
     def _look(self) -> None:
         named: dict[Digest, ObjectId] = {}
-        for row in (row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])):
-            if envelope := envelope_of(row):
-                sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
-                named |= {Digest(digest): row.object_id for digest in (*sealed, envelope.annex) if digest}
+        present = (envelope_of(row) for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind]))
+        may_return = (one.envelope for one in deleted_claims(self._projection) if one.is_held)
+        for envelope in filter(None, (*present, *may_return)):
+            sealed = (envelope.resources, envelope.template) if envelope.kind in HOMES_KINDS else ()
+            named |= {Digest(digest): envelope.object_id for digest in (*sealed, envelope.annex) if digest}
         now_s = self._clock.monotonic_s()
         self._since |= {digest: (of, now_s) for digest, of in self._named.items() if digest not in named}
         self._since = {digest: since for digest, since in self._since.items() if digest not in named}

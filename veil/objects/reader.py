@@ -15,14 +15,17 @@ from typing import NamedTuple, TypeVar
 from veil.errors import MeshUnavailable, Unavailable, Untrusted, VeilError
 from veil.gitops.finalizer import spared, terminating, with_finalizer
 from veil.identity import peer_id_text
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Member, Mesh
-from veil.objects import revisions, volume_claims
+from veil.objects import revisions
 from veil.objects.agreed import cluster_policy, key_epoch
 from veil.objects.assemble import assemble
+from veil.objects.claims.views import as_read
 from veil.objects.contents import Contents, fetch_annex
 from veil.objects.nodes import node_object
 from veil.objects.placements import placements
+from veil.store.deleted_claims import held_claim
 from veil.store.envelopes import envelope_of
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
@@ -119,9 +122,9 @@ class ChainReader:
     # objects
 
     def _rows(self) -> list[tuple[ObjectRow, Envelope]]:
-        """Returns the rows to show; of those being deleted, only GitSources: their controllers have something left to do."""
+        """Returns the rows to show; of those being deleted, only the kinds whose finalizers wait for something."""
         rows = [row for kind in ANCHORED_KINDS for row in self._projection.objects(KINDS[kind])]
-        shown = (row for row in rows if not row.deleting or row.kind == KINDS["GitSource"])
+        shown = (row for row in rows if not row.deleting or row.kind in (KINDS["GitSource"], KINDS[CLAIM]))
         return [(row, envelope) for row in shown if (envelope := envelope_of(row)) is not None]
 
     def _shown(self) -> list[int]:
@@ -134,14 +137,11 @@ class ChainReader:
         names = {(envelope.kind, *_key(envelope)) for _, envelope in rows}
         for kind in ANCHORED_KINDS:
             for obj in self._store.list(kind):
-                if volume_claims.belongs_to_a_workload(obj):
-                    continue
                 key = (obj["metadata"].get("namespace", ""), obj["metadata"]["name"])
                 if (kind, *key) not in names:
                     self._store.delete(kind, *key)
                     if kind == "Workload":
                         revisions.forget(self._store, *key)
-                        volume_claims.forget(self._store, *key)
         for digest in self._projection.annexes.keys() - {envelope.annex for _, envelope in rows}:
             del self._projection.annexes[digest]
         known = {row.object_id for row, _ in rows}
@@ -166,7 +166,8 @@ class ChainReader:
     def _version(self, row: ObjectRow, envelope: Envelope) -> Version:
         """What is shown of an object changes with this, and not otherwise."""
         lent, lacked = self._contents.is_lent(envelope), self._projection.with_annex(envelope).annex
-        return (row.generation, row.template_generation, row.envelope, lent, lacked, *self._homes(row))
+        is_held = envelope.kind == CLAIM and held_claim(self._projection, *_key(envelope)) is not None
+        return (row.generation, row.template_generation, row.envelope, lent, lacked, is_held, *self._homes(row))
 
     def _homes(self, row: ObjectRow) -> list[str]:
         """Returns a Namespace's home nodes as the registry names them, which may be others than its object wishes."""
@@ -210,13 +211,13 @@ class ChainReader:
             obj["spec"]["homePeers"] = homes
         if envelope.kind == "GitSource":
             obj = terminating(obj, rfc3339(self._clock.now_s())) if row.deleting else with_finalizer(spared(obj))
+        if envelope.kind == CLAIM:
+            obj = as_read(obj, self._projection, deleting=row.deleting, now=rfc3339(self._clock.now_s()))
         obj = self._store.put(obj)
         if envelope.kind == "Workload" and "template" in obj["spec"]:
             revisions.keep(self._store, obj)
-            volume_claims.keep(self._store, obj)
         elif envelope.kind == "Workload" and parts.complete:  # a right to read it has ended: for what it was before, too
             revisions.forget(self._store, *_key(envelope))
-            volume_claims.forget(self._store, *_key(envelope))
         self._done[row.object_id] = (self._version(row, envelope), parts.complete)
         self.incomplete += not parts.complete
 

@@ -7,14 +7,13 @@ leave the template before anything else is done with it, so that no public part 
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
-from veil.manifest.ending import ended
 from veil.manifest.machine_needs import needs_of
 from veil.manifest.placement import PlacementRules, rules_of, with_rules
 from veil.manifest.records import record_of
 from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS, identity_of
 from veil.manifest.sidecars import lasting
-from veil.manifest.steering import places_of, restoring_of, steered_spec, steering_of
+from veil.manifest.steering import claim_steering, steered_spec, workload_steering
 from veil.manifest.validation.rules import PARSERS, asked
 from veil.manifest.validation.validate import default
 from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes
@@ -83,7 +82,7 @@ def split(obj: Obj) -> ObjectParts:
             kind=kind, namespace=namespace, name=name, object_id=object_id(namespace, name), labels=labels, template=spec
         )
         if kind == "PersistentVolumeClaim":
-            return replace(parts, steering=Steering(places=places_of(obj) or ("",), restoring=restoring_of(obj)))
+            return replace(parts, steering=claim_steering(obj))
         return replace(parts, record=record_of(obj) or None)
     if "template" not in spec:
         where = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
@@ -99,7 +98,7 @@ def split(obj: Obj) -> ObjectParts:
         name=name,
         object_id=object_id(namespace, name),
         labels=labels,
-        steering=steering_of(spec, ended(obj), places_of(obj), restoring_of(obj)),
+        steering=workload_steering(obj),
         replicas=spec["replicas"],
         policy=spec["placement"]["policy"],
         node_selector=spec["placement"].get("nodeSelector", {}),

@@ -21,18 +21,20 @@ from veil.gitops import finalizer
 from veil.homes.acting import ActingHome
 from veil.identity import Identity, parse_peer_id, peer_id_text
 from veil.manifest.ending import WorkOutcome, ended
+from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.machine_needs import with_contents, with_digests
 from veil.manifest.network.services import OPEN, UNLISTED
 from veil.manifest.references import Objects as Contents
 from veil.manifest.references import gathered
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.sidecars import lasting
+from veil.manifest.values.quantity import parse_bytes
 from veil.manifest.withheld import withheld_from
 from veil.mesh.ports import Mesh
-from veil.objects import volume_claims
 from veil.objects.announcing import Announcing
 from veil.objects.assemble import with_spec
 from veil.objects.canonical import Admitted, make_envelope
+from veil.objects.claims.views import room_bytes
 from veil.objects.copies import Copies
 from veil.objects.demands import Demands
 from veil.objects.enveloping import Enveloping
@@ -145,6 +147,8 @@ class ChainWriter:
             envelope = self._envelope(parts, before, secret, body)
             if outcome and row:
                 envelope = await self._still_finished(envelope, before, row, outcome)
+            if parts.kind == "PersistentVolumeClaim":
+                envelope = self._enveloping.with_size(envelope, parse_bytes(size_of(spec)))
             data, annex = await self._enveloping.write(envelope, before)
             contents = [*filter(None, (body, annex)), *(secret.contents if secret else [])]
             await self.copies.keep(contents, homes)
@@ -228,8 +232,11 @@ class ChainWriter:
             raise beside
         return made, True
 
-    async def delete(self, obj: Obj) -> bool:
-        """Deletes an object, see :class:`veil.api.ports.ObjectWriter`. A workload's demands go with it."""
+    async def delete(self, obj: Obj, *, waits: bool = False) -> bool:
+        """Deletes an object, see :class:`veil.api.ports.ObjectWriter`. A workload's demands go with it.
+
+        With ``waits`` the object first gets a finalizer, and so stays until :meth:`release`.
+        """
         metadata, kind, where = obj["metadata"], KINDS[obj["kind"]], _object_id(obj)
         name, namespace = metadata["name"], metadata.get("namespace", "")
         row = self._projection.object(kind, where)
@@ -237,14 +244,23 @@ class ChainWriter:
             raise NotFound(f"{obj['kind']} {_named(namespace, name)} is not on the chain", hint="it was deleted meanwhile")
         self._announcing.tell(where)
         what = f"{obj['kind']} {_named(namespace, name)}"
+        generation = await self._give_finalizer(row, what, namespace, name) if waits else row.generation
         with named(namespace, name), sent(what, "deleted"):
-            await self._objects.delete_object(kind, where, row.generation)
+            await self._objects.delete_object(kind, where, generation)
         if obj["kind"] == "Workload":
             await self.demands.remove(where)
-        await self._sight.wait(f"{what} is deleted on the chain", lambda: self._is_gone(kind, where, row.generation))
+        await self._sight.wait(f"{what} is deleted on the chain", lambda: self._is_gone(kind, where, generation))
         log.info("deleted %s", what)
         left = self._projection.object(kind, where)
         return left is None or not left.deleting
+
+    async def _give_finalizer(self, row: ObjectRow, what: str, namespace: str, name: str) -> Generation:
+        with named(namespace, name), sent(what, "deleted"):
+            generation = await self._objects.apply_object(
+                row.kind, row.object_id, row.generation, row.envelope, finalizers=finalizer.BIT
+            )
+        await self._sight.wait(f"{what} has its finalizer", lambda: self._projection.object(row.kind, row.object_id) != row)
+        return generation
 
     async def release(self, obj: Obj) -> None:
         """Removes the finalizer of an object that is being deleted, see :class:`veil.api.ports.ObjectWriter`."""
@@ -298,7 +314,7 @@ class ChainWriter:
                 "there is no active key epoch, so the resources cannot be sealed: nothing was sent",
                 hint="an administrator publishes one with `veil key ceremony`; on a new cluster wait until it is ready",
             )
-        data_bytes = volume_claims.room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
+        data_bytes = room_bytes(wanted.parts, self._store) or wanted.parts.resources.data_bytes
         contents = self._contents(wanted.parts)
         needs = with_contents(wanted.parts.resources.needs, contents)
         parts = replace(wanted.parts, resources=structs.replace(wanted.parts.resources, data_bytes=data_bytes, needs=needs))

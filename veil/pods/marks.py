@@ -14,7 +14,7 @@ FENCED = "veil.dev/fenced"
 """This label is ``true`` on an Instance that must end when its node falls silent."""
 KEY = "veil.dev/key"
 DATA_OF = "veil.dev/data-of"
-"""This annotation of a claim names its owner, as :func:`veil.agent.volumes.directories.claims_name` does."""
+"""This annotation of a claim names its owner, as :func:`veil.agent.volumes.directories.home_name` does."""
 USES_CLAIM = "claims.veil.dev/"
 """With the name of a claim that several Instances may share, this is a label of their pods."""
 

@@ -13,14 +13,14 @@ import msgspec
 from msgspec import Struct
 
 from veil.manifest.backups import BackupRule, backup_rules
-from veil.manifest.kubernetes.statefulsets import claim_name
+from veil.manifest.claims import address_of, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import API_VERSION
-from veil.manifest.steering import places_of, restoring_of
+from veil.manifest.steering import restoring_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj, rfc3339
-from veil.wire.objects import REPLICAS_MAX
-from veil.wire.peers.backups import ClaimAddress, ListedCopy
+from veil.wire.claims import ClaimAddress, address_at
+from veil.wire.peers.backups import ListedCopy
 
 RECORD = "ConfigMap"
 RULES_PREFIX = "veil-backup-rules-"
@@ -62,7 +62,7 @@ class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
 
     claim: str
     uid: str
-    """The uid of the claim or StatefulSet: another one of that name has no part in this state."""
+    """That of :attr:`BackedClaim.uid`: other data under that name has no part in this state."""
     copies: tuple[ListedCopy, ...] = ()
     copied_s: int = 0
     """When the last copy began, by the home node's clock. The schedule does not depend on the clock of the data's node."""
@@ -75,36 +75,42 @@ class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackedClaim:
-    """Is a claim as copies see it. ``owner`` is its object on the chain: itself, or its StatefulSet."""
+    """Is a stored claim with its rule: its own, or that of its claim template."""
 
-    name: str
-    owner: Obj
-    volume: str
-    replica: int
+    stored: Obj
     rule: BackupRule
     since_s: int
 
     @property
+    def name(self) -> str:
+        return str(self.stored["metadata"]["name"])
+
+    @property
     def namespace(self) -> str:
-        return str(self.owner["metadata"]["namespace"])
+        return str(self.stored["metadata"]["namespace"])
 
     @property
     def uid(self) -> str:
-        return str(self.owner["metadata"]["uid"])
+        """Returns the uid that its directory was made for: a claim that gets this directory goes on with the same copies."""
+        return str(uuid.UUID(bytes=self.address.uid))
 
     @property
     def place(self) -> str:
-        return (places_of(self.owner)[self.replica : self.replica + 1] or ("",))[0]
+        return place_of_claim(self.stored)
 
     @property
     def is_held(self) -> bool:
         """True if the chain forbids programs to start on it, for a restore."""
-        return self.replica in restoring_of(self.owner)
+        return bool(restoring_of(self.stored))
 
     @property
     def address(self) -> ClaimAddress:
-        name, uid = self.owner["metadata"]["name"], uuid.UUID(self.uid).bytes
-        return ClaimAddress(namespace=self.namespace, owner=name, uid=uid, volume=self.volume, replica=self.replica)
+        return address_of(self.stored)
+
+
+def is_record(config_map: Obj) -> bool:
+    """True if the ConfigMap holds rules or a state."""
+    return bool(config_map["metadata"]["name"].startswith((RULES_PREFIX, STATE_PREFIX)))
 
 
 def rules_name(kind: str, name: str) -> str:
@@ -155,11 +161,10 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
 
     A write that leaves this node's annotations alone changes no record: another node may have been given newer ones.
     """
-    rules, before = backup_rules(obj), backup_rules(live) if live else {}
-    if not rules and not before:
+    rules, before, metadata = backup_rules(obj), backup_rules(live) if live else {}, obj["metadata"]
+    record = store.find(RECORD, metadata.get("namespace", ""), rules_name(obj["kind"], metadata["name"]))
+    if not rules and not before and (live is not None or record is None):
         return None
-    metadata = obj["metadata"]
-    record = store.find(RECORD, metadata["namespace"], rules_name(obj["kind"], metadata["name"]))
     if rules == before and record is not None and not record.get("spec"):  # it is sealed to other nodes
         return None
     known = rules_in(record)
@@ -170,35 +175,36 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
     return OwnerRules(kind=obj["kind"], name=metadata["name"], uid=metadata["uid"], since_s=since_s, rules=rules)
 
 
-def owner_of(rules: OwnerRules, namespace: str, store: ObjectStore) -> Obj | None:
-    """Returns the object whose rules these are; None if it is gone."""
-    owner = store.find(rules.kind, namespace, rules.name) if rules.kind in (CLAIM, "Workload") else None
-    return owner if owner is not None and owner["metadata"].get("uid") == rules.uid else None
-
-
 def backed_claims(store: ObjectStore, namespace: str = "") -> Iterator[BackedClaim]:
     """Yields the claims that have a rule which this node can read, of one namespace or of all."""
-    for record in store.list(RECORD, namespace) if namespace else store.list(RECORD):
-        rules = rules_in(record) if record["metadata"]["name"].startswith(RULES_PREFIX) else None
-        if rules is not None and (owner := owner_of(rules, record["metadata"]["namespace"], store)) is not None:
-            yield from _claims(owner, rules)
-
-
-def replicas_with_claims(owner: Obj) -> list[int]:
-    """Returns the replicas that are wanted, have data, or are being restored: a restore takes their place away for a while."""
-    held = [replica for replica in restoring_of(owner) if replica < REPLICAS_MAX]
-    return sorted({*range(max(int(owner["spec"].get("replicas", 1)), len(places_of(owner)))), *held})
-
-
-def _claims(owner: Obj, rules: OwnerRules) -> Iterator[BackedClaim]:
-    for volume, rule in rules.rules.items():
-        for replica in replicas_with_claims(owner):
-            name = claim_name(volume, rules.name, replica) if volume else rules.name
-            yield BackedClaim(name=name, owner=owner, volume=volume, replica=replica, rule=rule, since_s=rules.since_s)
+    return filter(None, (_with_rule(claim, store) for claim in store.list(CLAIM, namespace or None)))
 
 
 def backed_claim(store: ObjectStore, namespace: str, name: str) -> BackedClaim | None:
-    return next((one for one in backed_claims(store, namespace) if one.name == name), None)
+    claim = store.find(CLAIM, namespace, name)
+    return _with_rule(claim, store) if claim is not None else None
+
+
+def _with_rule(claim: Obj, store: ObjectStore) -> BackedClaim | None:
+    for record, volume in records_for(claim, store):
+        return BackedClaim(stored=claim, rule=record.rules[volume], since_s=record.since_s)
+    return None
+
+
+def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, str]]:
+    """Yields the records with a rule for the claim, and its key in them: first its own, then that of its StatefulSet.
+
+    The latter goes on when the StatefulSet is deleted, until another of that name is written.
+    """
+    namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
+    own = rules_in(store.find(RECORD, namespace, rules_name(CLAIM, name)))
+    uids = (claim["metadata"].get("uid"), str(uuid.UUID(bytes=address_of(claim).uid)))
+    if own is not None and "" in own.rules and own.uid in uids:
+        yield own, ""
+    for address in (address_at(namespace, name, (bytes(16), chars)) for chars, sign in enumerate(name) if sign == "-"):
+        theirs = rules_in(store.find(RECORD, namespace, rules_name("Workload", address.owner))) if address.volume else None
+        if theirs is not None and address.volume in theirs.rules:
+            yield theirs, address.volume
 
 
 def backup_status(claim: BackedClaim, state: BackupState) -> Obj:

@@ -8,7 +8,7 @@ import logging
 from functools import lru_cache
 
 from veil.errors import WireInvalid
-from veil.store.rows import ObjectRow
+from veil.store.rows import DeletedRow, ObjectRow
 from veil.types import ObjectId
 from veil.wire.names import is_label, is_name_of
 from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, read_envelope
@@ -16,9 +16,17 @@ from veil.wire.objects import ENVELOPES_REMEMBERED, KINDS, Envelope, read_envelo
 log = logging.getLogger(__name__)
 
 
-def envelope_of(row: ObjectRow) -> Envelope | None:
+def envelope_of(row: ObjectRow | DeletedRow) -> Envelope | None:
     """What ``row`` says of its object; None when it cannot be read, or is of another object than the registry says."""
     return _checked(row.kind, row.object_id, row.envelope)
+
+
+def leaves_data_behind(row: ObjectRow) -> bool:
+    """True if nodes have to remember the object's deletion: a claim on a node, or a StatefulSet that ends its claims."""
+    envelope = envelope_of(row) if row.kind in (KINDS["PersistentVolumeClaim"], KINDS["Workload"]) else None
+    if envelope is None or envelope.kind == "Workload":
+        return envelope is not None and envelope.steering.claims_end_with_workload
+    return bool(envelope.steering.place(0))
 
 
 @lru_cache(maxsize=ENVELOPES_REMEMBERED)

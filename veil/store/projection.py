@@ -8,7 +8,7 @@ besides, and so is what was read of another table until that changes: everything
 import asyncio
 import logging
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 from dataclasses import replace
 from pathlib import Path
@@ -20,11 +20,12 @@ from veil.store.ahead import Ahead, Key
 from veil.store.collector import collector_paused
 from veil.store.database import open_cache, transaction
 from veil.store.past import Past
-from veil.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow, ProjectionCursor
+from veil.store.rows import BlockRow, DeletedRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow, ProjectionCursor
 from veil.store.schema import STORE_SCHEMA, STORE_VERSION
 from veil.store.tables import (
     BEGUN,
     BLOCKS,
+    DELETED,
     ENDED,
     EPOCHS,
     IMAGES,
@@ -223,6 +224,15 @@ class Projection:
     def objects(self, kind: int | None = None) -> list[ObjectRow]:
         rows = self._objects | self._ahead.shown if self._ahead.shown else self._objects
         return [row for key, row in rows.items() if row is not None and (kind is None or key[0] == kind)]
+
+    def deleted(self) -> Mapping[Key, DeletedRow]:
+        """Returns the deleted objects that left data behind: the last one of each name (:mod:`veil.store.deleted_claims`)."""
+
+        def read() -> dict[Key, DeletedRow]:
+            rows = (DeletedRow(**dict(zip(DELETED.columns, row, strict=True))) for row in self._tables.scan(DELETED))
+            return {(row.kind, row.object_id): row for row in rows}
+
+        return self._once(DELETED.name, "all", read)
 
     # what is ahead of the chain
 

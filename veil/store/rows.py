@@ -27,6 +27,20 @@ class ObjectRow:
     template_block_hash: bytes = b""
 
 
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeletedRow:
+    """A deleted object that left data behind, with its last envelope and the time of the block that deleted it.
+
+    ``namespace_owner``: who owned its namespace when that was deleted too; empty while it was not.
+    """
+
+    kind: int
+    object_id: ObjectId
+    envelope: bytes
+    at_s: int
+    namespace_owner: Address
+
+
 MEMBER_STATUSES = ("Active", "Cordoned")
 """What a :class:`NodeRow` says of a node that may be in the mesh."""
 

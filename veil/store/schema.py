@@ -48,5 +48,8 @@ CREATE TABLE IF NOT EXISTS log (
 CREATE TABLE IF NOT EXISTS begun (kind INTEGER, id BLOB, at_s INTEGER NOT NULL, PRIMARY KEY (kind, id)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS ended (
     kind INTEGER, object_id BLOB, generation INTEGER NOT NULL, PRIMARY KEY (kind, object_id)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS deleted (
+    kind INTEGER, object_id BLOB, envelope BLOB NOT NULL, at_s INTEGER NOT NULL, namespace_owner TEXT NOT NULL,
+    PRIMARY KEY (kind, object_id));
 CREATE TABLE IF NOT EXISTS terms (term INTEGER PRIMARY KEY, accumulator BLOB NOT NULL, members BLOB NOT NULL);
 """

@@ -62,10 +62,14 @@ BEGUN = Table("begun", ("kind", "id", "at_s"), 2)
 """When objects and nodes (kind 0, by peer) came to the registry, by their blocks' time. Not of all: some endpoints tell none.
 """
 
+DELETED = Table("deleted", ("kind", "object_id", "envelope", "at_s", "namespace_owner"), 2)
+"""For each name, the last envelope of the last deleted object that left data behind."""
+
 TERMS = Table("terms", ("term", "accumulator", "members"), 1)
 
 _OF_ACCOUNTS = (RIGHTS, ROLES, OWNER_ROLES, ORGANISATIONS)
-_ALL = (BLOCKS, OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS, ENDED, BEGUN)
+_OF_OBJECTS = (OBJECTS, BEGUN, ENDED, DELETED)
+_ALL = (BLOCKS, *_OF_OBJECTS, NODES, NAMESPACES, *_OF_ACCOUNTS, IMAGES, MANIFESTS, EPOCHS, POLICY, LOG, TERMS)
 TABLES = {table.name: table for table in _ALL}
 
 _SELECT = {t.name: f"SELECT {', '.join(t.columns)} FROM {t.name}" for t in TABLES.values()}  # noqa: S608

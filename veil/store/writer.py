@@ -9,10 +9,12 @@ from typing import Any
 import msgspec
 
 from veil.errors import HeadMismatch
+from veil.store.envelopes import leaves_data_behind
 from veil.store.rows import BlockRow, EpochRow, ImagesRow, LogRow, NamespaceRow, NodeRow, ObjectRow
 from veil.store.tables import (
     BEGUN,
     BLOCKS,
+    DELETED,
     ENDED,
     EPOCHS,
     IMAGES,
@@ -38,6 +40,7 @@ from veil.types import Address, Digest, ObjectId, PeerId, Term
 from veil.wire.codec import decode, encode
 from veil.wire.names import is_node_name
 from veil.wire.nodes import NodeInfo, labels_digest
+from veil.wire.objects import KINDS
 from veil.wire.offers import HOSTNAME_LABEL
 from veil.wire.policy import has_hourly_terms, names_channel, reads_extensible
 
@@ -189,6 +192,18 @@ class Writer:
             self._tables.write(ENDED, (kind, object_id, before.generation), block=self._block)
         self._tables.erase(OBJECTS, kind, object_id, block=self._block)
         self._tables.erase(BEGUN, kind, object_id, block=self._block)
+        if before is not None:
+            self._remember(before)
+
+    def _remember(self, deleted: ObjectRow) -> None:
+        """Notes data that is left behind, and whose it was: a deleted namespace's name is free for other owners."""
+        if leaves_data_behind(deleted):
+            at_s = self._time_s or (self._tip.timestamp_s if self._tip else 0)
+            self._tables.write(DELETED, (deleted.kind, deleted.object_id, deleted.envelope, at_s, ""), block=self._block)
+        if deleted.kind == KINDS["Namespace"]:
+            inside = "namespace_owner = '' AND substr(object_id, 1, 16) = ?"
+            for row in self._tables.scan(DELETED, inside, deleted.object_id[:16]):
+                self._tables.write(DELETED, (*row[:-1], deleted.owner), block=self._block)
 
     def node(self, peer: PeerId) -> NodeRow | None:
         row = self._tables.read(NODES, peer)

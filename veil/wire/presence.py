@@ -78,6 +78,15 @@ def knows_backups(metadata: bytes) -> bool:
     return _runs_at_least(GROUPS_SINCE, metadata)
 
 
+CLAIMS_SINCE: Release = (0, 8, 0)
+"""The first release in which the claims of a StatefulSet are objects of their own."""
+
+
+def knows_claims(metadata: bytes) -> bool:
+    """True if a member says of itself that it runs such a release."""
+    return _runs_at_least(CLAIMS_SINCE, metadata)
+
+
 def _runs_at_least(release: Release, metadata: bytes) -> bool:
     presence = read_presence(metadata)
     return presence is not None and release_of(presence.release) >= release

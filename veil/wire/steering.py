@@ -1,9 +1,11 @@
 """Describes the fields of a Workload that change while its replicas run on, and how they name the nodes that have its data."""
 
-from msgspec import field
+from typing import Annotated
+
+from msgspec import Meta, field
 
 from veil.wire.codec import ExtensibleMessage
-from veil.wire.scalars import UInt
+from veil.wire.scalars import Bytes16, UInt
 
 Places = tuple[str, ...]
 """Where data is, by the replicas' numbers: the end of a node's peer ID in hexadecimal, APART, or empty for nowhere yet."""
@@ -20,11 +22,18 @@ APART = "apart"
 NOT_FETCHED = "not fetched"
 """Stands in place of a node while this node lacks the annex that has the places."""
 
+ClaimOrigin = tuple[Bytes16, UInt]
+"""Names the object for which a claim's directory was made: its uid, and how many characters of the claim's name are the volume of
+a StatefulSet. With 0 it is an earlier claim of that name. So a claim can name no data of another name."""
+
+SEALED_SIZE_BYTES = 56
+"""Eight bytes in a sealed box."""
+
 
 class Steering(ExtensibleMessage, frozen=True):
     """Holds what steers a workload's replicas and replaces none: a change here keeps the template generation.
 
-    :mod:`veil.manifest.steering` says which field of a Workload each one is. A PersistentVolumeClaim has only the last three.
+    :mod:`veil.manifest.steering` says which field of a Workload each one is. A claim has those from ``places`` on.
     """
 
     paused: bool = False
@@ -37,11 +46,23 @@ class Steering(ExtensibleMessage, frozen=True):
     ttl_s: UInt | None = None
     ended: tuple[UInt, UInt, str, UInt] | None = None
     """The template generation, the replicas, the reason and the time of :class:`veil.manifest.ending.WorkOutcome`."""
+    by_claims: bool = False
+    """True if each replica waits for its PersistentVolumeClaims, and mounts the directories that they name."""
+    claims_end_with_workload: bool = field(default=False, name="ends_claims")
+    claims_end_with_replica: bool = field(default=False, name="scales_claims")
     places: Places = ()
     """Where the data is; replicas that leave data have at least one place, unless ``places_in_annex``."""
     places_in_annex: bool = False
     restoring: tuple[UInt, ...] = field(default=(), name="!restoring")
     """The replicas whose data is being replaced by a copy; 0 for a PersistentVolumeClaim. No program may start on that data."""
+    origin: ClaimOrigin | None = field(default=None, name="!origin")
+    """Whose directory a claim has; None for its own. A node before 0.8.0 would mount another one, and so ignores the claim."""
+    ends_with: ClaimOrigin | None = None
+    """The StatefulSet whose retention policy may delete the claim."""
+    discarded: bool = False
+    """True if such a policy deletes the claim: the next one of its name does not wait for its data."""
+    size: Annotated[bytes, Meta(max_length=SEALED_SIZE_BYTES)] = b""
+    """The claim's size, sealed to its node, so that it grows under a running program."""
 
     @property
     def leaves_data(self) -> bool:

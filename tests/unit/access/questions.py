@@ -12,11 +12,12 @@ from tests.unit.wire.examples import example
 from veil.errors import VeilError
 from veil.placement.rules.ranking import shard_of
 from veil.wire.channel import Attested, HeadsQuestion, LedgerQuestion
+from veil.wire.claims import ClaimAddress
 from veil.wire.codec import Message, encode
 from veil.wire.merkle import leaf_hash
 from veil.wire.peers.audits import AuditQuestion
 from veil.wire.peers.autoscalers import AutoscalersQuestion
-from veil.wire.peers.backups import BackupOrder, ClaimAddress
+from veil.wire.peers.backups import BackupOrder
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents

@@ -71,7 +71,7 @@ def test_sftp_needs_both_keys(key: str, text: str) -> None:
         parsed(RESTIC_REPOSITORY="sftp:me@example.org:/a", **{key: text})
 
 
-def test_a_claims_name_is_no_path() -> None:
+def test_a_home_name_is_no_path() -> None:
     with pytest.raises(BackupFailed):
         parse_repository(SECRET, "shop", "../bank")
 

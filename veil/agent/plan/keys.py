@@ -8,9 +8,10 @@ creates once.
 import hashlib
 import re
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import Any
 
+from veil.agent.volumes.directories import ClaimDirectory
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.objects import Resources
 
@@ -45,7 +46,7 @@ class DesiredInstance:
     spec: Mapping[str, Any]
     resources: Resources
     uid: str = ""
-    """The workload's uid, in hexadecimal: another workload of that name has data of its own. Empty while the chain has not been
+    """The workload's uid, in hexadecimal: it names the directories that were made for it. Empty while the chain has not been
     read."""
     public: bool = False
     own: bool = False
@@ -54,8 +55,12 @@ class DesiredInstance:
     """True while the Instance is promised and not bound yet: it is made ready, and nothing of it runs."""
     starts: bool = True
     """True if anything of it may be started now. Where not, what runs goes on."""
+    claims: Mapping[str, ClaimDirectory] = field(default_factory=dict)
+    """What the chain says of its PersistentVolumeClaims, by volume."""
     has_claims: bool = True
-    """True if the chain says that the PersistentVolumeClaims which it names are here. Until then nothing of it is started."""
+    """True if the chain says that they are here, and free for it. Until then nothing of it is started."""
+    keeps_claims: bool = False
+    """True if one of them waits for it to end: containers that it has may restart, as those of a pod do."""
     runs: bool = True
     """True if it may run at all now. Where not it is stopped, and kept for when it may."""
 

@@ -257,6 +257,7 @@ def _shared(desired: DesiredInstance, surroundings: Surroundings) -> _Shared:
         template,
         surroundings.volumes_home,
         claims=surroundings.claims_home,
+        found=desired.claims,
         replica=desired.key.replica,
         namespace=desired.namespace,
         nfs=surroundings.nfs if desired.own else lambda export: None,

@@ -1,26 +1,40 @@
-"""Keeps the data that outlives replicas: a directory for each claim and number, below one for each workload.
-
-It goes a while after its workload has: a user who deleted that by mistake can still ask the node's operator.
-"""
+"""Removes the data that outlived its claims: a directory for each, in a folder of what it was made for."""
 
 import logging
-from collections.abc import Collection
+from collections.abc import Iterable
+from dataclasses import dataclass
 from pathlib import Path
 
 from veil.runtime.machine.disk_use import remove_tree
+from veil.store.deleted_claims import HELD_S
 from veil.types import Clock
 
 log = logging.getLogger(__name__)
 
-KEPT_S = 7 * 86400.0
-"""How long data is kept after its workload was seen to be gone."""
+KEPT_S = float(HELD_S)
+"""How long a folder is kept after nothing on the chain names it. It may have data of which the chain does not know."""
 
 MARK = ".left"
-"""This file in the workload's directory says since when the workload is gone."""
+"""This file in such a folder says since when nothing names it."""
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class KeptData:
+    """Says what a node keeps. Names and paths are those of :class:`veil.wire.claims.ClaimAddress`."""
+
+    homes: frozenset[str]
+    """The folders that stay."""
+    expired: frozenset[str] = frozenset()
+    """The directories of claims that were deleted more than HELD_S ago."""
+
+    def besides(self, used: Iterable[Path]) -> "KeptData":
+        """Returns this with the directories that Instances have, whatever has become of their claims."""
+        paths = {f"{one.parent.name}/{one.name}" for one in used}
+        return KeptData(homes=self.homes | {path.partition("/")[0] for path in paths}, expired=self.expired - paths)
 
 
 class DataDirectories:
-    """Removes the data of workloads that are gone.
+    """Removes the data of claims that are gone.
 
     ``root`` is :data:`veil.agent.volumes.directories.CLAIMS` of the node. :meth:`sync` blocks.
     """
@@ -29,14 +43,14 @@ class DataDirectories:
         self._root = root
         self._clock = clock
 
-    def sync(self, present: Collection[str]) -> None:
-        """Marks, and later removes, all directories but the ``present`` ones: those of workloads on the chain.
-
-        Raises OSError.
-        """
+    def sync(self, kept: KeptData) -> None:
+        """Removes the expired directories. Marks, and later removes, the folders that do not stay. Raises OSError."""
+        for path in (path for path in kept.expired if (self._root / path).is_dir()):
+            log.info("removed the data of a deleted claim: %s", path[:16])
+            remove_tree(self._root / path)
         for home in self._root.iterdir() if self._root.is_dir() else ():
             mark, now_s = home / MARK, self._clock.now_s()
-            if home.name in present:
+            if home.name in kept.homes:
                 mark.unlink(missing_ok=True)
             elif not mark.exists() or not (since := mark.read_text()):  # empty: this node died as it wrote it
                 mark.write_text(str(int(now_s)))

@@ -26,6 +26,7 @@ from veil.runtime.machine.disk_use import remove_tree
 from veil.runtime.machine.mounts import bind, mount_tmpfs, unmount_below
 from veil.runtime.ports import Mount
 from veil.types import ObjectId
+from veil.wire.claims import home_name
 from veil.wire.codec import sha256
 from veil.wire.datasets import DATASET_NAME
 from veil.wire.objects import object_id
@@ -98,11 +99,20 @@ class Volume:
     """Where the parts are mounted that containers have instead of the whole volume, by their paths in it."""
 
 
+@dataclass(frozen=True, slots=True)
+class ClaimDirectory:
+    """Says where a claim's data is, below the node's CLAIMS, and to what size the claim has grown; 0 where that is not known."""
+
+    path: str
+    size_bytes: int = 0
+
+
 def volumes_of(
     template: Mapping[str, Any],
     home: Path,
     *,
     claims: Path = Path(),
+    found: Mapping[str, ClaimDirectory] | None = None,
     replica: int = 0,
     namespace: str = "",
     nfs: Callable[[str], Path | None] = lambda export: None,
@@ -111,11 +121,11 @@ def volumes_of(
 
     ``nfs`` says where the node has what an NFS server gives, as far as the Instance may have it.
 
-    PersistentVolumeClaims that it names are those of ``namespace``, whatever it says.
+    PersistentVolumeClaims that it names are those of ``namespace``, whatever it says. ``found`` has what the chain says of them.
 
     Raises KeyError, TypeError, ValueError, InvalidInput.
     """
-    found: dict[str, Volume] = {}
+    volumes: dict[str, Volume] = {}
     mounts = [one for kind in ("containers", "initContainers") for one in template.get(kind) or ()]
     mounts = [mount for container in mounts for mount in container.get("volumeMounts") or () if mount.get("subPath")]
     for given in template.get("volumes") or ():
@@ -133,11 +143,13 @@ def volumes_of(
         files = {str(file): str(content).encode() for file, content in (what.get("files") or {}).items()}
         files |= {str(file): base64.b64decode(content) for file, content in (what.get("binary") or {}).items()}
         parts = [part for file in files for part in file.split("/")]
-        if name in found or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
+        if name in volumes or "/" in name or any(part in ("", ".", "..") for part in (name, *parts)):
             raise ValueError("the name of a volume or file is invalid")
         size = what.get("size") if kind is VolumeKind.CLAIM else what.get("sizeLimit") if kind is VolumeKind.EMPTY_DIR else None
         limit = 0 if size is None else parse_bytes(size)
-        found[name] = Volume(
+        if kind is VolumeKind.CLAIM and (directory := (found or {}).get(name)):
+            source, limit = claims.parent / directory.path, max(limit, directory.size_bytes)
+        volumes[name] = Volume(
             name=name,
             kind=kind,
             source=source,
@@ -154,7 +166,7 @@ def volumes_of(
             places=_places_in(template, name) if files else {},
             parts={} if files else _parts(home, name, [str(mount["subPath"]) for mount in mounts if mount["name"] == name]),
         )
-    return found
+    return volumes
 
 
 def _dataset_name(what: Mapping[str, Any]) -> str:
@@ -171,7 +183,7 @@ def _parts(home: Path, volume: str, paths: Iterable[str]) -> dict[str, Path]:
 
 def _named_claim(claims: Path, what: Mapping[str, Any], namespace: str) -> Path:
     """The directory of a PersistentVolumeClaim, beside those of workloads."""
-    return claims.with_name(claims_name(object_id(namespace, str(what["name"])), UUID(str(what["uid"])).hex)) / "data"
+    return claims.with_name(home_name(object_id(namespace, str(what["name"])), UUID(str(what["uid"])).hex)) / "data"
 
 
 @dataclass(frozen=True, slots=True)
@@ -208,11 +220,6 @@ def mounts_of(container: Mapping[str, Any], volumes: Mapping[str, Volume]) -> tu
     return tuple(sorted(mounts, key=lambda mount: mount.destination))
 
 
-def claims_name(object_id: ObjectId, uid: str) -> str:
-    """Returns the name of the directory with a workload's data."""
-    return f"{object_id.hex()}.{uid}"
-
-
 class Volumes:
     """Keeps the volumes below one directory. Every method blocks, and but for one none is for the event loop."""
 
@@ -240,7 +247,7 @@ class Volumes:
 
     def claims(self, object_id: ObjectId, uid: str) -> Path:
         """Returns where the data of a workload's replicas is: it outlives them (:mod:`veil.agent.volumes.data_directories`)."""
-        return self._root.with_name(CLAIMS) / claims_name(object_id, uid)
+        return self._root.with_name(CLAIMS) / home_name(object_id, uid)
 
     def prepare(self, instance: str, volumes: Iterable[Volume], memory_bytes: int) -> None:
         """Makes what is missing of an Instance's volumes. Raises Forbidden, NotFound for paths of the machine; OSError."""

@@ -12,8 +12,7 @@ from veil.api.ports import Caller
 from veil.api.status import Rejected
 from veil.client.kinds import ENDPOINTS, ENDPOINTSLICES, PODS
 from veil.errors import Forbidden
-from veil.objects.volume_claims import belongs_to_a_workload
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import Obj
 
 _FOR_PEOPLE = frozenset({Content.COMMANDS, Content.TRANSCRIPTS, Content.NODE})
 _WORKLOAD_HINT = "change the Workload: its controller makes and removes replicas"
@@ -76,15 +75,6 @@ def check_visible(caller: Caller, obj: Obj) -> None:
     if not caller.visible(obj):
         raise Forbidden(
             f"this node does not coordinate {obj['kind']} {obj['metadata']['name']}", hint="leave it to its coordinator"
-        )
-
-
-def check_free_standing(obj: Obj) -> None:
-    """Raises Forbidden for a claim that is nothing but a part of a Workload."""
-    if belongs_to_a_workload(obj):
-        raise Forbidden(
-            f"{obj['metadata']['name']} belongs to {obj['metadata']['labels'][LABEL_WORKLOAD]}, whose replica has its data there",
-            hint="delete the workload to remove the claim",
         )
 
 

@@ -5,12 +5,12 @@ A view: nothing is stored, nothing can be written. Fields named ``veil…`` in t
 
 import uuid
 
-from veil.manifest.kubernetes.statefulsets import claim_name
 from veil.manifest.pod_labels import given_labels
 from veil.manifest.runtime_class import class_of
 from veil.manifest.sidecars import is_sidecar
 from veil.rollout.lives import BEGUN_ANEW, ENDING_SINCE
 from veil.types import LABEL_WORKLOAD, Obj
+from veil.wire.claims import claim_name
 
 _SHOWN = (
     "name",

@@ -52,6 +52,8 @@ def cell(obj: Obj, column: Column, now_s: float) -> Any:
     form, _, path = column.path.rpartition(":")
     if form in ("condition", "reason"):
         return _condition(obj, path).get("status" if form == "condition" else "reason", "Unknown" if form == "condition" else "")
+    if form == "lasting" and obj["metadata"].get("deletionTimestamp"):
+        return "Terminating"
     if form == "ratio":
         one, other = (dig(obj, part.split(".")) for part in path.split(","))
         unknown = "?" if obj.get("status") else 0

@@ -16,7 +16,7 @@ from veil.errors import InvalidInput
 from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
-from veil.objects import volume_claims as claims
+from veil.objects.claims import views as claims
 from veil.rollout import runs
 from veil.rollout.instance import desired_of
 from veil.store.objects import ObjectStore

@@ -5,12 +5,11 @@ from aiohttp import web
 from veil.api.backups import BackupSource
 from veil.api.kinds import CLAIM
 from veil.api.routes.backend import Backend
+from veil.api.routes.claims import CLAIM_PATH
 from veil.api.routes.replies import reply
 from veil.api.targets import RequestTarget
 from veil.client.backups import COPIES, RESTORE
 from veil.errors import InvalidInput
-
-_CLAIM_PATH = f"{CLAIM.resource.prefix}/namespaces/{{namespace}}/{CLAIM.resource.plural}/{{name}}"
 
 
 class BackupRoutes:
@@ -22,9 +21,9 @@ class BackupRoutes:
     def add_to(self, router: web.UrlDispatcher) -> None:
         """Adds the routes if their source is there."""
         if self._backend.sources.backups is not None and not self._backend.caller.controllers:
-            router.add_get(f"{_CLAIM_PATH}/{COPIES}", self._list)
-            router.add_post(f"{_CLAIM_PATH}/{COPIES}", self._copy)
-            router.add_post(f"{_CLAIM_PATH}/{RESTORE}", self._restore)
+            router.add_get(f"{CLAIM_PATH}/{COPIES}", self._list)
+            router.add_post(f"{CLAIM_PATH}/{COPIES}", self._copy)
+            router.add_post(f"{CLAIM_PATH}/{RESTORE}", self._restore)
 
     def _asked(self, request: web.Request) -> tuple[BackupSource, str, str]:
         """Raises NotFound for a claim that the caller may not read."""

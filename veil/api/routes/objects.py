@@ -12,6 +12,7 @@ from veil.api.kinds import BARE_POD, POD, Kind
 from veil.api.kubernetes.evictions import COMMAND_HEADER
 from veil.api.kubernetes.tables import table
 from veil.api.kubernetes.views import identity_of, served
+from veil.api.orphans import asks_to_orphan
 from veil.api.routes.backend import Backend
 from veil.api.routes.pages import page_of
 from veil.api.routes.replies import SUCCESS, TARGET, not_allowed, reply
@@ -103,6 +104,7 @@ class ObjectRoutes:
             if dry_run != ["All"]:
                 raise InvalidInput(f'dryRun: {dry_run!r}: the only value is ["All"]')
             options = replace(options, dry_run=True)
+        options = replace(options, orphans=asks_to_orphan({**request.query, **asked}))
         if target.name:
             last = await self._delete_one(target, options, asked)
             if target.kind.restarts:

@@ -2,17 +2,13 @@
 
 from collections.abc import Iterable, Iterator
 
-from veil.manifest.kubernetes.statefulsets import claim_name
-from veil.manifest.kubernetes.volume_claims import named_claims
+from veil.manifest.claims import claims_of
 from veil.types import Obj
 
 
 def copy_notes(workload: Obj, replica: int, claims: Iterable[Obj]) -> Iterator[str]:
     """Yields a line for each claim of the replica. ``claims`` are those of its namespace."""
-    template = (workload.get("spec") or {}).get("template") or {}
-    volumes = [one["name"] for one in template.get("volumes") or () if "claim" in one]
-    names = [*named_claims(template), *(claim_name(volume, workload["metadata"]["name"], replica) for volume in volumes)]
-    for claim in [one for one in claims if one["metadata"]["name"] in names]:
+    for claim in [one for one in claims if one["metadata"]["name"] in claims_of(workload, replica)]:
         name, where = claim["metadata"]["name"], claim["metadata"]["namespace"]
         said, option = (claim.get("status") or {}).get("veilBackup"), "" if where == "default" else f" -n {where}"
         if not said:

@@ -60,8 +60,8 @@ class Diagnosis(NamedTuple):
 def why(connection: NodeConnection, target: str | None, reason: str | None, output: str, namespace: str) -> None:
     """Explain why something waits or fails, and what to do.
 
-    Name an instance, a workload, service/NAME, ingress/NAME or gitsource/NAME. The exit code is 0 whenever there is an
-    explanation.
+    Name an instance, a workload, service/NAME, ingress/NAME, pvc/NAME or gitsource/NAME. The exit code is 0 whenever there is
+    an explanation.
     """
     from veil.errors import ConfigInvalid
 
@@ -94,7 +94,8 @@ def _of_reason(reason: str) -> Diagnosis:
 
 def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagnosis]:
     """Raises NotFound."""
-    from veil.client.kinds import GITSOURCES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
+    from veil.cli.diagnosis.claim_notes import condition_of
+    from veil.client.kinds import CLAIMS, GITSOURCES, INGRESSES, INSTANCES, NODES, PODS, SERVICES, WORKLOADS, find
     from veil.errors import ConfigInvalid, NotFound
 
     kind, slash, name = target.rpartition("/")
@@ -105,10 +106,11 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         return of_service(client.get(SERVICES, name, where))
     if resource == INGRESSES and name:
         return [of_ingress(client.get(INGRESSES, name, where))]
+    if resource.kind == CLAIMS.kind and name:
+        claim = client.get(CLAIMS, name, where)
+        return [_diagnosis(CLAIMS.kind, claim, "Bound", condition_of(claim))]
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
-        hint = (
-            "name an instance, workload/NAME, service/NAME, ingress/NAME or gitsource/NAME; for other kinds use `veil describe`"
-        )
+        hint = "name an instance, or a workload, service, ingress, pvc or gitsource as KIND/NAME; for others use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
         return of_instance(instance)
@@ -238,6 +240,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
         replica = one["spec"].get("replica", 0)
         copies = copy_notes(workload, replica, client.list(CLAIMS, where)["items"])
         return diagnosis._replace(notes=(*data_notes(workload, replica, client.list(NODES)["items"]), *copies))
+    if diagnosis.kind == "Instance" and diagnosis.reason == "WaitingForClaim":
+        return _for_claims(diagnosis, _workload_of(client, where, diagnosis), client.list(CLAIMS, where)["items"])
     if diagnosis.kind == "Instance" and diagnosis.reason == "ObjectMissing":
         return diagnosis._replace(notes=tuple(missing_notes(client, where, _workload_of(client, where, diagnosis))))
     if diagnosis.kind == "Instance" and diagnosis.cause is Cause.CONTAINER:
@@ -298,6 +302,17 @@ def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
     return {**placement, "nodeSelector": {**(placement.get("nodeSelector") or {}), **selecting(spec.get("template") or {})}}
 
 
+def _for_claims(diagnosis: Diagnosis, workload: Obj, claims: list[Obj]) -> Diagnosis:
+    """The node of a replica knows only that a claim is not there for it. The claim says whether its owner has to decide."""
+    from veil.cli.diagnosis.claim_notes import claims_in, condition_of, waiting_notes
+
+    mine = claims_in(workload, claims)
+    held = [one["message"] for one in map(condition_of, mine) if one["reason"] == "DataHeld"]
+    if held:
+        return diagnosis._replace(reason="DataHeld", message="", notes=tuple(held))
+    return diagnosis._replace(notes=tuple(waiting_notes(mine)))
+
+
 def _owner_of(client: "BlockingClient", where: str) -> str:
     from veil.client.kinds import NAMESPACES
 
@@ -306,12 +321,13 @@ def _owner_of(client: "BlockingClient", where: str) -> str:
 
 def missing_notes(client: "BlockingClient", where: str, workload: Obj) -> Iterator[str]:
     """Yields what its template names and is not there, as far as this node can read it."""
-    from veil.client.kinds import find
+    from veil.client.kinds import CLAIMS, find
     from veil.manifest.references import references
 
     for one in dict.fromkeys(references((workload.get("spec") or {}).get("template") or {})):
         if not one.optional and client.find(find(one.kind), one.name, where) is None:
-            yield f"there is no {one} in namespace {where}"
+            back = f": if it was deleted, `veil undelete pvc/{one.name}` takes it back" if one.kind == CLAIMS.kind else ""
+            yield f"there is no {one} in namespace {where}{back}"
 
 
 def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
@@ -322,7 +338,7 @@ def data_notes(workload: Obj, replica: int, nodes: list[Obj]) -> Iterator[str]:
 
     place = (places_of(workload)[replica : replica + 1] or ("",))[0]
     if place == APART:
-        yield "it names PersistentVolumeClaims that are on different nodes (`veil get pvc`): no node can run it"
+        yield "its claims (`veil get pvc`) are on different nodes, or on one that is not known to run 0.8.0: no node can run it"
         return
     for node in nodes if place else ():
         status = node.get("status") or {}

@@ -118,7 +118,7 @@ def _named(client: "BlockingClient", words: tuple[str, ...], where: str, selecto
 
 def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: float) -> None:
     """Another one of its name is not waited for: of a deleted pod there always is one."""
-    from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS
+    from veil.client.kinds import CLAIMS, GITSOURCES, INSTANCES, WORKLOADS
     from veil.errors import DeadlineExceeded
 
     resource, where, name, _ = one
@@ -131,7 +131,8 @@ def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: flo
         if not left:
             return
         if time.monotonic() > deadline:
-            look = f"`veil why gitsource/{name}`" if resource == GITSOURCES else f"`veil get {resource.plural}`"
+            is_explained = resource.kind in (GITSOURCES.kind, CLAIMS.kind)
+            look = f"`veil why {resource.singular}/{name}`" if is_explained else f"`veil get {resource.plural}`"
             raise DeadlineExceeded(
                 f"still there: {', '.join(left)}",
                 hint=f"the deletion continues: check with {look}, or wait longer with --timeout",

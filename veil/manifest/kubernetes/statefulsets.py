@@ -1,7 +1,6 @@
 """A StatefulSet is a Workload whose replicas are known by their number, seen through Kubernetes' schema.
 
-Each volumeClaimTemplate is a volume with a claim in the Workload's template: a directory of the node on which the replica first
-ran.
+Each volumeClaimTemplate is a volume with a claim in the Workload's template, for which each replica gets a PersistentVolumeClaim.
 """
 
 from collections.abc import Iterator
@@ -13,17 +12,14 @@ from veil.manifest.kubernetes.deployments import APPS_VERSION, available_of
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pod_placement import selects
 from veil.manifest.kubernetes.pods import NUMBER, described
-from veil.manifest.kubernetes.volume_claims import FIELDS, asked_of, unmet
+from veil.manifest.kubernetes.volume_claims import FIELDS, LOCAL, asked_of, is_for_one_pod, unmet
 from veil.manifest.parse import Path
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
 from veil.types import Obj
 
 KIND = "StatefulSet"
 
-IGNORED = {
-    "revisionHistoryLimit": "",
-    "persistentVolumeClaimRetentionPolicy": "data stays for a week after its StatefulSet, and as long as the StatefulSet exists",
-}
+IGNORED = {"revisionHistoryLimit": ""}
 """These fields of a StatefulSet change nothing here; each maps to what its author should know."""
 
 _POLICIES = {"OrderedReady": False, "Parallel": True}
@@ -31,7 +27,10 @@ _POLICIES = {"OrderedReady": False, "Parallel": True}
 
 TEMPLATES = "volumeClaimTemplates"
 
-OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector", "serviceName", TEMPLATES))
+RETENTION = "persistentVolumeClaimRetentionPolicy"
+_RETENTION_FIELDS = {"whenDeleted": "claimsEndWithWorkload", "whenScaled": "claimsEndWithReplica"}
+
+OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector", "serviceName", TEMPLATES, RETENTION))
 
 
 def holds(workload: Obj) -> bool:
@@ -43,8 +42,29 @@ def holds(workload: Obj) -> bool:
 def workload_of(statefulset: Obj) -> Obj:
     """Returns the Workload that a StatefulSet stands for."""
     spec = statefulset.get("spec")
-    claims = spec.get(TEMPLATES) if isinstance(spec, dict) else None
-    return OWNER.workload_of(statefulset, lambda spec: _ours(spec, claims))
+    claims, retention = (spec.get(TEMPLATES), spec.get(RETENTION)) if isinstance(spec, dict) else (None, None)
+
+    def change(spec: Obj) -> None:
+        _ours(spec, claims)
+        spec |= _retention_fields(retention)
+
+    return OWNER.workload_of(statefulset, change)
+
+
+def _retention_fields(policy: object) -> Obj:
+    """Returns the Workload's fields for a retention policy. What is malformed is left to the schema."""
+    if not isinstance(policy, dict):
+        return {} if policy is None else {_RETENTION_FIELDS["whenDeleted"]: [policy]}
+    said = {name: value for name, value in policy.items() if name not in _RETENTION_FIELDS or value not in ("Retain", "", None)}
+    return {str(_RETENTION_FIELDS.get(name, name)): value == "Delete" or [value] for name, value in said.items()}
+
+
+def _retention(spec: Obj, written: object) -> Obj:
+    """Takes the fields of the retention policy out of ``spec``, and returns that: what was ``written``, if it says the same."""
+    ends = {name: spec.pop(field, False) for name, field in _RETENTION_FIELDS.items()}
+    if _retention_fields(written) == {_RETENTION_FIELDS[name]: True for name in ends if ends[name]}:
+        return {} if written is None else {RETENTION: written}
+    return {RETENTION: {name: "Delete" if is_set else "Retain" for name, is_set in ends.items()}}
 
 
 def _ours(spec: Obj, claims: object) -> None:
@@ -93,6 +113,7 @@ def statefulset_of(workload: Obj) -> Obj:
         spec.pop("ordered", None)
         spec["podManagementPolicy"] = "Parallel" if spec.pop("parallel", False) else "OrderedReady"
         spec["updateStrategy"] = {"type": "RollingUpdate", "rollingUpdate": {"partition": spec.pop("partition", 0)}}
+        spec |= _retention(spec, kept.pop(RETENTION, None))
         if spec.get("strategy") == DEFAULT_STRATEGY:
             del spec["strategy"]
         if labels:
@@ -117,9 +138,29 @@ def _claim(volume: Obj, written: object) -> Obj:
     return {"metadata": known[0]["metadata"] if known else {"name": volume["name"]}, "spec": asked_of(volume["claim"]["size"])}
 
 
-def claim_name(volume: str, workload: str, replica: int) -> str:
-    """Returns the name of a replica's PersistentVolumeClaim."""
-    return f"{volume}-{workload}-{replica}"
+def claim_metadata(workload: Obj, volume: str) -> Obj:
+    """Returns the labels and annotations that Kubernetes gives the claims of a volume, as far as this node was told them."""
+    kept = OWNER.kept_of(workload)
+    written = _claim_template(kept, volume).get("metadata") or {}
+    selected = selector.get("matchLabels") if isinstance(selector := kept.get("selector"), dict) else None
+    return {"labels": _texts(written.get("labels")) | _texts(selected), "annotations": _texts(written.get("annotations"))}
+
+
+def claim_spec(workload: Obj, volume: str, size: object) -> Obj:
+    """Returns the spec of a volume's claims."""
+    written = _claim_template(OWNER.kept_of(workload), volume).get("spec") or {}
+    modes = {"accessModes": ["ReadWriteOncePod"]} if is_for_one_pod(written) else {}
+    return {**asked_of(size), **modes, "storageClassName": LOCAL}
+
+
+def _claim_template(kept: Obj, volume: str) -> Obj:
+    written = kept.get(TEMPLATES)
+    found: Obj = next((one for one in written if _volume(one).get("name") == volume), {}) if isinstance(written, list) else {}
+    return found
+
+
+def _texts(given: object) -> dict[str, str]:
+    return {str(name): str(value) for name, value in given.items()} if isinstance(given, dict) else {}
 
 
 def status_of(workload: Obj) -> Obj:
@@ -128,7 +169,7 @@ def status_of(workload: Obj) -> Obj:
     updated = int(status.get("updatedReplicas", 0))
     newest = f"{name}-{workload['metadata'].get('generation', 0)}"
     is_rolled_out = updated >= int((workload.get("spec") or {}).get("replicas", 1))
-    shown = {key: value for key, value in status.items() if key not in ("data", "restoring")}
+    shown = {key: value for key, value in status.items() if key not in ("data", "restoring", "byClaims")}
     return shown | {
         "availableReplicas": available_of(status),
         "currentReplicas": updated,
@@ -151,9 +192,9 @@ def schema() -> Schema:
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     partition = described("The limits of a rolling update.", {"partition": fields["partition"]})
     rolling = {"type": {"type": "string", "enum": ["RollingUpdate"]}, "rollingUpdate": partition}
-    claims = (
-        "Each replica gets a directory on the node where it first ran, and stays there. Veil reads each claim's name and size."
-    )
+    claims = "Each replica gets a PersistentVolumeClaim of each template, on the node where it first ran, and stays there."
+    policy = {"type": "string", "enum": ["Retain", "Delete"]}
+    retention = {name: policy | {"description": fields[field]["description"]} for name, field in _RETENTION_FIELDS.items()}
     return OWNER.schema(
         {
             "replicas": fields["replicas"],
@@ -163,6 +204,7 @@ def schema() -> Schema:
             "updateStrategy": described("Always from the highest number down, one after the other.", rolling),
             "serviceName": {"type": "string", "description": "Stored and shown, without effect."},
             TEMPLATES: {"type": "array", "description": claims, "items": {"type": "object"}},
+            RETENTION: described("When Veil deletes the replicas' claims. By default it never does.", retention),
         }
     )
 
@@ -172,6 +214,8 @@ def written_at(path: Path) -> Path:
     match path:
         case ("spec", "template", "volumes", int(), "claim", *rest):
             return ("spec", TEMPLATES, *rest)
+        case ("spec", "claimsEndWithWorkload" | "claimsEndWithReplica" as field):
+            return ("spec", RETENTION, next(name for name, ours in _RETENTION_FIELDS.items() if ours == field))
         case ("spec", "partition"):
             return ("spec", "updateStrategy", "rollingUpdate", "partition")
         case ("spec", "parallel"):

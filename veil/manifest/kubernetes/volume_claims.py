@@ -15,6 +15,9 @@ IMAGE_FILES = "image-files"
 """This class is LOCAL, but a new directory begins with what the first image has where it is mounted, as in Docker's named
 volumes."""
 
+ONE_POD = "onePod"
+"""A claim with the access mode ReadWriteOncePod has this field where it travels with a template."""
+
 _COMES_TRUE = {
     "accessModes": ("ReadWriteOnce", "ReadWriteOncePod"),
     "volumeMode": ("Filesystem",),
@@ -37,6 +40,11 @@ def unmet(spec: Obj) -> Iterator[str]:
 def begins_with_image(spec: Obj) -> bool:
     """True if the first image fills the claim's directory."""
     return spec.get("storageClassName") == IMAGE_FILES
+
+
+def is_for_one_pod(spec: Obj) -> bool:
+    """True if only one pod may use the claim at a time."""
+    return "ReadWriteOncePod" in (spec.get("accessModes") or ())
 
 
 def asked_of(size: object) -> Obj:

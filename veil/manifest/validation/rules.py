@@ -112,7 +112,7 @@ def _service(spec: dict[str, Any]) -> Iterator[Broken]:
 
 
 def _everywhere(spec: dict[str, Any]) -> Iterator[Broken]:
-    for name in ("parallel", "partition") if not spec.get("ordered") else ():
+    for name in ("parallel", "partition", "claimsEndWithWorkload", "claimsEndWithReplica") if not spec.get("ordered") else ():
         if name in spec:
             yield ("spec", name), "is for replicas that are known by their number: set ordered, or remove it"
     if spec.get("everyNode") and spec.get("placement", {}).get("antiAffinity"):

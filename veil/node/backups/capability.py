@@ -23,7 +23,9 @@ from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.objects.writer import ChainWriter
 from veil.pods.namespace import KubernetesNamespace
+from veil.store.deleted_claims import deleted_claims
 from veil.types import Obj, ReplicaKey
+from veil.wire.claims import ClaimAddress
 from veil.wire.objects import KINDS, object_id
 from veil.wire.peers.backups import BACKUP
 from veil.wire.policy import least_version_in
@@ -75,14 +77,20 @@ def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter
     store, acts = state.store, partial(state.acting.acts, able=knows_backups)
     errands = Errands(store, state.mesh, base.random, access_of=access_of, here=jobs.serve, name_of=state.viewpoint.name_of)
     ledger = BackupLedger(store, writer.apply, is_newest=partial(_is_newest, state))
+    held = partial(_held, state)
+    leftovers = BackupLeftovers(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete, held=held)
     standing = BackupStanding(
         acts=acts,
         place=place_of(base.identity.peer_id),
         least_version=lambda: least_version_in(state.projection.policy()),
-        tidy=BackupLeftovers(store, base.clock, acts=acts, apply=writer.apply, delete=writer.delete).sync,
+        tidy=leftovers.sync,
     )
     restores = Restores(store, errands, ledger, base.clock, base.random)
     return BackupSupervision(store, base.clock, standing, errands, ledger, restores)
+
+
+def _held(state: ClusterState) -> list[ClaimAddress]:
+    return [one.address for one in deleted_claims(state.projection) if one.is_held]
 
 
 def _is_newest(state: ClusterState, obj: Obj) -> bool:

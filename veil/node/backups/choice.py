@@ -5,7 +5,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, datetime
 
 from veil.errors import InvalidInput, NotFound
-from veil.manifest.kubernetes.volume_claims import named_claims
+from veil.manifest.claims import as_own, claims_of
 from veil.store.backup_records import BackedClaim, BackupState
 from veil.types import Obj, rfc3339
 from veil.wire.peers.backups import ListedCopy
@@ -55,8 +55,8 @@ def _time_s(text: str) -> float:
 
 
 def bound_together(name: str, workloads: Iterable[Obj]) -> set[str]:
-    """Returns the PersistentVolumeClaims that have to be on one node with ``name``, because workloads name them together."""
-    groups = [set(named_claims(one["spec"].get("template") or {})) for one in workloads]
+    """Returns the PersistentVolumeClaims that have to be on one node with ``name``, because replicas have them together."""
+    groups = [set(claims_of(one, own.replica if (own := as_own(one, name)) else 0)) for one in workloads]
     found = {name}
     while more := set[str]().union(*(group for group in groups if group & found)) - found:
         found |= more

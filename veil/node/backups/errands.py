@@ -11,8 +11,8 @@ from veil.errors import Conflict, InvalidInput, MeshUnavailable, NotFound, Refus
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
 from veil.manifest.values.quantity import parse_bytes
+from veil.mesh.places import member_at, node_at
 from veil.mesh.ports import Mesh
-from veil.node.peers.places import member_at, node_at
 from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random

@@ -9,9 +9,10 @@ from veil.access.access import Access
 from veil.errors import Conflict, LimitExceeded, VeilError
 from veil.node.backups.ledger import sentence
 from veil.types import Clock, PeerId
+from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode
 from veil.wire.objects import object_id
-from veil.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupOrder, BackupProgress, ClaimAddress
+from veil.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupOrder, BackupProgress
 
 log = logging.getLogger(__name__)
 

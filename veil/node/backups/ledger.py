@@ -5,7 +5,9 @@ from collections.abc import Awaitable, Callable
 from contextlib import suppress
 
 from veil.errors import Conflict, NotFound, VeilError
-from veil.manifest.steering import PLACES, RESTORING, places_of, restoring_of
+from veil.manifest.claims import address_of, place_of_claim
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.steering import PLACES, RESTORING, restoring_of
 from veil.objects.canonical import Admitted
 from veil.store.backup_records import RECORD, BackedClaim, BackupState, RestoreOrder, as_record, state_name, state_of
 from veil.store.objects import ObjectStore
@@ -45,7 +47,7 @@ class BackupLedger:
         """Replaces the claim's state with what ``change`` makes of the newest one."""
 
         async def write() -> None:
-            self._owner(claim)  # a later claim of that name has the same record
+            self._stored(claim)  # a later claim of that name has the same record
             name, before = state_name(claim.name), state_of(claim, self._store)
             if (after := change(before)) != before:
                 live = self._store.find(RECORD, claim.namespace, name)
@@ -61,21 +63,16 @@ class BackupLedger:
 
         async def write() -> None:
             check()
-            live = self._owner(claim)
-            places, others = list(places_of(live)), set(restoring_of(live)) - {claim.replica}
-            if place is not None and place != (places[claim.replica : claim.replica + 1] or [""])[0]:
-                places += [""] * (claim.replica + 1 - len(places))
-                places[claim.replica] = place
-            restoring = sorted(others | {claim.replica} if held else others)
-            if (tuple(places), tuple(restoring)) != (places_of(live), restoring_of(live)):
-                status = {**(live.get("status") or {}), PLACES: places, RESTORING: restoring}
-                self._keep(await self._apply(Admitted.of({**live, "status": status}), live))
+            live = self._stored(claim)
+            status = {PLACES: [place_of_claim(live) if place is None else place], RESTORING: [0] if held else []}
+            if (status[PLACES], held) != ([place_of_claim(live)], bool(restoring_of(live))):
+                self._keep(await self._apply(Admitted.of({**live, "status": {**(live.get("status") or {}), **status}}), live))
 
         await _despite_conflicts(write)
 
-    def _owner(self, claim: BackedClaim) -> Obj:
-        live = self._store.find(claim.owner["kind"], claim.namespace, claim.owner["metadata"]["name"])
-        if live is None or live["metadata"].get("uid") != claim.uid:
+    def _stored(self, claim: BackedClaim) -> Obj:
+        live = self._store.find(CLAIM, claim.namespace, claim.name)
+        if live is None or address_of(live) != claim.address:
             raise NotFound(f"the claim {claim.name} was deleted")
         return live
 

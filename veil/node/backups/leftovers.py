@@ -1,20 +1,26 @@
 """The acting home node deletes the records of claims that are gone, and releases a claim whose restore has lost its order."""
 
-from collections.abc import Awaitable, Callable, Iterator
+from collections.abc import Awaitable, Callable, Iterable, Iterator
+from uuid import UUID
 
+from veil.manifest.claims import address_of
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import RESTORING, restoring_of
 from veil.objects.canonical import Admitted
-from veil.store.backup_records import RECORD, RULES_PREFIX, STATE_PREFIX, backed_claims, rules_in, state_in, state_of
+from veil.store.backup_records import RECORD, backed_claims, is_record, records_for, rules_in, state_in, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
+from veil.wire.claims import ClaimAddress
 
 LEFT_S = 600.0
 """How long something has to look left over. A node that has just started may not show all objects yet."""
 
 
 class BackupLeftovers:
-    """Tidies up. ``acts`` says whether this node is in charge of a namespace; ``apply`` and ``delete`` are the writer's."""
+    """Tidies up. ``acts`` says whether this node is in charge of a namespace; ``apply`` and ``delete`` are the writer's.
+
+    ``held`` returns the directories of deleted claims that can come back: they keep their records.
+    """
 
     def __init__(
         self,
@@ -24,7 +30,9 @@ class BackupLeftovers:
         acts: Callable[[str], bool],
         apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
         delete: Callable[[Obj], Awaitable[bool]],
+        held: Callable[[], Iterable[ClaimAddress]] = tuple,
     ) -> None:
+        self._held = held
         self._store = store
         self._clock = clock
         self._acts = acts
@@ -44,10 +52,13 @@ class BackupLeftovers:
                 await self._apply(Admitted.of({**one, "status": {**one["status"], RESTORING: []}}), one)
 
     def _left(self) -> Iterator[Obj]:
-        records = [one for one in self._store.list(RECORD) if one["metadata"]["name"].startswith((RULES_PREFIX, STATE_PREFIX))]
-        owners = [one for kind in (CLAIM, "Workload") for one in self._store.list(kind)]
-        uids = {one["metadata"].get("uid") for one in owners}
+        claims = self._store.list(CLAIM)
+        owners = [*claims, *self._store.list("Workload")]
+        uids = {one["metadata"].get("uid") for one in owners} | {str(UUID(bytes=one.uid)) for one in self._held()}
+        uids |= {str(UUID(bytes=address_of(one).uid)) for one in claims}
+        uids |= {record.uid for one in claims for record, _ in records_for(one, self._store)}
+        records = filter(is_record, self._store.list(RECORD))
         yield from (one for one in records if (said := rules_in(one) or state_in(one)) is not None and said.uid not in uids)
         orders = [(claim.namespace, state_of(claim, self._store).restore) for claim in backed_claims(self._store)]
         busy = {namespace for namespace, order in orders if order is not None and not order.released}
-        yield from (one for one in owners if restoring_of(one) and one["spec"] and one["metadata"]["namespace"] not in busy)
+        yield from (one for one in claims if restoring_of(one) and one["spec"] and one["metadata"]["namespace"] not in busy)

@@ -7,16 +7,16 @@ from typing import Any
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.ports import SessionSource
-from veil.agent.volumes.directories import claims_name
 from veil.errors import Conflict, ContainerFailed, DeadlineExceeded, Forbidden, NotFound, VeilError
 from veil.manifest.sidecars import lasting
 from veil.runtime.ports import ExecSession
 from veil.store.envelopes import envelope_of
 from veil.store.projection import Projection
-from veil.types import ObjectId, ReplicaKey
-from veil.wire.objects import KINDS, object_id
-from veil.wire.peers.backups import BackupOrder, ClaimAddress
-from veil.wire.steering import Steering, same_place
+from veil.types import ReplicaKey
+from veil.wire.claims import ClaimAddress, address_in, claim_name
+from veil.wire.objects import KINDS, Envelope, object_id
+from veil.wire.peers.backups import BackupOrder
+from veil.wire.steering import same_place
 
 AGREE_WAIT_S = 60.0
 """How long the node waits to read on the chain what the home node has already read."""
@@ -58,18 +58,24 @@ class LocalClaims:
         self._desired = desired
 
     def directory(self, claim: ClaimAddress) -> Path:
-        name = f"{claim.volume}-{claim.replica}" if claim.volume else "data"
-        return self._root / claims_name(_owner(claim), claim.uid.hex()) / name
+        return self._root / claim.path
 
-    def _steering(self, claim: ClaimAddress) -> Steering:
-        row = self._projection.object(KINDS["Workload" if claim.volume else "PersistentVolumeClaim"], _owner(claim))
+    def _envelope(self, kind: str, namespace: str, name: str) -> Envelope | None:
+        row = self._projection.object(KINDS[kind], object_id(namespace, name))
         envelope = envelope_of(row) if row is not None and row.envelope else None
-        return self._projection.with_annex(envelope).steering if envelope and envelope.uid == claim.uid else Steering()
+        return self._projection.with_annex(envelope) if envelope is not None else None
 
     def is_here(self, claim: ClaimAddress, *, held: bool) -> bool:
-        """True if the chain has the claim on this node, and holds it for a restore or does not."""
-        steering = self._steering(claim)
-        return same_place(steering.place(claim.replica), self._here) and (claim.replica in steering.restoring) is held
+        """True if the chain has the claim on this node, and holds it for a restore or does not.
+
+        A home node before 0.8.0 says both in the envelope of the StatefulSet that the directory was made for.
+        """
+        stored = self._envelope("PersistentVolumeClaim", claim.namespace, claim.claim)
+        owner = self._envelope("Workload", claim.namespace, claim.owner) if claim.volume else None
+        says = [(stored.steering, 0)] if stored is not None and address_in(stored) == claim else []
+        says += [(owner.steering, claim.replica)] if owner is not None and owner.uid == claim.uid else []
+        is_held = any(replica in steering.restoring for steering, replica in says)
+        return bool(says) and same_place(says[0][0].place(says[0][1]), self._here) and is_held is held
 
     async def require_here(self, claim: ClaimAddress, *, held: bool) -> None:
         """Waits until :meth:`is_here`. Raises Conflict."""
@@ -106,11 +112,11 @@ class LocalClaims:
 
     async def stop_users(self, claim: ClaimAddress) -> None:
         """Removes the containers that have the claim; they start anew once it is released. Raises DeadlineExceeded."""
-        namespace = _owner(claim)[:16]
+        namespace = claim.owner_id[:16]
 
         def are_held() -> bool:
             is_ending = any(key.object_id[:16] == namespace for key in self._ending())
-            return not is_ending and not any(one.has_claims for one in self.users(claim))
+            return not is_ending and not any(one.has_claims or one.keeps_claims for one in self.users(claim))
 
         try:
             async with asyncio.timeout(STOP_WAIT_S):
@@ -165,16 +171,11 @@ async def _comes_true(check: Callable[[], bool], within_s: float) -> bool:
     return check()
 
 
-def _owner(claim: ClaimAddress) -> ObjectId:
-    return object_id(claim.namespace, claim.owner)
-
-
 def _volumes_of(instance: DesiredInstance, claim: ClaimAddress) -> set[str]:
     """Returns the names under which the Instance has the claim."""
 
     def is_it(volume: Mapping[str, Any]) -> bool:
-        if not claim.volume:
-            return instance.namespace == claim.namespace and volume["claim"].get("name") == claim.owner
-        return (instance.key.object_id, instance.key.replica, volume["name"]) == (_owner(claim), claim.replica, claim.volume)
+        name = volume["claim"].get("name") or claim_name(volume["name"], instance.workload, instance.key.replica)
+        return (instance.namespace, name) == (claim.namespace, claim.claim)
 
     return {volume["name"] for volume in instance.spec.get("volumes") or () if "claim" in volume and is_it(volume)}

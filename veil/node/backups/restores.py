@@ -7,6 +7,7 @@
 """
 
 import asyncio
+import dataclasses
 import logging
 from collections.abc import Awaitable, Callable, Sequence
 from functools import partial
@@ -14,21 +15,18 @@ from functools import partial
 from msgspec.structs import replace
 
 from veil.errors import Conflict, DeadlineExceeded, MeshUnavailable, NotFound, VeilError
-from veil.identity import parse_peer_id
-from veil.manifest.kubernetes.statefulsets import claim_name
+from veil.manifest.claims import as_own, claims_of, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
-from veil.manifest.kubernetes.volume_claims import named_claims
-from veil.manifest.steering import common_place, places_of
 from veil.node.backups.choice import bound_together, chosen_copy
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
-from veil.rollout.instance import observed_of
+from veil.objects.claims.uses import begun_at, instances_using
 from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random
 from veil.wire.codec import sha256
 from veil.wire.peers.backups import ListedCopy
-from veil.wire.steering import is_at, same_place
+from veil.wire.steering import same_place
 
 log = logging.getLogger(__name__)
 
@@ -36,7 +34,6 @@ NODE_WAIT_S = 900.0
 """How long a restore waits for a node to accept the claim's workload."""
 
 LOOK_S = 0.5
-_BEGUN = ("Creating", "Running")
 
 
 class Restores:
@@ -54,7 +51,8 @@ class Restores:
     ) -> None:
         """Records the order. Raises NotFound, Conflict, InvalidInput, and changes nothing then."""
         moves = self._errands.node_at(claim.place) is None
-        others, notes = self._companions(claim) if moves and claim.place else ([], [])
+        others = self._companions(claim) if moves and claim.place else []
+        bare = self._bare(claim) if moves and claim.place else []
         copies = {claim.name: chosen_copy(claim.name, await copies_of(claim), at)}
         for other in others:
             is_id = bool(at) and copies[claim.name].id.startswith(at)
@@ -68,7 +66,7 @@ class Restores:
             since_s=int(self._clock.now_s()),
             place=claim.place,
             moves=moves,
-            notes=tuple(notes),
+            notes=tuple(f"missing: {one.name} has no copies, and starts empty" for one in bare),
         )
 
         def ordered(state: BackupState) -> BackupState:
@@ -77,23 +75,27 @@ class Restores:
 
         await self._ledger.change(claim, ordered)
 
-    def _companions(self, claim: BackedClaim) -> tuple[list[BackedClaim], list[str]]:
-        """Returns the other claims that have to leave the lost node with it, and a note for each that will be empty."""
-        if claim.volume:
-            volumes = [one["name"] for one in claim.owner["spec"]["template"].get("volumes") or () if "claim" in one]
-            names = {claim_name(volume, claim.owner["metadata"]["name"], claim.replica) for volume in volumes}
-        else:
-            named = bound_together(claim.name, self._store.list("Workload", claim.namespace))
-            places = {name: common_place(places_of(self._store.find(CLAIM, claim.namespace, name) or {})) for name in named}
-            names = {name for name, place in places.items() if same_place(place, claim.place)}
-        found = {name: backed_claim(self._store, claim.namespace, name) for name in sorted(names - {claim.name})}
-        bare = [name for name, one in found.items() if one is None]
-        if bare and not claim.volume:
+    def _companions(self, claim: BackedClaim) -> list[BackedClaim]:
+        """Returns the other claims that have to leave the lost node with it. Raises Conflict if one of them has no copies."""
+        named = bound_together(claim.name, self._store.list("Workload", claim.namespace))
+        places = {name: place_of_claim(self._store.find(CLAIM, claim.namespace, name) or {}) for name in named}
+        names = {name for name, place in places.items() if same_place(place, claim.place)}
+        known = {claim.name, *(one.name for one in self._bare(claim))}
+        found = {name: backed_claim(self._store, claim.namespace, name) for name in sorted(names - known)}
+        if bare := [name for name, one in found.items() if one is None]:
             raise Conflict(
                 f"{claim.name} has to share a node with the claim {bare[0]}, which has no copies, so nothing was changed",
-                hint=f"to start with an empty {bare[0]}, delete that claim and apply it again",
+                hint=f"to go on with an empty one, run `veil delete pvc/{bare[0]}`, apply it again, and `veil discard` it",
             )
-        return [one for one in found.values() if one], [f"missing: {name} has no copies, and starts empty" for name in bare]
+        return [one for one in found.values() if one]
+
+    def _bare(self, claim: BackedClaim) -> list[BackedClaim]:
+        """Returns the other claims of its StatefulSet's replica that have no copies. They move with it, without their data."""
+        owners = ((one, as_own(one, claim.name)) for one in self._store.list("Workload", claim.namespace))
+        names = [name for workload, own in owners if own is not None for name in claims_of(workload, own.replica)]
+        bare = [name for name in names if not backed_claim(self._store, claim.namespace, name)]
+        stored = (self._store.find(CLAIM, claim.namespace, name) for name in bare)
+        return [dataclasses.replace(claim, stored=one) for one in stored if one is not None]
 
     async def carry_out(self, claim: BackedClaim, tell: Callable[[str], None]) -> None:
         """Goes on with the claim's order until it is released. Raises what keeps a record from the chain."""
@@ -110,7 +112,7 @@ class Restores:
             await self._record(claim, order, ended)
             order = ended
         tell("letting programs start")
-        back = order.place if order.phase == "Failed" and order.moves and order.place else None
+        back = order.place if order.phase == "Failed" and order.moves else None
         for one in self._claims(claim, order):
             await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=False, place=back)
         await self._record(claim, order, replace(order, released=True))
@@ -123,14 +125,16 @@ class Restores:
         await self._ledger.change(claim, advanced)
 
     def _claims(self, claim: BackedClaim, order: RestoreOrder) -> list[BackedClaim]:
-        return [one for name in order.copies if (one := backed_claim(self._store, claim.namespace, name))]
+        backed = [one for name in order.copies if (one := backed_claim(self._store, claim.namespace, name))]
+        bare = self._bare(claim) if order.moves and order.place else []
+        return backed + [one for one in bare if one.name not in order.copies]
 
     async def _restore(self, claim: BackedClaim, order: RestoreOrder, tell: Callable[[str], None]) -> RestoreOrder:
         tell("keeping programs from starting")
         for one in self._claims(claim, order):
             await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=True)
         place, notes = await self._place(claim, order, tell), list(order.notes)
-        for one in self._claims(claim, order):
+        for one in (one for one in self._claims(claim, order) if one.name in order.copies):
             job = sha256(f"{order.id}/{one.name}".encode())[:16]
             errand = self._errands.order(one, "restore", copy=order.copies[one.name].id, id=job)
             notes += (await self._errands.run(place, errand, tell)).notes
@@ -141,7 +145,7 @@ class Restores:
         until_s = self._clock.monotonic_s() + NODE_WAIT_S
         while self._clock.monotonic_s() < until_s:
             claims = self._claims(claim, order)
-            if len(claims) < len(order.copies):
+            if order.copies.keys() - {one.name for one in claims}:
                 raise NotFound("a claim, or its annotation, was deleted during the restore")
             if all(same_place(one.place, claims[0].place) and self._errands.node_at(one.place) for one in claims):
                 return claims[0].place
@@ -159,12 +163,7 @@ class Restores:
 
     def _runs_there(self, claim: BackedClaim) -> bool:
         """True until the lease on the lost node has ended: the claim would get that node as its place again."""
-        workloads = self._store.list("Workload", claim.namespace)
-        naming = {one["metadata"]["name"] for one in workloads if claim.name in named_claims(one["spec"].get("template") or {})}
-        users = {claim.owner["metadata"]["name"]} if claim.volume else naming
-        instances = [one for one in self._store.list("Instance", claim.namespace) if one["spec"]["workload"] in users]
-        begun = [one for one in instances if (one.get("status") or {}).get("peer") and observed_of(one).phase in _BEGUN]
-        return any(is_at(claim.place, parse_peer_id(one["status"]["peer"])) for one in begun)
+        return any(same_place(claim.place, begun_at(one)) for one in instances_using(claim.stored, self._store))
 
 
 def _require_idle(claim: BackedClaim, state: BackupState) -> None:

@@ -16,6 +16,7 @@ from veil.agent.plan.references import in_place
 from veil.errors import WireInvalid
 from veil.manifest.pod_labels import with_given_labels
 from veil.manifest.steering import has_data
+from veil.node.instances.claims import NOWHERE, LocalNode, find_claims, kept_out
 from veil.placement.ports import WantedReplica
 from veil.placement.winner.fencing import Permit
 from veil.store.envelopes import envelope_of
@@ -24,8 +25,7 @@ from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Generation, ObjectId, ReplicaKey
 from veil.wire.codec import decode
-from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Envelope, Resources, object_id
-from veil.wire.steering import NOT_FETCHED, same_place
+from veil.wire.objects import BODY_MAX_BYTES, KINDS, Body, Resources, object_id
 
 Coordinates = Callable[[ObjectId], bool]
 """True if this node coordinates an object's shard right now."""
@@ -104,17 +104,21 @@ def desired_instances(
     caught_up: bool,
     permit: Callable[[ReplicaKey], Permit] = lambda key: "start",
     owns: Callable[[ObjectId], bool] = lambda object_id: False,
-    here: str = "",
+    node: LocalNode = NOWHERE,
     templates: BoundTemplates | None = None,
 ) -> dict[ReplicaKey, DesiredInstance]:
     """Returns the replicas that are bound or promised here and whose workload exists, as the agent wants them.
 
     ``permit``: what is allowed with those that are bound. ``owns``: whether a workload's namespace is this node's operator's.
-    ``here``: what the chain says of claims that are on this node. ``templates``: what the last call has read.
+    ``templates``: what the last call has read.
     """
     desired: dict[ReplicaKey, DesiredInstance] = {}
-    to_run = [binding for binding in bindings if _is_to_run(binding, projection, caught_up=caught_up)]
-    for binding, (template, resources) in zip(to_run, (templates or BoundTemplates()).of(to_run), strict=True):
+    readable = [binding for binding in bindings if binding.state != "reserved" or binding.template]
+    read = list(zip(readable, (templates or BoundTemplates()).of(readable), strict=True))
+    to_run = {binding.key for binding in readable if _is_to_run(binding, projection, caught_up=caught_up)}
+    waiting = kept_out([(binding, template) for binding, (template, _) in read], to_run, node)
+    for binding, (template, resources) in (one for one in read if one[0].key in to_run):
+        claims = find_claims(binding, template, projection, node)
         key, row = binding.key, projection.object(KINDS["Workload"], binding.object_id)
         envelope = envelope_of(row) if row is not None and row.envelope else None
         desired[key] = DesiredInstance(
@@ -128,39 +132,19 @@ def desired_instances(
             own=owns(binding.object_id),
             reserved=binding.state == "reserved",
             starts=permit(key) == "start" and (envelope is not None or not has_data({"template": template})),
-            has_claims=all(_is_at(here, claim, binding.namespace, projection) for claim in _named_claims(template))
-            and (envelope is None or _has_own_claims(here, binding.replica, envelope, projection)),
-            runs=permit(key) != "end",
+            claims=claims.directories,
+            has_claims=claims.are_here and not claims.are_ending and key not in waiting,
+            keeps_claims=claims.are_here and claims.are_ending,
+            runs=permit(key) != "end" and not (caught_up and claims.are_gone),
         )
     return desired
 
 
 def _is_to_run(binding: Binding, projection: Projection, *, caught_up: bool) -> bool:
-    if binding.state == "superseded" or (binding.state == "reserved" and not binding.template):
+    if binding.state == "superseded":
         return False
     row = projection.object(KINDS["Workload"], binding.object_id)
     return not caught_up or (row is not None and not row.deleting)
-
-
-def _named_claims(template: dict[str, Any]) -> list[dict[str, Any]]:
-    return [claim for volume in template.get("volumes") or () if "name" in (claim := volume.get("claim") or {})]
-
-
-def _is_at(place: str, claim: dict[str, Any], namespace: str, projection: Projection) -> bool:
-    """True if the claim, and no other one of that name, has its data there, and no restore is replacing it."""
-    row = projection.object(KINDS["PersistentVolumeClaim"], object_id(namespace, str(claim["name"])))
-    envelope = envelope_of(row) if row is not None and row.envelope else None
-    is_same = envelope is not None and envelope.uid.hex() == claim.get("uid")
-    if envelope is None or not is_same or envelope.steering.restoring:
-        return False
-    return same_place(projection.with_annex(envelope).steering.place(0), place)
-
-
-def _has_own_claims(here: str, replica: int, envelope: Envelope, projection: Projection) -> bool:
-    """False while a StatefulSet's replica is being restored, and on a node that a restore has taken its data from."""
-    steering = projection.with_annex(envelope).steering
-    place = steering.place(replica) if steering.ordered else ""
-    return replica not in steering.restoring and (place in ("", NOT_FETCHED) or same_place(place, here))
 
 
 def _template(binding: Binding, body_in: Callable[[bytes], Body]) -> dict[str, Any]:

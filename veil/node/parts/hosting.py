@@ -1,10 +1,10 @@
 """A node hosts Instances as containers on its own machine, or as pods in a Kubernetes cluster."""
 
-from collections.abc import Collection
 from typing import Protocol
 
 from veil.agent.plan.builds import Builds
 from veil.agent.ports import InstanceRunner, UseMeter
+from veil.agent.volumes.data_directories import KeptData
 from veil.node.conditions.health import Condition
 from veil.node.loop import Periodic
 from veil.placement.ports import CapacityPort
@@ -60,8 +60,8 @@ class Hosting(Protocol):
         """Returns the Instances that another node may take, because this one cannot run them."""
         ...
 
-    async def keep_claims(self, present: Collection[str]) -> None:
-        """Removes, after a while, the data of workloads and claims that are not ``present`` on the chain."""
+    async def keep_claims(self, kept: KeptData) -> None:
+        """Removes the data that is not to be ``kept``, and that no Instance here has."""
         ...
 
     def conditions(self) -> list[Condition]:

@@ -36,7 +36,7 @@ def make_listeners(core: CoreParts, capabilities: Sequence[Capability], health: 
     pids = partial(_pids, state, core.keys, upkeep)
     sources = ApiSources(
         store=state.store,
-        writer=upkeep.writer,
+        writer=upkeep.claims,
         logs=protocols.logs,
         auditor=protocols.auditing,
         drainer=core.work.draining,

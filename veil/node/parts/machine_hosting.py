@@ -1,7 +1,6 @@
 """These parts measure the node's own machine, and run Instances on it as containers."""
 
 import asyncio
-from collections.abc import Collection
 
 from msgspec import structs
 
@@ -12,7 +11,7 @@ from veil.agent.machine.consent import Consent
 from veil.agent.machine.pressure import Pressure
 from veil.agent.machine.use import Measuring
 from veil.agent.plan.builds import Builds
-from veil.agent.volumes.data_directories import DataDirectories
+from veil.agent.volumes.data_directories import DataDirectories, KeptData
 from veil.agent.volumes.directories import CLAIMS, Volumes
 from veil.agent.volumes.nfs import NfsMounts
 from veil.datasets import site
@@ -105,8 +104,8 @@ class MachineHosting:
     def given_up(self) -> frozenset[ReplicaKey]:
         return self.agent.given_up
 
-    async def keep_claims(self, present: Collection[str]) -> None:
-        await asyncio.to_thread(self._claims.sync, {*present, *self.agent.warnings.claims()})
+    async def keep_claims(self, kept: KeptData) -> None:
+        await asyncio.to_thread(self._claims.sync, kept.besides(self.agent.warnings.claims()))
 
     def conditions(self) -> list[Condition]:
         pressures, warnings = self._pressures, self.agent.warnings

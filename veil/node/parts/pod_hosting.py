@@ -1,11 +1,11 @@
 """These parts hold room in one namespace of a Kubernetes cluster, and run Instances there as pods."""
 
 import asyncio
-from collections.abc import Collection
 
 from veil.agent.machine.consent import Consent
 from veil.agent.machine.image_pulls import ImagePolicy
 from veil.agent.plan.builds import Builds
+from veil.agent.volumes.data_directories import KeptData
 from veil.loops import kept_up
 from veil.node.conditions.health import Condition, ConditionVerdict
 from veil.node.loop import Periodic
@@ -93,8 +93,8 @@ class PodHosting:
             return self.agent.given_up
         return self.agent.given_up.union(key for key in self.agent.statuses() if not self.accepts(key.object_id))
 
-    async def keep_claims(self, present: Collection[str]) -> None:
-        await self.agent.keep_claims(present)
+    async def keep_claims(self, kept: KeptData) -> None:
+        await self.agent.keep_claims(kept)
 
     def conditions(self) -> list[Condition]:
         return [

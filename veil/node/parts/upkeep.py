@@ -7,6 +7,7 @@ from pathlib import Path
 from veil.channel.channel import Channel, ChannelChain
 from veil.channel.contract import ChannelContract
 from veil.manifest.references import Objects
+from veil.mesh.places import node_at
 from veil.node.channel import ChannelSwitch
 from veil.node.controllers import ControllersChild
 from veil.node.epochs.facts import sealing_keys
@@ -15,10 +16,11 @@ from veil.node.parts.cluster_state import ClusterState
 from veil.node.parts.execution import Execution
 from veil.node.parts.foundation import Foundation
 from veil.node.parts.key_epochs import KeyEpochs
-from veil.node.peers.places import node_at
+from veil.node.records.claim_endings import ClaimEndings
 from veil.node.records.claim_places import ClaimPlaces
 from veil.node.records.daemonset_replicas import ReplicaCounts
 from veil.node.records.endings import Endings
+from veil.objects.claims.writer import ClaimWriter
 from veil.objects.replication import Replication
 from veil.objects.resealing import Resealing
 from veil.objects.writer import ChainWriter, WriterLookups
@@ -37,7 +39,9 @@ class Upkeep:
     replication: Replication
     resealing: Resealing
     endings: Endings
+    claims: ClaimWriter
     claim_places: ClaimPlaces
+    claim_endings: ClaimEndings
     replica_counts: ReplicaCounts
     membership: Membership
 
@@ -54,6 +58,7 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
         caught_up=lambda: state.follower.caught_up,
     )
     writer = _writer(base, state, keys, work, channel)
+    claims = ClaimWriter(writer, store=store, projection=projection, contents=state.contents, mesh=mesh, acting=acting)
     return Upkeep(
         channel=channel,
         writer=writer,
@@ -72,9 +77,11 @@ def make_upkeep(base: Foundation, state: ClusterState, keys: KeyEpochs, work: Ex
             mesh=mesh, projection=projection, store=store, contents=state.contents, acting=acting, apply=writer.apply
         ),
         endings=Endings(store, base.clock, acts=acting.acts_on, apply=writer.apply, delete=writer.delete),
+        claims=claims,
         claim_places=ClaimPlaces(
-            store, acts=acting.acts_on, apply=writer.apply, is_down=lambda place: node_at(mesh, place) is None
+            store, projection, claims, acts=acting.acts_on, is_down=lambda place: node_at(mesh, place) is None
         ),
+        claim_endings=ClaimEndings(store, projection, claims, acts=acting.acts),
         replica_counts=ReplicaCounts(store, state.view, acts=acting.acts_on, apply=writer.apply),
         membership=_membership(base, state, keys, work),
     )

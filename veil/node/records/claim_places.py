@@ -1,26 +1,38 @@
-"""A home node records where data is once a replica that has some begins on a node, so that it stays there.
+"""The acting home node gives replicas their claims, binds these to nodes, and keeps each workload where its claims are.
 
-The acting home node does it. A StatefulSet's replicas have a place each; what one writes before that is lost if its
-node leaves within these seconds. A workload runs where its PersistentVolumeClaims are: on the node that is to run the first
-that names one. It begins only where the chain says that its claims are, so two that name one at the same time cannot begin on
-different nodes: the node of the second one gives it away.
+A claim is bound to the node that is to run the first replica that has it. A replica begins only where the chain says that its
+claims are, so two that have one at the same time cannot begin on different nodes: the node of the second one gives it away.
 """
 
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 
-from veil.identity import parse_peer_id
-from veil.manifest.kubernetes.volume_claims import KIND, named_claims
-from veil.manifest.steering import PLACES, common_place, has_data, names_claims, places_of, same_places
+from veil.manifest.claims import claims_of, is_terminating, own_volumes, place_of_claim
+from veil.manifest.kubernetes.volume_claims import KIND
+from veil.manifest.steering import (
+    BY_CLAIMS,
+    PLACES,
+    RESTORING,
+    common_place,
+    goes_by_claims,
+    has_data,
+    places_of,
+    restoring_of,
+    same_places,
+)
 from veil.node.records.batch import look_at
-from veil.objects.canonical import Admitted
+from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed
+from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of, places_for
+from veil.objects.claims.views import awaited
+from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import desired_of, observed_of
 from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
 from veil.types import Obj
-from veil.wire.steering import APART, Places, place_of
+from veil.wire.steering import APART
 
 
 class ClaimPlaces:
-    """Writes the places. ``acts`` says whether this node is in charge of a workload; ``apply`` is the writer's.
+    """Writes claims and places. ``acts`` says whether this node is in charge of a workload.
 
     ``is_down`` says whether the node at a place is dead or has left.
     """
@@ -28,89 +40,71 @@ class ClaimPlaces:
     def __init__(
         self,
         store: ObjectStore,
+        projection: Projection,
+        writer: ClaimWriter,
         *,
         acts: Callable[[Obj], bool],
-        apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
         is_down: Callable[[str], bool],
     ) -> None:
         self._store = store
+        self._projection = projection
+        self._writer = writer
         self._acts = acts
-        self._apply = apply
         self._is_down = is_down
 
     async def sync(self) -> None:
-        """Looks once at all workloads with data, and at the claims that they name."""
-        mine = [one for one in self._store.list("Workload") if has_data(one["spec"]) and self._acts(one)]
-        new = self._new_places(one for one in mine if names_claims(one["spec"]))
+        """Looks once at all workloads with data, and at their claims."""
+        write, store = self._writer.write, self._store
+        await look_at([one for mine in self._mine() for one in lacking_claims(mine, store)], write, for_what="the claim")
+        await look_at(self._bound(self._mine()), write, for_what="which node it is on")
+        await look_at([one for mine in self._mine() for one in outdated_claims(mine, store)], write, for_what="its template")
+        await look_at(filter(None, map(self._noted, self._mine())), write, for_what="where its data is")
 
-        async def bind(claim: Obj) -> None:
-            self._store.put(await self._write(claim, (new[claim["metadata"]["namespace"], claim["metadata"]["name"]],)))
+    def _mine(self) -> list[Obj]:
+        return [one for one in self._store.list("Workload") if has_data(one["spec"]) and self._acts(one)]
 
-        async def note(workload: Obj) -> None:
-            places = self._place_of_claims(workload) if names_claims(workload["spec"]) else self._places(workload)
-            if places is not None and not same_places(places, places_of(workload)):
-                await self._write(workload, places)
-
-        await look_at([self._store.get(KIND, *key) for key in new], bind, for_what="which node it is on")
-        await look_at(mine, note, for_what="where its data is")
-
-    async def _write(self, obj: Obj, places: Places) -> Obj:
-        status = {**(obj.get("status") or {}), PLACES: list(places)}
-        return await self._apply(Admitted.of({**obj, "status": status}), obj)
-
-    # claims that are named
-
-    def _new_places(self, workloads: Iterable[Obj]) -> dict[tuple[str, str], str]:
-        """Returns places for the claims that have none yet, by namespace and name.
+    def _bound(self, workloads: Iterable[Obj]) -> list[Obj]:
+        """Returns the claims that have no node yet and can get one, with it.
 
         No claim gets a node that is down: it has no data there, and a restore may be taking its companions away from there.
         """
-        new: dict[tuple[str, str], str] = {}
-        for workload in workloads:
-            named = [(workload["metadata"]["namespace"], claim["metadata"]["name"]) for claim in self._claims(workload)]
-            known = {key: new.get(key) or common_place(places_of(self._store.get(KIND, *key))) for key in named}
-            place = common_place(known.values()) or self._first(workload)
-            if place not in ("", APART) and not all(known.values()) and not self._is_down(place):
-                new |= {key: place for key, has in known.items() if not has}
-        return new
+        new: dict[str, Obj] = {}
+        for stored, first in (group for workload in workloads for group in self._groups(workload)):
+            claims = [new.get(one["metadata"]["uid"], one) for one in stored]
+            place = common_place(map(place_of_claim, claims)) or first
+            unbound = [one for one in claims if not place_of_claim(one)]
+            if place not in ("", APART) and not self._is_down(place) and all(map(self._may_bind, unbound)):
+                new |= {one["metadata"]["uid"]: {**one, "status": {**one.get("status", {}), PLACES: [place]}} for one in unbound}
+        return list(new.values())
 
-    def _claims(self, workload: Obj) -> list[Obj]:
-        """Returns the claims that the workload names and that exist."""
-        names = named_claims(workload["spec"].get("template") or {})
-        found = [self._store.find(KIND, workload["metadata"]["namespace"], name) for name in names]
-        return [claim for claim in found if claim is not None]
+    def _may_bind(self, claim: Obj) -> bool:
+        return bool(claim["spec"]) and not is_terminating(claim) and awaited(claim, self._projection) is None
 
-    def _place_of_claims(self, workload: Obj) -> Places | None:
-        """Returns where its claims are; None if nothing is to be written. New claims may replace old ones and be on no node."""
-        if not (claims := self._claims(workload)):
-            return None
-        place = common_place([place for claim in claims for place in places_of(claim)])
-        return (place,) * max(1, desired_of(workload).replicas) if place else ()
-
-    def _first(self, workload: Obj) -> str:
-        """Returns the node that is to run the first of its replicas that has one."""
+    def _groups(self, workload: Obj) -> Iterator[tuple[list[Obj], str]]:
+        """Yields the claims that have to share a node, and the node that is to run the first replica that has them."""
+        instances = sorted(instances_of(workload, self._store), key=lambda one: int(one["spec"]["replica"]))
+        if own_volumes(workload):
+            begun = {one["spec"]["replica"]: place for one in instances if (place := begun_at(one))}
+            for replica, claims in claims_by_replica(workload, self._store).items():
+                yield claims, begun.get(replica, "")
+            return
         generation = desired_of(workload).generation
-        mine = [one for one in self._begun(workload) if observed_of(one).generation == generation]
-        mine.sort(key=lambda one: int(one["spec"]["replica"]))
-        return next((_node_of(one) for one in mine), "")
+        places = (begun_at(one) for one in instances if observed_of(one).generation == generation)
+        found = (self._store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0))
+        yield [one for one in found if one is not None], next(filter(None, places), "")
 
-    # claims that belong to a replica
+    def _noted(self, workload: Obj) -> Obj | None:
+        """Returns the workload with what its claims say; None if it has that.
 
-    def _places(self, workload: Obj) -> Places:
-        """Returns each replica's recorded place, or else where it runs."""
-        found, replicas = dict(enumerate(places_of(workload))), desired_of(workload).replicas
-        for instance in self._begun(workload):
-            if (replica := int(instance["spec"]["replica"])) < replicas:
-                found[replica] = found.get(replica) or _node_of(instance)
-        return tuple(found.get(replica, "") for replica in range(max(found, default=-1) + 1))
-
-    def _begun(self, workload: Obj) -> list[Obj]:
-        """Returns the workload's Instances that have a node, and have not ended."""
-        listed = self._store.list("Instance", workload["metadata"]["namespace"])
-        mine = [one for one in listed if one["spec"]["workload"] == workload["metadata"]["name"]]
-        placed = [one for one in mine if (one.get("status") or {}).get("peer")]  # nobody has said anything of a new one
-        return [one for one in placed if observed_of(one).phase in ("Creating", "Running")]
-
-
-def _node_of(instance: Obj) -> str:
-    return place_of(parse_peer_id(instance["status"]["peer"]))
+        Nodes before 0.8.0 learn of a restore from the StatefulSet, so it repeats which of its claims are being restored.
+        """
+        places, change = places_for(workload, self._store, self._writer.finds_claims), dict[str, object]()
+        if places is not None and not same_places(places, places_of(workload)):
+            change[PLACES] = list(places)
+        if own_volumes(workload) and not unclaimed(workload, self._store):
+            held = sorted(one for one, own in claims_by_replica(workload, self._store).items() if any(map(restoring_of, own)))
+            if held != list(restoring_of(workload)):
+                change[RESTORING] = held
+            if not goes_by_claims(workload) and not self._writer.obstacle(workload["metadata"]["namespace"]):
+                change[BY_CLAIMS] = True
+        return {**workload, "status": {**(workload.get("status") or {}), **change}} if change else None

@@ -7,7 +7,7 @@ by doing what it always does. Probes, restarts and the replacement of a pod are 
 
 import asyncio
 import logging
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from pathlib import Path
 
 from veil.agent.assignments import Assignments
@@ -15,6 +15,7 @@ from veil.agent.grace import Grace
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.restarts import RestartRequests
 from veil.agent.status import runtime_unavailable
+from veil.agent.volumes.data_directories import KeptData
 from veil.agent.volumes.directories import VolumeKind
 from veil.errors import NotFound, RuntimeUnavailable
 from veil.loops import kept_up
@@ -144,10 +145,10 @@ class PodAgent:
         """Raises NotFound: only an account with rights on machines learns what a pod holds of the disk."""
         raise NotFound("this node does not measure what its instances hold of the disk")
 
-    async def keep_claims(self, present: Collection[str]) -> None:
-        """Removes, after a while, the claims of all but the ``present`` owners and those of Instances here. Raises VeilError."""
+    async def keep_claims(self, kept: KeptData) -> None:
+        """Removes the claims that are not to be ``kept``, and that no Instance here has. Raises VeilError."""
         volumes = [volume for plan in self._reconciler.plans() for volume in plan.volumes if volume.kind is VolumeKind.CLAIM]
-        await prune_claims(self._namespace, {*present, *(volume.source.parent.name for volume in volumes)}, self._clock.now_s())
+        await prune_claims(self._namespace, kept.besides(volume.source for volume in volumes), self._clock.now_s())
 
     async def _look(self, key: ReplicaKey | None) -> float | None:
         """Brings one Instance closer to what is desired (None: finds out which there are). Returns when to look again."""

@@ -1,14 +1,14 @@
-"""Removes the PersistentVolumeClaims of workloads that are gone, as late as a machine removes their directories."""
+"""Removes the PersistentVolumeClaims that nothing in Veil names, as late as a machine removes their directories."""
 
 import contextlib
 import logging
-from collections.abc import Collection
 
-from veil.agent.volumes.data_directories import KEPT_S
+from veil.agent.volumes.data_directories import KEPT_S, KeptData
 from veil.errors import Conflict, NotFound
 from veil.pods.kinds import CLAIMS
 from veil.pods.marks import DATA_OF, PodRole
 from veil.pods.namespace import NamespaceObjects
+from veil.pods.objects.claims import name_for
 
 log = logging.getLogger(__name__)
 
@@ -16,16 +16,20 @@ LEFT = "veil.dev/left"
 """This annotation of a claim says since when its workload is gone, in Unix seconds."""
 
 
-async def prune_claims(namespace: NamespaceObjects, present: Collection[str], now_s: float) -> None:
-    """Marks, and later removes, the claims of all owners but the ``present`` ones. Raises as the namespace does."""
+async def prune_claims(namespace: NamespaceObjects, kept: KeptData, now_s: float) -> None:
+    """Removes the expired claims. Marks, and later removes, those of folders that do not stay. Raises as the namespace does."""
+    expired = set(map(name_for, kept.expired))
     for claim in (await namespace.list(CLAIMS, labels=PodRole.INSTANCE.selector))["items"]:
         metadata = claim["metadata"]
         annotations = metadata.get("annotations") or {}
         if DATA_OF not in annotations or metadata.get("deletionTimestamp"):
             continue
-        since, is_present = annotations.get(LEFT, ""), annotations[DATA_OF] in present
+        since, is_present = annotations.get(LEFT, ""), annotations[DATA_OF] in kept.homes
         with contextlib.suppress(Conflict, NotFound):
-            if (is_present and since) or not (is_present or since.isdecimal()):
+            if metadata["name"] in expired:
+                await namespace.delete(CLAIMS, metadata["name"], uid=metadata["uid"])
+                log.info("removed the data of a deleted claim: %s", annotations[DATA_OF][:16])
+            elif (is_present and since) or not (is_present or since.isdecimal()):
                 change = {"metadata": {"annotations": {LEFT: None if is_present else str(int(now_s))}}}
                 await namespace.patch(CLAIMS, metadata["name"], change)
             elif not is_present and now_s - int(since) >= KEPT_S:

@@ -8,7 +8,7 @@ import hashlib
 from collections.abc import Iterable
 
 from veil.agent.plan.keys import DesiredInstance
-from veil.agent.volumes.directories import Volume, VolumeKind, claims_name
+from veil.agent.volumes.directories import Volume, VolumeKind
 from veil.config import KubernetesSettings
 from veil.manifest.values.quantity import format_bytes
 from veil.pods.marks import DATA_OF, ROLE, PodRole
@@ -23,12 +23,17 @@ CLAIMS_GROUP = 65533
 
 def claim_name(volume: Volume) -> str:
     """Returns the name in Kubernetes of the claim that has this volume's data."""
-    return f"data-{hashlib.sha256(volume.source.as_posix().encode()).hexdigest()[:40]}"
+    return name_for(volume.source.as_posix())
+
+
+def name_for(path: str) -> str:
+    """Returns the name in Kubernetes of the claim that stands for a directory."""
+    return f"data-{hashlib.sha256(path.encode()).hexdigest()[:40]}"
 
 
 def is_replicas_own(volume: Volume, desired: DesiredInstance) -> bool:
     """True for a claim that belongs to the replica's number. Any number of Instances may name one of the others."""
-    return volume.kind is VolumeKind.CLAIM and volume.source.parent.name == claims_name(desired.key.object_id, desired.uid)
+    return any(one["name"] == volume.name and "name" not in one["claim"] for one in desired.spec["volumes"] if "claim" in one)
 
 
 def claims_of(volumes: Iterable[Volume], settings: KubernetesSettings) -> tuple[Obj, ...]:

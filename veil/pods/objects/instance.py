@@ -8,6 +8,7 @@ from veil.agent.plan.spec import InstancePlan
 from veil.agent.volumes.directories import Volume, VolumeKind
 from veil.errors import Forbidden, ImageUnavailable, InvalidInput, Unavailable
 from veil.manifest.machine_needs import needs_of
+from veil.manifest.values.quantity import parse_bytes
 from veil.pods.marks import USES_CLAIM
 from veil.pods.objects.claims import claim_name, claims_of, is_replicas_own
 from veil.pods.objects.controllers import controller_of
@@ -69,7 +70,8 @@ def _objects(desired: DesiredInstance, plan: InstancePlan, surroundings: PodSurr
 
 def _check_own_claims(desired: DesiredInstance, claims: list[Volume]) -> None:
     """The node has accepted the sealed figures, not the template, and the operator pays for each claim at its full size."""
-    if sum(claim.limit_bytes for claim in claims) > desired.resources.data_bytes:
+    asked = [one["claim"]["size"] for one in desired.spec.get("volumes") or () if one["name"] in {it.name for it in claims}]
+    if sum(map(parse_bytes, asked)) > desired.resources.data_bytes:
         raise Forbidden("the template's claims are larger than what this node has accepted", hint="apply the manifest again")
     if claims and not desired.uid:
         raise Unavailable("the workload's uid, which names its claims, is unknown", hint="wait until the node has read the chain")

@@ -8,8 +8,8 @@ from msgspec import structs
 
 from veil.agent.plan.keys import DesiredInstance
 from veil.agent.plan.spec import InstancePlan, LogPaths, Surroundings, plan_instance
-from veil.agent.volumes.directories import claims_name
 from veil.errors import InvalidInput
+from veil.wire.claims import home_name
 from veil.wire.needs import ContainerResources
 
 ASSUMED = ContainerResources(cpu_milli=1000, memory_bytes=1 << 30)
@@ -27,7 +27,7 @@ def plan_for_pod(desired: DesiredInstance, node: str) -> InstancePlan:
         log_paths=LogPaths(nowhere),
         volumes_home=nowhere,
         network_home=nowhere,
-        claims_home=Path(claims_name(desired.key.object_id, desired.uid)),
+        claims_home=Path(home_name(desired.key.object_id, desired.uid)),
     )
     told = {name: _or_assumed(asked.get(name, ContainerResources())) for name in _names(desired)}
     plan = plan_instance(replace(desired, resources=structs.replace(desired.resources, containers=told)), surroundings)

@@ -4,8 +4,8 @@ from typing import Annotated, Literal
 
 from msgspec import Meta
 
+from veil.wire.claims import ClaimAddress
 from veil.wire.codec import Message
-from veil.wire.placement.rounds import Index
 from veil.wire.scalars import Bytes16, UInt
 
 BACKUP = "backup/1"
@@ -20,18 +20,6 @@ ACCESS_MAX_BYTES = 32 * 1024
 _Text = Annotated[str, Meta(max_length=TEXT_MAX_CHARS)]
 _Name = Annotated[str, Meta(max_length=253, pattern=r"^[A-Za-z0-9._-]*\Z")]
 _CopyId = Annotated[str, Meta(max_length=64, pattern=r"^[A-Za-z0-9-]*\Z")]
-
-
-class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
-    """Names a claim's directory: that of a PersistentVolumeClaim, or of one volume of a StatefulSet's replica."""
-
-    namespace: _Name
-    owner: _Name
-    """The name of the object on the chain: the claim, or the StatefulSet."""
-    uid: Bytes16
-    volume: _Name = ""
-    """Empty for a PersistentVolumeClaim."""
-    replica: Index = 0
 
 
 class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):

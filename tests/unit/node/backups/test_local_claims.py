@@ -17,9 +17,10 @@ from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
 from veil.node.instances.replicas import desired_instances
 from veil.types import ReplicaKey
+from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Body, Envelope, encode_envelope, object_id
-from veil.wire.peers.backups import BackupOrder, BackupProgress, ClaimAddress
+from veil.wire.peers.backups import BackupOrder, BackupProgress
 from veil.wire.steering import Steering
 
 pytestmark = pytest.mark.looptime

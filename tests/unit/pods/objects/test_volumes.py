@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 
 from tests.unit.pods.objects.instances import HERE, UID, container, instance_of, pod_of, rendered, stored, workload
-from veil.agent.volumes.directories import claims_name
 from veil.errors import Forbidden
 from veil.pods.marks import DATA_OF
 from veil.pods.objects.instance import InstanceObjects, objects_of
 from veil.types import Obj
+from veil.wire.claims import home_name
 from veil.wire.objects import Resources, object_id
 
 
@@ -46,7 +46,7 @@ def test_a_claim_is_found_by_its_owner_alone() -> None:
 def test_a_claim_has_its_size_its_class_and_the_name_of_its_owner() -> None:
     for objects, size in ((own(), "3Gi"), (named("another"), "2Gi")):
         (claim,) = objects.claims
-        assert claim["metadata"]["annotations"] == {DATA_OF: claims_name(object_id("team", "db"), UID)}
+        assert claim["metadata"]["annotations"] == {DATA_OF: home_name(object_id("team", "db"), UID)}
         assert (claim["spec"]["storageClassName"], claim["spec"]["resources"]["requests"]["storage"]) == ("shared", size)
 
 

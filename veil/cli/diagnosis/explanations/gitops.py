@@ -79,8 +79,8 @@ SOURCES: dict[str, tuple[Cause, str, str]] = {
     ),
     "PruneNeedsConfirmation": (
         Cause.CONFIRMATION,
-        "The commit would remove all or most of the applied objects, or a StatefulSet with its claims, so Veil has changed "
-        "nothing. The message names the objects.",
+        "The commit would remove all or most of the applied objects, or a StatefulSet whose policy deletes its claims, so Veil "
+        "has changed nothing. The message names the objects.",
         "To confirm, run `veil gitops reconcile NAME --prune`. Otherwise restore the files and push.",
     ),
     "RewriteNeedsConfirmation": (

@@ -63,6 +63,22 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
         "During `veil restore` it waits until the copy is whole.",
         WAIT,
     ),
+    "DataHeld": (
+        Cause.CONFIRMATION,
+        "A node still holds the data of a deleted claim of the same name. No program starts on an empty claim in its place.",
+        "`veil undelete pvc/NAME` takes that data back. `veil discard pvc/NAME` starts without it.",
+    ),
+    "ClaimEnding": (
+        Cause.ENDING,
+        "The claim is deleted. It stays until no program uses it, and no new program starts on it.",
+        "Delete or scale down the workloads that use it. `veil undelete pvc/NAME` takes the deletion back.",
+    ),
+    "ClaimUnused": (
+        Cause.IN_PROGRESS,
+        "The claim gets a node with the first pod that uses it.",
+        "Apply a workload that uses it.",
+    ),
+    "ClaimBound": (Cause.WELL, "The claim is a directory of a node.", "Nothing."),
     "WaitingForCoordinator": (
         Cause.NODE_LOST,
         "Its node was down or is cut off, so another node may run it now. It starts once a coordinator confirms that none does.",

@@ -1,0 +1,63 @@
+"""The node that is asked for a StatefulSet makes its replicas' claims at once: it alone knows their templates' metadata.
+
+What it cannot make, the acting home node makes when the replica has a node (:mod:`veil.node.records.claim_places`).
+"""
+
+import asyncio
+from collections.abc import Sequence
+
+from veil.api.ports import ObjectWriter
+from veil.errors import Conflict, VeilError
+from veil.manifest import backups
+from veil.manifest.claims import own_address, own_volumes
+from veil.manifest.kubernetes.statefulsets import claim_metadata
+from veil.manifest.kubernetes.volume_claims import KIND
+from veil.manifest.steering import goes_by_claims
+from veil.objects.canonical import Admitted
+from veil.objects.claims.of_replicas import new_claim
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+
+TRIES_MAX = 8
+AGAIN_S = 0.5
+"""After a conflict, this node needs a moment to read what the home node wrote."""
+
+Slot = tuple[str, int]
+"""A volume and a replica."""
+
+
+def unmade(workload: Obj, store: ObjectStore) -> list[Slot]:
+    """Returns the volumes of wanted replicas that have no claim."""
+    slots = [(volume, replica) for volume in own_volumes(workload) for replica in range(workload["spec"]["replicas"])]
+    namespace = workload["metadata"]["namespace"]
+    return [slot for slot in slots if store.find(KIND, namespace, own_address(workload, *slot).claim) is None]
+
+
+async def make(workload: Obj, slots: Sequence[Slot], store: ObjectStore, writer: ObjectWriter) -> tuple[str, ...]:
+    """Makes these claims of a stored workload. Returns a warning for each reason why one could not be made."""
+    failures = await asyncio.gather(*(_make(workload, slot, store, writer) for slot in slots if goes_by_claims(workload)))
+    return tuple(f"a claim may lack its template's labels and annotations: {why}" for why in dict.fromkeys(failures) if why)
+
+
+async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWriter) -> str:
+    """Returns why it has failed, or nothing. If the home node was faster, its claim gets the metadata."""
+    new = new_claim(workload, own_address(workload, *slot), store)
+    given = claim_metadata(workload, slot[0])["annotations"]
+    annotations = {name: value for name, value in given.items() if name not in backups.ANNOTATIONS}  # the template's rule holds
+    key = KIND, new["metadata"]["namespace"], new["metadata"]["name"]
+    for _ in range(TRIES_MAX):
+        live = store.find(*key)
+        claim = {**new, "status": live["status"]} if live is not None else new
+        try:
+            written = await writer.apply(Admitted.of(claim), live)
+        except Conflict:
+            await asyncio.sleep(AGAIN_S)
+            continue
+        except VeilError as error:
+            return error.message
+        shown = store.find(*key)
+        newest = shown if shown and shown["metadata"]["generation"] >= written["metadata"]["generation"] else written
+        notes = {**(newest["metadata"].get("annotations") or {}), **annotations}
+        store.put({**newest, "metadata": newest["metadata"] | ({"annotations": notes} if notes else {})})
+        return ""
+    return "other nodes kept changing it"

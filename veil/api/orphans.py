@@ -1,0 +1,39 @@
+"""Gives `--cascade=orphan` its fate. Data stays, as in Kubernetes. Pods cannot, because no Instance runs without its Workload."""
+
+from collections.abc import Mapping
+
+from veil.channel.remarks import remark
+from veil.errors import Forbidden, InvalidInput
+from veil.gitops.finalizer import is_held
+from veil.manifest.withheld import withheld_from
+from veil.types import Obj
+
+_POLICIES = ("Orphan", "Background", "Foreground")
+
+
+def asks_to_orphan(options: Mapping[str, object]) -> bool:
+    """True if a deletion's options ask to leave the object's dependents. Raises InvalidInput."""
+    policy = options.get("propagationPolicy")
+    if policy and policy not in _POLICIES:
+        raise InvalidInput(f"propagationPolicy: Unsupported value: {policy!r}", hint=f"write one of {', '.join(_POLICIES)}")
+    return policy == "Orphan" or options.get("orphanDependents") in (True, "true")
+
+
+def without_dependents(obj: Obj) -> Obj:
+    """Returns ``obj`` as it has to be stored before its deletion, so that no data ends with it. Raises Forbidden."""
+    name, spec = obj["metadata"]["name"], obj.get("spec") or {}
+    if obj["kind"] == "GitSource" and (is_held(spec) or withheld_from(obj)):
+        raise Forbidden(
+            f"GitSource {name} may remove what was applied from it, so nothing was deleted",
+            hint="set its spec.deletionPolicy to Orphan on a home node, and delete it without --cascade=orphan",
+        )
+    if obj["kind"] == "CronJob":
+        remark(f"the Jobs of {name} end with it: Veil cannot orphan them")
+    if obj["kind"] != "Workload":
+        return obj
+    remark(f"the pods of {name} end with it, because Veil cannot orphan them; its claims stay")
+    if not spec.get("claimsEndWithWorkload"):
+        return obj
+    if withheld_from(obj):
+        raise Forbidden(f"this node cannot change the retention policy of {name}", hint="ask one of the namespace's home nodes")
+    return {**obj, "spec": {field: value for field, value in spec.items() if field != "claimsEndWithWorkload"}}

@@ -1,0 +1,36 @@
+"""`veil why` says what a PersistentVolumeClaim waits for, and what keeps a replica from its claims."""
+
+from collections.abc import Iterable, Iterator
+
+from veil.manifest.claims import as_own, claims_of, is_terminating
+from veil.manifest.kubernetes.volume_claims import is_for_one_pod
+from veil.types import Obj
+
+CLAIM_ENDING = "ClaimEnding"
+
+
+def condition_of(claim: Obj) -> Obj:
+    """Returns the claim's state as a condition."""
+    status = claim.get("status") or {}
+    if is_terminating(claim):
+        return {"reason": CLAIM_ENDING, "lastTransitionTime": claim["metadata"]["deletionTimestamp"]}
+    if status.get("phase") == "Bound":
+        return {"reason": "ClaimBound", "message": f"its data is on {status.get('veilNode') or 'a node that has left'}"}
+    held: Obj = next(iter(status.get("conditions") or ()), {"reason": "ClaimUnused"})
+    return held
+
+
+def claims_in(workload: Obj, claims: Iterable[Obj]) -> list[Obj]:
+    """Returns those of the namespace's ``claims`` that replicas of the workload have."""
+    named = claims_of(workload, 0) if workload.get("metadata") else []
+    return [one for one in claims if named and (one["metadata"]["name"] in named or as_own(workload, one["metadata"]["name"]))]
+
+
+def waiting_notes(claims: Iterable[Obj]) -> Iterator[str]:
+    """Yields why a replica may wait for these claims, though they have a node."""
+    for claim in claims:
+        name = claim["metadata"]["name"]
+        if is_terminating(claim):
+            yield f"pvc/{name} is deleted, and no new program starts on it: `veil undelete pvc/{name}` takes that back"
+        elif is_for_one_pod(claim.get("spec") or {}):
+            yield f"pvc/{name} is ReadWriteOncePod: while another pod has it, this one waits"

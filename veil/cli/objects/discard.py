@@ -1,0 +1,33 @@
+"""`veil discard`: lets a new claim start empty, though a node holds the data of a deleted one of its name."""
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.examples import examples
+from veil.cli.objects.backup_reports import claim_named, output_option
+from veil.cli.output import dump
+
+
+@click.command(epilog=examples({"start without the data of the claim that was deleted": "veil discard pvc/files"}))
+@click.argument("claim")
+@output_option
+@namespace_option
+@click.pass_obj
+def discard(connection: NodeConnection, claim: str, output: str, namespace: str) -> None:
+    """Let a new PersistentVolumeClaim start empty, without the data of a deleted one of its name.
+
+    This sets the label veil.dev/starts-empty=true, which a manifest can also have. Once a program starts on the new claim,
+    `veil undelete` cannot bring the old data back. Its node removes it seven days after the deletion.
+    """
+    from veil.client.kinds import CLAIMS
+    from veil.errors import Conflict
+    from veil.manifest.claims import STARTS_EMPTY, starts_empty
+
+    where, name = connection.namespace(namespace), claim_named(claim)
+    with connection.client() as client:
+        live = client.get(CLAIMS, name, where)
+        if live["status"]["phase"] == "Bound" and not starts_empty(live):
+            raise Conflict(f"the claim {name} waits for nothing, and keeps its data", hint=f"`veil delete pvc/{name}` ends it")
+        changed = client.patch(CLAIMS, name, {"metadata": {"labels": {STARTS_EMPTY: "true"}}}, where)
+    said = f"persistentvolumeclaim/{name} starts without the data of an earlier claim"
+    click.echo(said if output == "text" else dump(changed, output))

@@ -1,0 +1,27 @@
+"""`veil undelete`: takes the data of a deleted claim back."""
+
+import click
+
+from veil.cli.connection import NodeConnection, namespace_option
+from veil.cli.examples import examples
+from veil.cli.objects.backup_reports import claim_named, output_option
+from veil.cli.output import dump, progress
+
+
+@click.command(epilog=examples({"get a claim back that was deleted by mistake": "veil undelete pvc/files"}))
+@click.argument("claim")
+@output_option
+@namespace_option
+@click.pass_obj
+def undelete(connection: NodeConnection, claim: str, output: str, namespace: str) -> None:
+    """Take the data of a deleted PersistentVolumeClaim back.
+
+    Its node holds the data for seven days. A new claim of that name that waits gets it; without one, the deleted claim returns.
+    """
+    from veil.client import claims
+
+    where, name = connection.namespace(namespace), claim_named(claim)
+    with connection.client() as client, progress(f"taking {name} back"):
+        back = client.send(claims.undelete(where, name))
+    said = f"persistentvolumeclaim/{name} has its data again, on {back['status'].get('veilNode')}"
+    click.echo(said if output == "text" else dump(back, output))

@@ -1,0 +1,79 @@
+"""Says which PersistentVolumeClaims a replica has, and which directory a claim has. Pure.
+
+A replica has the claims that its template names, or one of its own for each volume with a ``claim``. Both are found by their
+names, as in Kubernetes, and outlive the workload.
+"""
+
+import uuid
+from collections.abc import Iterator
+
+from veil.manifest.kubernetes.volume_claims import named_claims
+from veil.manifest.steering import ORIGIN, origin_of, places_of
+from veil.types import Obj
+from veil.wire.claims import ClaimAddress, address_at, claim_name
+
+STARTS_EMPTY = "veil.dev/starts-empty"
+"""With this label set to "true", a new claim does not wait while a node holds the data of a deleted one of its name."""
+
+PROTECTION = "kubernetes.io/pvc-protection"
+"""A deleted claim has this finalizer until no program uses it."""
+
+
+def own_volumes(workload: Obj) -> dict[str, str | float]:
+    """Returns the sizes of the claims that each replica has for itself, by volume."""
+    volumes = ((workload.get("spec") or {}).get("template") or {}).get("volumes") or ()
+    return {one["name"]: one["claim"]["size"] for one in volumes if "claim" in one}
+
+
+def claims_of(workload: Obj, replica: int) -> list[str]:
+    """Returns the names of the claims that a replica mounts."""
+    own = [claim_name(volume, workload["metadata"]["name"], replica) for volume in own_volumes(workload)]
+    return own or named_claims((workload.get("spec") or {}).get("template") or {})
+
+
+def own_address(workload: Obj, volume: str, replica: int) -> ClaimAddress:
+    """Returns the directory that a stored workload has for a replica's volume, unless the claim names another."""
+    metadata = workload["metadata"]
+    return ClaimAddress(metadata["namespace"], metadata["name"], _uid(workload), volume, replica)
+
+
+def as_own(workload: Obj, claim: str) -> ClaimAddress | None:
+    """Returns the volume and replica of a stored workload whose own claim has that name, be that replica wanted or not."""
+    return next((one for one in _readings(workload, claim) if one.volume and one.owner == workload["metadata"]["name"]), None)
+
+
+def _readings(workload: Obj, claim: str) -> Iterator[ClaimAddress]:
+    for volume in own_volumes(workload):
+        if claim.startswith(f"{volume}-"):
+            yield address_at(workload["metadata"]["namespace"], claim, (_uid(workload), len(volume)))
+
+
+def address_of(claim: Obj) -> ClaimAddress:
+    """Returns the directory of a stored claim."""
+    metadata = claim["metadata"]
+    return address_at(metadata["namespace"], metadata["name"], origin_of(claim, ORIGIN) or (_uid(claim), 0))
+
+
+def place_of_claim(claim: Obj) -> str:
+    """Returns where a claim's data is; empty for nowhere yet."""
+    return next(iter(places_of(claim)), "")
+
+
+def is_terminating(claim: Obj) -> bool:
+    """True if the claim was deleted, and waits for its programs."""
+    return bool(claim["metadata"].get("deletionTimestamp"))
+
+
+def terminating(claim: Obj, now: str) -> Obj:
+    """Returns a deleted claim as it is shown while programs use it, since ``now`` unless it says when."""
+    marks = {"deletionTimestamp": now, "deletionGracePeriodSeconds": 0}
+    return {**claim, "metadata": marks | claim["metadata"] | {"finalizers": [PROTECTION]}}
+
+
+def starts_empty(claim: Obj) -> bool:
+    """True if its author wants no data of an earlier claim."""
+    return (claim["metadata"].get("labels") or {}).get(STARTS_EMPTY) == "true"
+
+
+def _uid(obj: Obj) -> bytes:
+    return uuid.UUID(uid).bytes if (uid := obj["metadata"].get("uid")) else bytes(16)

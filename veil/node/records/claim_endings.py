@@ -1,0 +1,67 @@
+"""The acting home node ends claims: a deleted one once no program uses it, and those that a retention policy gives up."""
+
+from collections.abc import Callable
+
+from veil.agent.status import WAITING_FOR_CLAIM
+from veil.manifest.claims import is_terminating
+from veil.manifest.kubernetes.volume_claims import KIND
+from veil.manifest.steering import DISCARDED, ENDS_WITH, origin_of
+from veil.node.records.batch import look_at
+from veil.objects.claims.uses import instances_using
+from veil.objects.claims.writer import ClaimWriter
+from veil.rollout.instance import observed_of
+from veil.store.envelopes import envelope_of
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import Obj
+from veil.wire.claims import ClaimAddress, address_at
+from veil.wire.objects import KINDS
+
+_IDLE = ("Pending", "Succeeded", "Failed")
+"""No program of an Instance runs in these phases. One of which nobody has said anything may."""
+
+
+class ClaimEndings:
+    """Ends claims. ``acts`` says whether this node is in charge of a namespace."""
+
+    def __init__(self, store: ObjectStore, projection: Projection, writer: ClaimWriter, *, acts: Callable[[str], bool]) -> None:
+        self._store = store
+        self._projection = projection
+        self._writer = writer
+        self._acts = acts
+
+    async def sync(self) -> None:
+        """Looks once at all claims that are being deleted, or that a retention policy has marked."""
+        ending = [one for one in self._store.list(KIND) if is_terminating(one) or (origin_of(one, ENDS_WITH) and one["spec"])]
+        await look_at([one for one in ending if self._acts(one["metadata"]["namespace"])], self._look, for_what="its end")
+
+    async def _look(self, claim: Obj) -> None:
+        if is_terminating(claim):
+            if not any(map(_has_program, instances_using(claim, self._store))):
+                await self._writer.release(claim)
+            return
+        namespace, name, origin = claim["metadata"]["namespace"], claim["metadata"]["name"], origin_of(claim, ENDS_WITH)
+        assert origin is not None
+        match self._is_given_up(claim, address_at(namespace, name, origin)):
+            case True:
+                await self._writer.write({**claim, "status": {**claim["status"], DISCARDED: True}})
+                await self._writer.delete(self._store.get(KIND, namespace, name))
+            case None:
+                await self._writer.write({**claim, "status": {**claim["status"], ENDS_WITH: "", DISCARDED: False}})
+
+    def _is_given_up(self, claim: Obj, owner: ClaimAddress) -> bool | None:
+        """True if the policy of the StatefulSet deletes the claim now; None if that has ended, and left the claim.
+
+        The chain decides, because the store may not show an object yet.
+        """
+        key = KINDS["Workload"], owner.owner_id
+        row, deleted = self._projection.object(*key), self._projection.deleted().get(key)
+        if row is None or ((present := envelope_of(row)) is not None and present.uid != owner.uid):
+            last = envelope_of(deleted) if deleted is not None else None
+            return True if last is not None and last.uid == owner.uid else None
+        is_removed = present is not None and present.steering.claims_end_with_replica and owner.replica >= present.replicas
+        return is_removed and not any(instances_using(claim, self._store))
+
+
+def _has_program(instance: Obj) -> bool:
+    return observed_of(instance).phase not in _IDLE and (instance.get("status") or {}).get("reason") != WAITING_FOR_CLAIM

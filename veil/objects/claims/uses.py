@@ -1,0 +1,83 @@
+"""Says which workloads and Instances use a claim, and where a workload has to run for its claims."""
+
+from collections.abc import Callable, Iterator
+
+from veil.identity import parse_peer_id
+from veil.manifest.claims import address_of, as_own, claims_of, own_volumes, place_of_claim
+from veil.manifest.kubernetes.volume_claims import KIND, named_claims
+from veil.manifest.steering import ENDS_WITH, common_place, goes_by_claims, origin_of, places_of
+from veil.manifest.withheld import withheld_from
+from veil.rollout.instance import observed_of
+from veil.store.objects import ObjectStore
+from veil.types import Obj
+from veil.wire.claims import address_at
+from veil.wire.steering import APART, Places, place_of, same_place
+
+
+def instances_of(workload: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns the Instances of a workload that this node knows."""
+    listed = store.list("Instance", workload["metadata"]["namespace"])
+    return [one for one in listed if one["spec"]["workload"] == workload["metadata"]["name"]]
+
+
+def begun_at(instance: Obj) -> str:
+    """Returns the place of the node that runs an Instance or is about to; empty if none does."""
+    peer = (instance.get("status") or {}).get("peer")
+    return place_of(parse_peer_id(peer)) if peer and observed_of(instance).phase in ("Creating", "Running") else ""
+
+
+def instances_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
+    """Yields the Instances whose workloads give them the claim, in whatever phase."""
+    name = claim["metadata"]["name"]
+    for workload in workloads_using(claim, store):
+        yield from (one for one in instances_of(workload, store) if name in claims_of(workload, one["spec"]["replica"]))
+
+
+def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
+    """Yields the workloads that may use the claim. One that this node cannot read may, if it has data on the claim's node."""
+    name, place = claim["metadata"]["name"], place_of_claim(claim)
+    for workload in store.list("Workload", claim["metadata"]["namespace"]):
+        is_beside = "template" in withheld_from(workload) and any(same_place(place, one) for one in places_of(workload))
+        if is_beside or as_own(workload, name) or name in named_claims(workload["spec"].get("template") or {}):
+            yield workload
+
+
+def claims_by_replica(workload: Obj, store: ObjectStore) -> dict[int, list[Obj]]:
+    """Returns the stored claims that belong to a StatefulSet's replicas, also to those that are not wanted now.
+
+    Until it goes by its claims, it has only those that name its own directories.
+    """
+    found: dict[int, list[Obj]] = {}
+    for claim in store.list(KIND, workload["metadata"]["namespace"]) if own_volumes(workload) else ():
+        own = as_own(workload, claim["metadata"]["name"])
+        if own is not None and not ends_with_earlier(claim, workload) and (goes_by_claims(workload) or address_of(claim) == own):
+            found.setdefault(own.replica, []).append(claim)
+    return found
+
+
+def ends_with_earlier(claim: Obj, workload: Obj) -> bool:
+    """True if the retention policy of a deleted StatefulSet of the same name has yet to decide on the claim."""
+    origin, own = origin_of(claim, ENDS_WITH), as_own(workload, claim["metadata"]["name"])
+    if origin is None or own is None:
+        return False
+    return address_at(own.namespace, own.claim, origin).owner == own.owner and origin != own.origin
+
+
+def places_for(workload: Obj, store: ObjectStore, finds_claims: Callable[[str], bool]) -> Places | None:
+    """Returns where each replica has to run for its claims; None while the claims say nothing.
+
+    ``finds_claims`` says whether the node at a place mounts the directory that a claim names. A node before 0.8.0 would start the
+    replica on an empty directory of the StatefulSet's own, so no node gets the replica until that one is updated.
+    """
+    if not own_volumes(workload):
+        claims = [store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0)]
+        place = common_place(place_of_claim(claim) for claim in claims if claim is not None)
+        return ((place,) * max(1, workload["spec"].get("replicas", 1)) if place else ()) if any(claims) else None
+    recorded = dict(enumerate(places_of(workload)))
+    found = {} if goes_by_claims(workload) else dict(recorded)
+    for replica, own in claims_by_replica(workload, store).items():
+        place = common_place(map(place_of_claim, own))
+        are_its_own = all(address_of(one) == as_own(workload, one["metadata"]["name"]) for one in own)
+        is_safe = not place or are_its_own or same_place(place, recorded.get(replica, "")) or finds_claims(place)
+        found[replica] = place if is_safe else APART
+    return tuple(found.get(replica, "") for replica in range(max((one for one in found if found[one]), default=-1) + 1))

@@ -1,0 +1,92 @@
+"""Shows a PersistentVolumeClaim as Kubernetes does: where it is, what it waits for, and how its copies fare."""
+
+from functools import lru_cache
+
+from veil.identity import parse_peer_id
+from veil.manifest.claims import is_terminating, place_of_claim, starts_empty, terminating
+from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
+from veil.manifest.steering import places_of, restoring_of
+from veil.manifest.values.quantity import parse_bytes
+from veil.objects.split import ObjectParts
+from veil.store.backup_records import backed_claim, backup_status, state_of
+from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import Obj, rfc3339
+from veil.wire.steering import place_of, same_place
+
+DATA_HELD = "DataHeld"
+"""A claim has this condition while it waits for its owner to take the data of a deleted one back, or to discard it."""
+
+_HELD = "held"
+"""A stored claim has that condition in this field of its status."""
+
+
+def awaited(claim: Obj, projection: Projection) -> DeletedClaim | None:
+    """Returns the deleted claim whose data keeps this one from getting an empty directory. A restore fills it, and so may."""
+    if place_of_claim(claim) or starts_empty(claim) or restoring_of(claim):
+        return None
+    held = held_claim(projection, claim["metadata"]["namespace"], claim["metadata"]["name"])
+    return held if held is not None and not held.envelope.steering.discarded else None
+
+
+def ways_out(held: DeletedClaim) -> str:
+    """Returns what a claim waits for, and the commands that end the wait."""
+    namespace = held.envelope.namespace
+    named = f"pvc/{held.envelope.name}" + ("" if namespace == "default" else f" -n {namespace}")
+    return (
+        f"a node holds the data of the claim {held.envelope.name}, which was deleted at {rfc3339(held.at_s)}, until "
+        f"{rfc3339(held.at_s + HELD_S)}: `veil undelete {named}` takes it back, and `veil discard {named}` starts empty"
+    )
+
+
+def as_read(claim: Obj, projection: Projection, *, deleting: bool, now: str) -> Obj:
+    """Returns a claim as a node stores it: with what the chain says of its deletion, and of that of an earlier one."""
+    spared = {key: value for key, value in claim["metadata"].items() if not key.startswith("deletion")}
+    metadata = terminating(claim, now)["metadata"] if deleting else spared
+    status = {key: value for key, value in (claim.get("status") or {}).items() if key != _HELD}
+    if held := awaited(claim, projection):
+        said = {"reason": DATA_HELD, "message": ways_out(held), "lastTransitionTime": rfc3339(held.at_s)}
+        status[_HELD] = {"type": DATA_HELD, "status": "True", **said}
+    return {**claim, "metadata": metadata, "status": status}
+
+
+def room_bytes(workload: ObjectParts, store: ObjectStore) -> int:
+    """Returns the bytes that a workload's node must have free for the claims that it names and that are on no node yet.
+
+    Several replicas would each ask for it, and end up on one node all the same: they ask for nothing.
+    """
+    found = [store.find(KIND, workload.namespace, name) for name in named_claims(workload.template or {})]
+    new = [claim["spec"] for claim in found if claim is not None and claim["spec"] and not any(places_of(claim))]
+    return sum(parse_bytes(size_of(spec)) for spec in new) if workload.replicas == 1 else 0
+
+
+def shown(claim: Obj, store: ObjectStore) -> Obj:
+    """Returns the claim as Kubernetes shows it.
+
+    Its spec stays as it was written, so that a client that compares finds no difference.
+    """
+    place = place_of_claim(claim)
+    status: Obj = {"phase": "Bound" if place else "Pending"}
+    if place and claim["spec"]:
+        modes = claim["spec"].get("accessModes") or ["ReadWriteOnce"]
+        status |= {"accessModes": modes, "capacity": {"storage": size_of(claim["spec"])}, "veilNode": node_name(place, store)}
+    if not (place or starts_empty(claim) or is_terminating(claim)) and (held := (claim.get("status") or {}).get(_HELD)):
+        status["conditions"] = [held]
+    if backed := backed_claim(store, claim["metadata"]["namespace"], claim["metadata"]["name"]):
+        status["veilBackup"] = backup_status(backed, state_of(backed, store))
+    return {**claim, "status": status}
+
+
+def node_name(place: str, store: ObjectStore) -> str:
+    """Returns the name of the node at a place; empty if it has left."""
+    return next((node["metadata"]["name"] for node in store.list("Node") if same_place(_place(node), place)), "")
+
+
+def _place(node: Obj) -> str:
+    return _place_of((node.get("status") or {}).get("peerID") or "")
+
+
+@lru_cache(maxsize=4096)
+def _place_of(peer_id: str) -> str:
+    return place_of(parse_peer_id(peer_id)) if peer_id else ""

@@ -1,0 +1,228 @@
+"""Guards data in every write and deletion that the API, or a home node on its own, hands to the chain's writer."""
+
+import asyncio
+from dataclasses import replace
+from uuid import UUID
+
+from msgspec import structs
+
+from veil.channel.remarks import remark
+from veil.errors import Conflict, Forbidden, NotFound, Unavailable
+from veil.homes.acting import ActingHome
+from veil.manifest.claims import address_of, as_own, is_terminating, own_volumes, place_of_claim
+from veil.manifest.kubernetes.volume_claims import KIND
+from veil.manifest.schemas import API_VERSION
+from veil.manifest.steering import (
+    BY_CLAIMS,
+    ORIGIN,
+    PLACES,
+    goes_by_claims,
+    has_data,
+    keeps_claims,
+    origin_text,
+    places_of,
+    steering_of,
+)
+from veil.mesh.places import member_at
+from veil.mesh.ports import Mesh
+from veil.objects.canonical import Admitted
+from veil.objects.claims import views
+from veil.objects.claims.of_replicas import lacking_claims, unclaimed
+from veil.objects.claims.uses import begun_at, instances_using, places_for, workloads_using
+from veil.objects.contents import Contents
+from veil.objects.writer import ChainWriter
+from veil.store.backup_records import RECORD, is_record
+from veil.store.deleted_claims import HELD_S, DeletedClaim, deleted_claim, deleted_claims, held_claim
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import LABEL_WORKLOAD, Obj
+from veil.wire.forms import RAISE_LEAST_VERSION
+from veil.wire.objects import KINDS, object_id
+from veil.wire.policy import least_version_in, reads_extensible, version_text
+from veil.wire.presence import CLAIMS_SINCE, knows_claims
+from veil.wire.steering import APART
+
+_SINCE = version_text(CLAIMS_SINCE)
+
+
+class ClaimWriter:
+    """Implements :class:`veil.api.ports.ObjectWriter` on top of ``writer``. Methods raise what that raises, and Conflict."""
+
+    def __init__(
+        self,
+        writer: ChainWriter,
+        *,
+        store: ObjectStore,
+        projection: Projection,
+        contents: Contents,
+        mesh: Mesh,
+        acting: ActingHome,
+    ) -> None:
+        self._writer = writer
+        self._store = store
+        self._projection = projection
+        self._contents = contents
+        self._mesh = mesh
+        self._acting = acting
+        self.release = writer.release
+        self.cordon = writer.cordon
+
+    # writing
+
+    def check(self, wanted: Admitted, live: Obj | None) -> None:
+        """Raises what :meth:`apply` would raise before it sends anything."""
+        self._writer.check(self._with_claims(wanted, live), live)
+
+    async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
+        """Anchors an object. A new workload goes where its claims are, and a new claim says if it waits for held data."""
+        written = await self._writer.apply(self._with_claims(wanted, live), live)
+        if live is None and written["kind"] == KIND and (held := views.awaited(written, self._projection)):
+            remark(f"no program starts on this claim yet: {views.ways_out(held)}")
+        return written
+
+    async def write(self, obj: Obj) -> None:
+        """Anchors ``obj``, which was made from the stored one if it has a uid, and stores it ahead of the reader."""
+        key = obj["kind"], obj["metadata"]["namespace"], obj["metadata"]["name"]
+        written = await self.apply(Admitted.of(obj), obj if "uid" in obj["metadata"] else None)
+        shown = self._store.find(*key)
+        if shown is None or shown["metadata"].get("generation", 0) < written["metadata"]["generation"]:
+            self._store.put(written)
+
+    def _with_claims(self, wanted: Admitted, live: Obj | None) -> Admitted:
+        parts, steering = wanted.parts, wanted.parts.steering
+        is_empty_again = live is None and parts.kind == KIND and not steering.place(0) and not steering.restoring
+        if is_empty_again and deleted_claim(self._projection, parts.namespace, parts.name):
+            steering = structs.replace(steering, origin=None)  # the StatefulSet's own directory may have the old files
+        elif parts.kind == "Workload" and has_data(wanted.spec) and not (live and keeps_claims(live)):
+            metadata = {"name": parts.name, "namespace": parts.namespace, "uid": live["metadata"]["uid"] if live else ""}
+            workload = {"metadata": metadata, "spec": wanted.spec, "status": {BY_CLAIMS: True}}
+            by_claims = bool(own_volumes(workload)) and self._may_go_by_claims(workload)
+            if live is None or own_volumes(workload):
+                places = places_for(workload, self._store, self.finds_claims) or ()
+                steering = structs.replace(steering, places=steering_of(wanted.spec, places=places).places, by_claims=by_claims)
+                if by_claims and APART in places:
+                    remark(f"a replica waits: its claims are on different nodes, or on one that is not known to run {_SINCE}")
+        return Admitted(replace(parts, steering=steering), wanted.spec)
+
+    def _may_go_by_claims(self, workload: Obj) -> bool:
+        """False in a cluster that is too old for it. Raises Conflict there if the workload would pass data by."""
+        namespace = workload["metadata"]["namespace"]
+        if not (way_out := self.obstacle(namespace)):
+            return True
+        present = [one["metadata"]["name"] for one in self._store.list(KIND, namespace) if place_of_claim(one)]
+        deleted = (one.envelope for one in deleted_claims(self._projection) if one.is_held)
+        held = [one.name for one in deleted if one.namespace == namespace]
+        if passed := [name for name in (*present, *held) if as_own(workload, name)]:
+            raise Conflict(f"the claim {passed[0]} has data, and this cluster would start the replica without it", hint=way_out)
+        return False
+
+    def obstacle(self, namespace: str) -> str:
+        """Returns what has to happen before the namespace's StatefulSets can go by their claims; empty if they can."""
+        if not reads_extensible(self._projection.policy()):
+            return RAISE_LEAST_VERSION
+        where = object_id(namespace, "")[:16]
+        return "" if self._acting.of(where) == self._acting.of(where, knows_claims) else f"update its home nodes to {_SINCE}"
+
+    def finds_claims(self, place: str) -> bool:
+        """True if the node at ``place`` is known to mount the directories that claims name."""
+        member = member_at(self._mesh, place)
+        has_said_so = member is not None and (member.peer == self._mesh.peer_id or knows_claims(member.metadata))
+        return has_said_so or least_version_in(self._projection.policy()) >= CLAIMS_SINCE
+
+    # deleting
+
+    async def delete(self, obj: Obj) -> bool:
+        """Deletes an object; False if it waits. A claim waits for its programs, and a StatefulSet leaves its claims behind."""
+        if obj["kind"] == KIND:
+            return await self._delete_claim(obj)
+        if obj["kind"] == "Workload" and keeps_claims(obj):
+            await self._leave_claims(obj)
+        if obj["kind"] == "Namespace":
+            await self._empty(obj["metadata"]["name"])
+        return await self._writer.delete(obj)
+
+    async def _delete_claim(self, claim: Obj) -> bool:
+        """Raises Conflict if the claim's StatefulSet would not notice its deletion."""
+        name = claim["metadata"]["name"]
+        users = list(workloads_using(claim, self._store)) if place_of_claim(claim) else []
+        for one in (one for one in users if not goes_by_claims(one) and as_own(one, name) == address_of(claim)):
+            hint = self.obstacle(claim["metadata"]["namespace"]) or "try again in a moment"
+            raise Conflict(f"StatefulSet {one['metadata']['name']} does not go by its claims yet", hint=hint)
+        is_gone = await self._writer.delete(claim, waits=bool(users))
+        if running := sorted({one["spec"]["workload"] for one in instances_using(claim, self._store) if begun_at(one)}):
+            remark(f"the claim {name} stays until the pods of {', '.join(running)} are gone")
+        return is_gone
+
+    async def _leave_claims(self, workload: Obj) -> None:
+        """Gives each directory a claim, where the home node has not yet."""
+        name = workload["metadata"]["name"]
+        if not goes_by_claims(workload):
+            if not own_volumes(workload) and not self._has_claims(workload):
+                hint = f"ask a home node that runs {_SINCE} or later"
+                raise Conflict(f"{name} may have data that no claim names yet, so nothing was deleted", hint=hint)
+            await asyncio.gather(*map(self.write, lacking_claims(workload, self._store)))
+        if left := unclaimed(workload, self._store):
+            raise Conflict(
+                f"{name} has its own data under the name {left[0]}, and another claim has that name, so nothing was deleted",
+                hint=f"save what you need of pvc/{left[0]}, delete that claim, and try again",
+            )
+        for place in {place for place in places_of(workload) if place not in ("", APART) and not self.finds_claims(place)}:
+            node = views.node_name(place, self._store) or "a node that has left"
+            remark(f"its claims stay, but {node} removes their data in {HELD_S // 86400} days unless it runs {_SINCE} by then")
+
+    def _has_claims(self, unread: Obj) -> bool:
+        """True if each replica with data has a claim, as far as a node can tell that cannot read the template."""
+        uid, claims = UUID(unread["metadata"]["uid"]).bytes, self._store.list(KIND, unread["metadata"]["namespace"])
+        with_claims = {address.replica for one in claims if (address := address_of(one)).uid == uid}
+        return all(replica in with_claims for replica, place in enumerate(places_of(unread)) if place)
+
+    async def _empty(self, namespace: str) -> None:
+        """Deletes what Veil made in a namespace that has nothing else left: as in Kubernetes, claims end with their namespace."""
+        where = object_id(namespace, "")[:16]
+        inside = [row for row in self._projection.objects() if row.object_id[:16] == where and row.kind != KINDS["Namespace"]]
+        claims = [one for one in self._store.list(KIND, namespace) if is_terminating(one) or _is_made(one)]
+        made = [*claims, *filter(is_record, self._store.list(RECORD, namespace))]
+        if len(made) == len(inside):
+            await asyncio.gather(*(self.release(one) if is_terminating(one) else self._writer.delete(one) for one in made))
+
+    # taking back
+
+    async def undelete(self, namespace: str, name: str) -> Obj:
+        """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
+        live = self._store.find(KIND, namespace, name)
+        if live is not None and is_terminating(live):
+            await self.release(live)
+            self._store.delete(KIND, namespace, name)
+            live = None
+        held = held_claim(self._projection, namespace, name)
+        if live is not None and place_of_claim(live):
+            if held is not None and address_of(live) == held.address:
+                return live
+            raise Conflict(f"the claim {name} is not deleted, and has data of its own", hint="`veil restore` brings back a copy")
+        if held is None:
+            raise NotFound(
+                f"no node holds data of a deleted claim {name} in namespace {namespace}",
+                hint=f"a node holds it for {HELD_S // 86400} days; to restore a copy, apply the claim and run `veil restore`",
+            )
+        claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
+        status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}
+        await self.write({**claim, "status": status})
+        return self._store.get(KIND, namespace, name)
+
+    async def _as_it_was(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
+        envelope = deleted.envelope
+        try:
+            sealed = None if live is not None else await self._contents.template(envelope)
+        except Unavailable:
+            sealed = None
+        if sealed is None:
+            raise Forbidden(
+                f"this node cannot read the size of the claim {envelope.name}",
+                hint="ask one of the namespace's home nodes; if it cannot either, first apply the claim again",
+            )
+        metadata = {"name": envelope.name, "namespace": envelope.namespace, "labels": dict(envelope.labels)}
+        return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": sealed.spec["template"]}
+
+
+def _is_made(claim: Obj) -> bool:
+    return LABEL_WORKLOAD in (claim["metadata"].get("labels") or {})

@@ -1,0 +1,91 @@
+"""Names the directory of a PersistentVolumeClaim, and seals its size to the node that has it.
+
+A directory keeps its path for life: nothing is moved under a running program, and a Kubernetes cluster could not move it. So a
+claim names the directory, which may have been made for a StatefulSet or for an earlier claim of the same name.
+"""
+
+import re
+from contextlib import suppress
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.errors import Untrusted
+from veil.identity import Identity, seal
+from veil.types import ObjectId, PeerId
+from veil.wire.codec import Message
+from veil.wire.objects import REPLICAS_MAX, Envelope, object_id
+from veil.wire.placement.rounds import Index
+from veil.wire.scalars import Bytes16
+from veil.wire.steering import ClaimOrigin
+
+_Name = Annotated[str, Meta(max_length=253, pattern=r"^[A-Za-z0-9._-]*\Z")]
+
+_AFTER_VOLUME = re.compile(r"-(.+)-(0|[1-9][0-9]{0,3})", re.ASCII)
+
+
+class ClaimAddress(Message, frozen=True, tag="veil/claim-address.1"):
+    """Names a claim's directory by what it was made for: a PersistentVolumeClaim, or one volume of a StatefulSet's replica."""
+
+    namespace: _Name
+    owner: _Name
+    """The name of that claim or StatefulSet."""
+    uid: Bytes16
+    volume: _Name = ""
+    """Empty for a PersistentVolumeClaim."""
+    replica: Index = 0
+
+    @property
+    def claim(self) -> str:
+        """Returns the name of the claim that can have this directory."""
+        return claim_name(self.volume, self.owner, self.replica) if self.volume else self.owner
+
+    @property
+    def origin(self) -> ClaimOrigin:
+        """Returns how that claim's envelope names the directory."""
+        return self.uid, len(self.volume)
+
+    @property
+    def owner_id(self) -> ObjectId:
+        return object_id(self.namespace, self.owner)
+
+    @property
+    def path(self) -> str:
+        """Returns the path below a node's directory of claims."""
+        return f"{home_name(self.owner_id, self.uid.hex())}/{f'{self.volume}-{self.replica}' if self.volume else 'data'}"
+
+
+def claim_name(volume: str, workload: str, replica: int) -> str:
+    """Returns the name of a replica's PersistentVolumeClaim."""
+    return f"{volume}-{workload}-{replica}"
+
+
+def home_name(owner: ObjectId, uid: str) -> str:
+    """Returns the name of the folder with all directories that were made for one claim or StatefulSet."""
+    return f"{owner.hex()}.{uid}"
+
+
+def address_at(namespace: str, claim: str, origin: ClaimOrigin) -> ClaimAddress:
+    """Returns the directory that ``origin`` names for a claim. An origin that does not fit the name counts as a claim's."""
+    uid, volume_chars = origin
+    rest = _AFTER_VOLUME.fullmatch(claim[volume_chars:]) if volume_chars else None
+    if rest is None or int(rest[2]) >= REPLICAS_MAX:
+        return ClaimAddress(namespace=namespace, owner=claim, uid=uid)
+    return ClaimAddress(namespace=namespace, owner=rest[1], uid=uid, volume=claim[:volume_chars], replica=int(rest[2]))
+
+
+def address_in(claim: Envelope) -> ClaimAddress:
+    """Returns the directory of the claim with this envelope."""
+    return address_at(claim.namespace, claim.name, claim.steering.origin or (claim.uid, 0))
+
+
+def sealed_size(node: PeerId, size_bytes: int) -> bytes:
+    """Returns a claim's size for its node alone."""
+    return seal(node, min(size_bytes, 2**63 - 1).to_bytes(8, "big"))
+
+
+def opened_size(identity: Identity, sealed: bytes) -> int:
+    """Returns the bytes that :func:`sealed_size` was given; 0 if there are none for this node."""
+    with suppress(Untrusted):
+        return int.from_bytes(identity.open(sealed), "big") if sealed else 0
+    return 0
