@@ -16,6 +16,7 @@ from hypothesis.internal.conjecture import providers
 import veil.chain.accounts  # noqa: F401 - a test that imported eth_account first would raise the recursion limit of the whole run
 from tests import seeds
 from tests.guardian.runs import Run, begin
+from tests.slowness import SLOWDOWN
 
 if TYPE_CHECKING:
     from tests.doubles.api import FakeNode
@@ -45,6 +46,15 @@ def pytest_sessionstart(session: pytest.Session) -> None:
     """Workers of xdist are started later, and belong to the run of the process that starts them."""
     if not hasattr(session.config, "workerinput"):
         session.config.stash[RUN] = begin(session.config._tmp_path_factory.getbasetemp())
+
+
+def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
+    """Multiplies each test's time limit, unless the command line gives one."""
+    if config.getoption("timeout") is None:
+        for item in items:
+            own = item.get_closest_marker("timeout")
+            limit_s = float(own.args[0] if own else config.getini("timeout") or 0)
+            item.add_marker(pytest.mark.timeout(limit_s * SLOWDOWN), append=False)
 
 
 def pytest_unconfigure(config: pytest.Config) -> None:

@@ -10,6 +10,7 @@ import msgspec
 import pytest
 
 from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.full_rounds import is_checked, place_until
 from veil.wire.codec import decode, encode, sha256
 from veil.wire.placement.marks import MarkTranscript
 
@@ -27,8 +28,7 @@ def placement(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Ite
     path.write_text(
         json.dumps({"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "metadata": {"name": "audited"}, "spec": spec})
     )
-    cluster.veil("apply", "-f", str(path))
-    cluster.veil("wait", "workload/audited", "--for=condition=Available", "--timeout", "60s")
+    place_until(cluster, path, lambda: is_checked(cluster, "audited"), what="all members take part")
     (instance,) = [one for one in cluster.get("instances") if one["spec"]["workload"] == "audited"]
     placed = instance["status"]["placement"]
     yield f"{placed['shard']}-{placed['sequence']}-0"

@@ -18,7 +18,7 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, eventually, restart_node
 from tests.seeds import SEED
 from veil.agent.plan.keys import container_id
 from veil.types import Generation, ReplicaKey
@@ -128,7 +128,7 @@ def dying(cluster: Cluster, name: str, process: str) -> Iterator[None]:
     os.kill(cluster.node(name)["pids"][process], signal.SIGKILL)
     starting = restart_node(cluster, name) if process == "node" else None
     yield
-    assert starting is None or starting.wait(timeout=130) == 0
+    assert starting is None or starting.wait(timeout=PATIENCE_S) == 0
     eventually(lambda: is_reachable(cluster, name), timeout_s=SETTLED_S, what=f"{name} is back after its {process} was killed")
 
 

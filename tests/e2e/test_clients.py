@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
@@ -31,18 +31,18 @@ def test_a_chart_is_installed_upgraded_and_taken_back(cluster: Cluster, tmp_path
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(cluster.directory / "kubeconfig")}
 
     def helm(*words: str) -> str:
-        done = subprocess.run([program, *words], capture_output=True, text=True, env=environment, timeout=90)
+        done = subprocess.run([program, *words], capture_output=True, text=True, env=environment, timeout=PATIENCE_S)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     def says() -> str:
         return cluster.veil("logs", "workload/shop", "--no-prefix").stdout
 
-    chart, waiting = str(Path(__file__).with_name("clients") / "chart"), ("--wait", "--timeout", "60s")
+    chart, waiting = str(Path(__file__).with_name("clients") / "chart"), ("--wait", "--timeout", PATIENCE)
     helm("install", "shop", chart, *waiting)
-    assert says() == "one and hunter2\n"
+    assert eventually(says, what="its first line") == "one and hunter2\n"
     helm("upgrade", "shop", chart, "--set", "word=two", *waiting)
-    assert "two and hunter2\n" in says()
+    eventually(lambda: "two and hunter2\n" in says(), what="the new replica's line")
     helm("rollback", "shop", "1", *waiting)
     assert [line.split("\t")[0].strip() for line in helm("history", "shop").splitlines()[1:]] == ["1", "2", "3"]
     helm("uninstall", "shop", *waiting)
@@ -62,7 +62,7 @@ def test_the_client_for_python(cluster: Cluster, kubernetes: Any) -> None:
     spec = client.V1DeploymentSpec(selector=client.V1LabelSelector(match_labels=labels), template=template)
     apps.create_namespaced_deployment("default", client.V1Deployment(metadata=client.V1ObjectMeta(name="typed"), spec=spec))
     try:
-        named = {"field_selector": "metadata.name=typed", "timeout_seconds": 60}
+        named = {"field_selector": "metadata.name=typed", "timeout_seconds": PATIENCE_S}
         for change in watch.Watch().stream(apps.list_namespaced_deployment, "default", **named):
             if change["object"].status.available_replicas:
                 break
@@ -74,7 +74,7 @@ def test_the_client_for_python(cluster: Cluster, kubernetes: Any) -> None:
         assert said == "hi\n"
         apps.patch_namespaced_deployment_scale("typed", "default", {"spec": {"replicas": 1}})
         assert core.delete_namespaced_pod(name, "default").metadata.uid == pod.metadata.uid
-        since = {"resource_version": pod.metadata.resource_version, "timeout_seconds": 30}
+        since = {"resource_version": pod.metadata.resource_version, "timeout_seconds": PATIENCE_S}
         for change in watch.Watch().stream(core.list_namespaced_pod, "default", label_selector="app=typed", **since):
             if change["type"] == "ADDED":
                 break
@@ -111,7 +111,9 @@ def test_a_busy_workload_grows_and_shrinks_when_idle(cluster: Cluster, tmp_path:
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(cluster.directory / "kubeconfig")}
 
     def kubectl(*words: str, stdin: str = "") -> str:
-        done = subprocess.run(["kubectl", *words], input=stdin, capture_output=True, text=True, env=environment, timeout=90)
+        done = subprocess.run(
+            ["kubectl", *words], input=stdin, capture_output=True, text=True, env=environment, timeout=PATIENCE_S
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout
 

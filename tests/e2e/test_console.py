@@ -17,7 +17,8 @@ from typing import Any
 import pytest
 
 from tests.browser.wallet import NAME, PAGE, Wallet
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.doubles.waiting import ENOUGH_S
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, eventually
 from tests.e2e.cluster.images import manifest_of
 
 playwright = pytest.importorskip("playwright.sync_api", reason="no Playwright: `make .setup/browser`")
@@ -28,8 +29,8 @@ pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 NOWHERE = "console.example"
 """A name that was made to lead to this machine. All others lead nowhere: nothing here asks anybody else."""
 
-PLACED_MS = 60_000
-expect.set_options(timeout=20_000)
+PLACED_MS = 1000 * PATIENCE_S
+expect.set_options(timeout=1000 * ENOUGH_S)
 
 
 @pytest.fixture(scope="module")
@@ -55,7 +56,7 @@ def address(cluster: Cluster) -> Iterator[str]:
         assert found is not None
         yield found[0]
         process.terminate()
-        assert process.wait(timeout=20) == 0
+        assert process.wait(timeout=PATIENCE_S) == 0
 
 
 @pytest.fixture

@@ -7,6 +7,7 @@ import pytest
 from eth_account.messages import encode_defunct
 
 from tests.browser.wallet import NAME, PAGE
+from tests.doubles.waiting import ENOUGH_S
 from veil.chain.records import Right
 from veil.client.kubeconfig import KubeConfig, dump
 from veil.types import Secret
@@ -15,6 +16,8 @@ expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `mak
 
 from tests.browser.look import chromium  # noqa: E402
 from tests.unit.node.access.console_listener import VIEWER, opened  # noqa: E402
+
+expect.set_options(timeout=1000 * ENOUGH_S)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(120)]
 

@@ -5,6 +5,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from veil.console.server import Console
 
 expect = pytest.importorskip("playwright.async_api", reason="no Playwright: `make .setup/browser`").expect
@@ -16,6 +17,8 @@ AXE = Path(__file__).parents[2] / ".setup" / "axe" / "node_modules" / "axe-core"
 WCAG_AA = ["wcag2a", "wcag2aa", "wcag21a", "wcag21aa", "wcag22aa"]
 TITLES = ("Members", "Workloads", "Rounds", "Policy and images", "Keys", "Git sources", "Events")
 PHONE = {"width": 360, "height": 700}
+
+expect.set_options(timeout=1000 * ENOUGH_S)
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 

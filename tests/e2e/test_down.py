@@ -9,7 +9,7 @@ from pathlib import Path
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import cgroups_of, processes_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
@@ -30,7 +30,7 @@ def lonely() -> Iterator[Cluster]:
 
 def test_a_running_cluster_is_removed_without_a_trace(lonely: Cluster, manifest: Callable[..., Path]) -> None:
     lonely.veil("apply", "-f", str(manifest("left", replicas=2)))
-    lonely.veil("wait", "workload/left", "--for=condition=Available", "--timeout", "60s")
+    lonely.veil("wait", "workload/left", "--for=condition=Available", "--timeout", PATIENCE)
     started, groups = {one.pid for one in processes_of(lonely.directory)}, cgroups_of(lonely.directory)
     if lonely.runtime == "containerd":
         started |= set(lonely.task_pids("node-1").values())

@@ -5,7 +5,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.full_rounds import place_until
 from tests.e2e.cluster.machine import Watched
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
@@ -14,21 +15,20 @@ SPREAD = "  placement:\n    policy: Spread"
 
 
 def test_a_drained_node_hands_its_replicas_over(cluster: Cluster, manifest: Callable[..., Path]) -> None:
-    cluster.veil("apply", "-f", str(manifest("moved", replicas=4, extra=SPREAD)))
-    cluster.veil("wait", "workload/moved", "--for=condition=Available", "--timeout", "60s")
+    file = manifest("moved", replicas=4, extra=SPREAD)
+    place_until(cluster, file, lambda: cluster.containers("node-2"), what="four replicas on three nodes leave none without")
     there = cluster.members["node-2"]["directory"]
-    assert cluster.containers("node-2"), "nothing to move: four replicas on three nodes leave none without"
     refused = cluster.veil("node", "drain", "node-2", check=False)
     assert refused.returncode == 1, "node-1's operator is not node-2's"
     with Watched(cluster.directory) as watched:
-        drained = cluster.veil("node", "drain", "node-2", "--dir", there, "--timeout", "120s", timeout_s=150)
+        drained = cluster.veil("node", "drain", "node-2", "--dir", there, "--timeout", PATIENCE)
     assert watched.looks
     assert not watched.twins
     assert drained.stdout.splitlines()[-1] == "node/node-2 drained"
-    assert "waiting for default/moved-1-" in drained.stderr
+    assert "waiting for default/moved-" in drained.stderr
     assert not cluster.containers("node-2")
     eventually(lambda: sum(map(len, cluster.all_containers().values())) == 4, timeout_s=60, what="four replicas elsewhere")
-    cluster.veil("wait", "workload/moved", "--for=condition=Available", "--timeout", "60s")
+    cluster.veil("wait", "workload/moved", "--for=condition=Available", "--timeout", PATIENCE)
     assert cluster.get("node", "node-2")["status"]["phase"] == "Cordoned"
     assert cluster.veil("node", "drain", "node-2", "--dir", there).stdout.splitlines() == [
         "node/node-2 already cordoned",

@@ -11,7 +11,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, eventually
+from tests.e2e.cluster.full_rounds import place_until
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(240)]
 
@@ -26,7 +27,7 @@ def in_terminal(cluster: Cluster, *arguments: str, typed: bytes, until: bytes) -
     command = [sys.executable, "-m", "veil", *arguments]
     process = subprocess.Popen(command, stdin=theirs, stdout=theirs, stderr=theirs, env=environment, cwd=ROOT, close_fds=True)
     os.close(theirs)
-    seen, deadline_s, sent = b"", time.monotonic() + 60, False
+    seen, deadline_s, sent = b"", time.monotonic() + PATIENCE_S, False
     while until not in seen and time.monotonic() < deadline_s and process.poll() is None:
         if select.select([ours], [], [], 0.2)[0]:
             seen += os.read(ours, 65536)
@@ -34,7 +35,7 @@ def in_terminal(cluster: Cluster, *arguments: str, typed: bytes, until: bytes) -
             os.write(ours, typed)
             sent = True
     os.write(ours, b"exit 4\n")
-    code = process.wait(timeout=30)
+    code = process.wait(timeout=PATIENCE_S)
     os.close(ours)
     return seen, code
 
@@ -42,8 +43,8 @@ def in_terminal(cluster: Cluster, *arguments: str, typed: bytes, until: bytes) -
 def test_commands_run_where_the_instance_is(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     if cluster.runtime == "process":
         pytest.skip("plain processes have no commands to speak with")
-    cluster.veil("apply", "-f", str(manifest("spoken", replicas=3, extra=SPREAD)))
-    cluster.veil("wait", "workload/spoken", "--for=condition=Available", "--timeout", "60s")
+    file = manifest("spoken", replicas=3, extra=SPREAD)
+    place_until(cluster, file, lambda: all(cluster.all_containers().values()), what="a replica on each node")
     instances = [one for one in cluster.get("instances") if one["spec"]["workload"] == "spoken"]
     assert {one["status"]["node"] for one in instances} == {"node-1", "node-2", "node-3"}
     for instance in instances:

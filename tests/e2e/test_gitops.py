@@ -9,7 +9,7 @@ from typing import Any
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually, restart_node
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, Cluster, eventually, restart_node
 from tests.integration.gitops.git_servers import Work
 from veil.chain.events.logs import topic_of
 from veil.wire.objects import KINDS, object_id
@@ -190,7 +190,7 @@ def test_the_next_home_node_goes_on_where_one_was_killed(followed: Followed, pha
     try:
         followed.applies(commit)
     finally:
-        assert restart_node(cluster, ACTING).wait(timeout=130) == 0
+        assert restart_node(cluster, ACTING).wait(timeout=PATIENCE_S) == 0
     followed.asked = ACTING
     followed.applies(commit)
     eventually(lambda: len(followed.containers()) == 4, timeout_s=60, what="four containers")

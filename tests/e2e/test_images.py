@@ -6,7 +6,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
 from tests.e2e.cluster.images import manifest_of
 
 pytestmark = pytest.mark.e2e
@@ -44,6 +44,6 @@ def test_an_image_that_the_registry_does_not_allow_runs_nowhere(
     assert cluster.all_containers() == before
     assert "allow-image" in cluster.veil("why", "workload/refused").stdout
     allow(manifest_of(cluster, BUSYBOX))
-    cluster.veil("wait", "workload/refused", "--for=condition=Available", "--timeout", "90s")
+    cluster.veil("wait", "workload/refused", "--for=condition=Available", "--timeout", PATIENCE)
     cluster.veil("delete", "workload", "refused")
     eventually(lambda: cluster.all_containers() == before, what="all containers are gone")

@@ -8,7 +8,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
 from tests.e2e.cluster.rotation import HEAD, PLAIN, committee_of_all, condition, epochs, hold, key, own_status, switch_to
 from veil.ceremony.sealing_keys import SealingKeys
 from veil.errors import Untrusted
@@ -55,7 +55,7 @@ def test_keys_are_rotated_under_running_workloads(cluster: Cluster, manifest: Ca
         cluster.veil("apply", "-f", str(manifest("open", replicas=public)))
         cluster.veil("apply", "-f", str(manifest("closed", replicas=confidential, extra=CONFIDENTIAL)))
         for name in ("open", "closed"):
-            cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", "90s")
+            cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", PATIENCE)
 
     assert own_status(cluster, "node-1")["keyEpoch"]["sealsMarks"], "`veil dev` makes an epoch that seals its marks"
     assert (sealing_keys(cluster, 1), opened_by_identity_keys(cluster, 1)) == (0, 0), "`veil dev` uses one-time keys too"

@@ -8,19 +8,22 @@ it is in the committee and one of each shard's coordinators, so that it hears wh
 
 import json
 import stat
+from collections import Counter
 from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.chain_state import stored_bytes, unhexed
+from tests.e2e.cluster.dev_cluster import PATIENCE, ROOT, Cluster, eventually
 
 pytestmark = pytest.mark.e2e
 
 TOKEN = b"s3cr3t-okapi"
 MEMORY_BYTES = 61_987_321
-FIGURE = (b"%d" % MEMORY_BYTES, b"\x1a" + MEMORY_BYTES.to_bytes(4, "big"), MEMORY_BYTES.to_bytes(8, "little"))
-"""As text, as CBOR and as a machine writes it: long enough not to be in hundreds of megabytes of ciphertexts by chance."""
+CBOR = b"\x1a" + MEMORY_BYTES.to_bytes(4, "big")
+FIGURE = (b"%d" % MEMORY_BYTES, CBOR, MEMORY_BYTES.to_bytes(8, "little"))
+"""As text, as CBOR and as a machine writes it."""
 
 NEEDLES = (TOKEN, *FIGURE, *(needle.hex().encode() for needle in (TOKEN, *FIGURE)))
 MANIFEST = f"""\
@@ -41,12 +44,21 @@ spec:
 """
 
 
+EARLIER: Counter[tuple[Path, bytes]] = Counter()
+"""How often a file had a needle before the workload was applied.
+
+CBOR's five bytes are in a gigabyte of keys by chance in 1e9 / 2**40 = 0.1 % of all runs, and in a new megabyte in 1e-6.
+"""
+
+
 @pytest.fixture(scope="module")
 def okapi(cluster: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    there = files(cluster, "node-2") | files(cluster, "node-3") | given(cluster)
+    EARLIER.update({(path, CBOR): data.count(CBOR) for path, data in there.items()})
     path = tmp_path_factory.mktemp("parties") / "okapi.yaml"
     path.write_text(MANIFEST)
     cluster.veil("apply", "-f", str(path))
-    cluster.veil("wait", "workload/okapi", "--for=condition=Available", "--timeout", "60s")
+    cluster.veil("wait", "workload/okapi", "--for=condition=Available", "--timeout", PATIENCE)
     yield cluster
     cluster.veil("delete", "workload", "okapi", check=False)
 
@@ -62,7 +74,7 @@ def files(cluster: Cluster, name: str) -> dict[Path, bytes]:
 
 
 def hits(found: dict[Path, bytes]) -> set[str]:
-    return {path.name for path, data in found.items() if any(needle in data for needle in NEEDLES)}
+    return {path.name for path, data in found.items() if any(data.count(one) > EARLIER[path, one] for one in NEEDLES)}
 
 
 def given(cluster: Cluster) -> dict[Path, bytes]:
@@ -106,10 +118,10 @@ def play_home(cluster: Cluster) -> None:
 
 
 def play_reader_of_the_chain(cluster: Cluster) -> None:
-    state = {path: path.read_bytes() for path in (cluster.directory / "chain").rglob("*") if path.is_file()}
-    assert state
-    assert hits(state) == set()
-    events = json.dumps(cluster.logs()).encode()
+    folder = cluster.directory / "chain"
+    others = {path: path.read_bytes() for path in folder.iterdir() if not path.name.startswith("anvil.json")}
+    assert hits({folder: stored_bytes(cluster.directory), **others}) == set()
+    events = unhexed(json.dumps(cluster.logs()).encode())
     assert not any(needle in events for needle in NEEDLES)
 
 
@@ -123,7 +135,7 @@ def play_other_user(cluster: Cluster) -> None:
     for name in ("node-1", "node-2"):
         directory = Path(cluster.members[name]["directory"])
         for path, data in files(cluster, name).items():
-            if any(needle in data for needle in NEEDLES):
+            if hits({path: data}):
                 within = [one for one in path.parents if directory in one.parents]
                 closed = any(not one.stat().st_mode & stat.S_IXOTH for one in within)
                 assert closed or not path.stat().st_mode & stat.S_IROTH, path

@@ -7,7 +7,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.chain_state import freeze_chain
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
 from tests.e2e.cluster.machine import cut_power, processes_of
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
@@ -19,7 +20,7 @@ START_TIMEOUT_S = 180.0
 @contextmanager
 def workload(cluster: Cluster, manifest: Path, name: str) -> Iterator[None]:
     cluster.veil("apply", "-f", str(manifest))
-    cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", "60s")
+    cluster.veil("wait", f"workload/{name}", "--for=condition=Available", "--timeout", PATIENCE)
     yield
     cluster.veil("delete", "workload", name)
     eventually(lambda: not any(cluster.all_containers().values()), timeout_s=60, what="no container left")
@@ -53,6 +54,7 @@ def test_a_stopped_cluster_comes_back(cluster: Cluster, manifest: Callable[..., 
 def test_a_cluster_comes_back_from_a_power_cut(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     with workload(cluster, manifest("lit", replicas=3, extra=SPREAD), "lit"):
         before, address = cluster.all_containers(), cluster.status()["chain"]["rpc"]
+        freeze_chain(cluster.directory)
         cut_power(cluster.directory)
         said = cluster.veil("dev", "start", "node-2", "-o", "json", "--dir", str(cluster.directory), timeout_s=START_TIMEOUT_S)
         assert ["node" in node["pids"] for node in json.loads(said.stdout)["nodes"]] == [False, True, False]

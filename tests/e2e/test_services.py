@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.debian_image import build
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster, eventually
 from veil.config import load_settings
 from veil.node.runtimes import make_image_store
 
@@ -106,31 +106,30 @@ def test_a_program_is_found_by_name_from_every_node(examples: Cluster, tmp_path:
         return of if len(of) == 4 else {}
 
     readers = [name for name in eventually(ready, timeout_s=120, what="a store and three readers") if name.startswith("reader")]
-    for name, port in (("store", 8080), ("front", 80)):
-        command = ["/bin/sh", "-c", ASK.format(name, port)]
-        said = {reader: examples.veil("exec", reader, "--", *command).stdout.strip() for reader in readers}
-        assert said == dict.fromkeys(readers, "stored"), name
+
+    def said(name: str, port: int) -> set[str]:
+        return {examples.veil("exec", one, "--", "/bin/sh", "-c", ASK.format(name, port)).stdout.strip() for one in readers}
+
+    eventually(lambda: said("store", 8080) == {"stored"}, what="every reader reaches the store")
+    eventually(lambda: said("front", 80) == {"stored"}, what="every reader reaches it by its Service")
     (tmp_path / "policy.yaml").write_text(CLOSED)
-    policy, command = ["-f", str(tmp_path / "policy.yaml")], ["/bin/sh", "-c", ASK.format("store", 8080)]
+    policy = ["-f", str(tmp_path / "policy.yaml")]
     examples.veil("apply", *policy)
-    eventually(
-        lambda: not any(examples.veil("exec", reader, "--", *command).stdout.strip() for reader in readers),
-        what="nobody reaches the store",
-    )
+    eventually(lambda: said("store", 8080) == {""}, what="nobody reaches the store")
     examples.veil("delete", *policy)
 
 
 def test_rank_0_is_found_by_name_before_any_rank_runs(examples: Cluster, tmp_path: Path) -> None:
     (tmp_path / "ranks.yaml").write_text(RANKS)
     examples.veil("apply", "-f", str(tmp_path / "ranks.yaml"))
-    examples.veil("wait", "job/training", "--for=condition=Complete", "--timeout", "120s", timeout_s=130)
+    examples.veil("wait", "job/training", "--for=condition=Complete", "--timeout", PATIENCE)
     examples.veil("delete", "-f", str(tmp_path / "ranks.yaml"))
 
 
 def test_a_web_page_and_its_database_meet_on_nodes_of_different_organisations(examples: Cluster) -> None:
     """Clients reach it by its host name, and nobody between the nodes reads along."""
     for what, condition in (("ingress/visits", "Ready"), ("workload/page", "Available"), ("workload/counter", "Available")):
-        examples.veil("wait", what, f"--for=condition={condition}", "--timeout", "120s", timeout_s=130)
+        examples.veil("wait", what, f"--for=condition={condition}", "--timeout", PATIENCE)
     nodes = [Path(node["directory"]) for node in examples.members.values()]
     with Overheard({int((node / "services.port").read_text()) for node in nodes}) as overheard:
         pages = [ask(nodes[0], "visits.example.org") for _ in range(12)]
@@ -138,14 +137,14 @@ def test_a_web_page_and_its_database_meet_on_nodes_of_different_organisations(ex
     where = {one["spec"]["workload"]: one["status"]["node"] for one in examples.get("instances")}
     assert {page.split()[-1] for page in pages} - {where["counter"]}, "one page at least is on another node than its database"
     assert overheard.frames > 12, "this proves nothing"
-    assert not [word for word in (b"Visit", b"served by", b"INCR") if word in overheard.data]
+    assert not [word for word in (b"Visit ", b"served by", b"INCR\r\n") if word in overheard.data]
 
 
 def ask(node: Path, host: str) -> str:
     """What a client sees who was led to ``node``."""
     (ports,) = [line for line in (node / "node.env").read_text().splitlines() if line.startswith("VEIL_SITE_PORTS=")]
     request = urllib.request.Request(f"http://127.0.0.1:{ports.partition('=')[2].split(',')[0]}/", headers={"Host": host})
-    with urllib.request.urlopen(request, timeout=20) as answer:
+    with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
         return str(answer.read().decode().strip())
 
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, eventually
 from tests.organisations.reader import Reader
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
@@ -34,7 +34,7 @@ async def _tutorial(reader: Reader) -> None:
     assert "node-2" in said
     assert "instance.veil.dev/spread-" in said, "kubectl lists the instances"
     await reader.follow(page, "3. Ask why", only=0)
-    async with asyncio.timeout(60):
+    async with asyncio.timeout(PATIENCE_S):
         while "none-fits" not in await reader.follow(page, "3. Ask why", only=1):
             await asyncio.sleep(1)
     await reader.follow(page, "3. Ask why", only=2)

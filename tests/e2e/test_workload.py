@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, ROOT, Cluster, eventually
 from veil.runtime.daemon import available
 
 pytestmark = pytest.mark.e2e
@@ -28,7 +28,7 @@ def test_hello_runs_and_goes(cluster: Cluster) -> None:
     hello = str(ROOT / "manifests" / "hello.yaml")
     before = len(cluster.logs())
     assert "created" in cluster.veil("apply", "-f", hello).stdout
-    cluster.veil("wait", "workload/hello", "--for=condition=Available", "--timeout", "90s")
+    cluster.veil("wait", "workload/hello", "--for=condition=Available", "--timeout", PATIENCE)
 
     workload = cluster.get("workload", "hello")
     replicas = workload["spec"]["replicas"]
@@ -55,7 +55,7 @@ def test_hello_runs_and_goes(cluster: Cluster) -> None:
 @pytest.mark.skipif(available() is not None, reason=f"plain processes ran in place of containers: {available()}")
 def test_containerd_runs_a_replica_apart_from_the_machine(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     cluster.veil("apply", "-f", str(manifest("apart")))
-    cluster.veil("wait", "workload/apart", "--for=condition=Available", "--timeout", "60s")
+    cluster.veil("wait", "workload/apart", "--for=condition=Available", "--timeout", PATIENCE)
     (pid,) = running(cluster).values()
     shared = [
         kind for kind in ("pid", "mnt", "net") if os.readlink(f"/proc/{pid}/ns/{kind}") == os.readlink(f"/proc/self/ns/{kind}")
@@ -71,13 +71,13 @@ def test_kubectl_lists_and_scales(cluster: Cluster, manifest: Callable[..., Path
     environment = {**os.environ, "HOME": str(cluster.directory)}
 
     def run(*arguments: str) -> str:
-        done = subprocess.run([*kubectl, *arguments], capture_output=True, text=True, env=environment, timeout=60)
+        done = subprocess.run([*kubectl, *arguments], capture_output=True, text=True, env=environment, timeout=PATIENCE_S)
         assert done.returncode == 0, done.stderr
         return done.stdout
 
     run("apply", "-f", str(manifest("scaled")))
     assert "scaled" in run("get", "workloads")
-    run("wait", "workload/scaled", "--for=condition=Available", "--timeout=60s")
+    run("wait", "workload/scaled", "--for=condition=Available", "--timeout", PATIENCE)
     first = running(cluster)
     assert len(first) == 1
     for replicas in (2, 1):
@@ -131,7 +131,7 @@ def test_a_deployment_gets_what_it_names_also_when_that_comes_later(cluster: Clu
     for name, text in (("deployment", DEPLOYMENT), ("named", NAMED)):
         (tmp_path / f"{name}.yaml").write_text(text)
         cluster.veil("apply", "-f", str(tmp_path / f"{name}.yaml"))
-    cluster.veil("wait", "workload/named", "--for=condition=Available", "--timeout", "90s")
+    cluster.veil("wait", "workload/named", "--for=condition=Available", "--timeout", PATIENCE)
 
     def said() -> list[int]:
         text = cluster.veil("logs", "workload/named").stdout
@@ -146,12 +146,12 @@ def test_a_deployment_gets_what_it_names_also_when_that_comes_later(cluster: Clu
 def test_a_changed_template_is_rolled_out(cluster: Cluster, manifest: Callable[..., Path]) -> None:
     path = manifest("rolled", replicas=1)
     cluster.veil("apply", "-f", str(path))
-    cluster.veil("wait", "workload/rolled", "--for=condition=Available", "--timeout", "60s")
+    cluster.veil("wait", "workload/rolled", "--for=condition=Available", "--timeout", PATIENCE)
     path.write_text(path.read_text().replace("echo started", "echo began"))
     assert "configured" in cluster.veil("apply", "-f", str(path)).stdout
 
     def is_rolled_out(generation: int) -> None:
-        told = cluster.veil("rollout", "status", "workload/rolled", "--timeout", "60s").stdout
+        told = cluster.veil("rollout", "status", "workload/rolled", "--timeout", PATIENCE).stdout
         assert told.splitlines()[-1] == f"rolled: generation {generation} is rolled out"
         (instance,) = [one for one in cluster.get("instances") if one["spec"]["workload"] == "rolled"]
         assert (instance["spec"]["generation"], instance["status"]["ready"]) == (generation, True)
@@ -187,7 +187,7 @@ def test_a_group_starts_whole_or_not_at_all(cluster: Cluster, manifest: Callable
 
     file = str(manifest("ranks", replicas=3, extra=ONE_ON_EACH_NODE))
     cluster.veil("apply", "-f", file)
-    cluster.veil("wait", "workload/ranks", "--for=condition=Available", "--timeout", "90s")
+    cluster.veil("wait", "workload/ranks", "--for=condition=Available", "--timeout", PATIENCE)
     assert len({status["node"] for status in ranks(cluster) if status.get("node")}) == 3
     cluster.veil("delete", "-f", file)
     eventually(lambda: not any(cluster.all_containers().values()), what="no container left")

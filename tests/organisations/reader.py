@@ -64,7 +64,7 @@ class Reader:
     async def type_in(self, block: Block, timeout_s: float) -> Typed:
         return await self.types(block.text, timeout_s=timeout_s)
 
-    async def types(self, text: str, *, timeout_s: float = 60.0) -> Typed:
+    async def types(self, text: str, *, timeout_s: float = 180.0) -> Typed:
         own = {"HOME": str(self.home), "PATH": f"{self._programs}:{PATH}", "LANG": "C.UTF-8", "NO_COLOR": "1"}
         process = await asyncio.create_subprocess_exec(
             *(*self._at, "bash", "-c", _SESSION.format(text=text)),

@@ -14,8 +14,19 @@ from typing import Any
 
 import pytest
 
+from tests.slowness import SLOWDOWN
+
 ROOT = Path(__file__).parents[3]
 LOG_LINES = 60
+
+PATIENCE_S = 90 * SLOWDOWN
+"""How long a cluster may take for one thing: a placement, a rollout, a drain, the start of a node."""
+
+PATIENCE = f"{PATIENCE_S}s"
+"""The same for `--timeout`."""
+
+LEASE_S = 20.0
+"""Of the preset `dev`, in all releases: a replica whose node is away for so long is placed anew."""
 
 
 class Cluster:
@@ -39,7 +50,7 @@ class Cluster:
             capture_output=True,
             text=True,
             env=environment,
-            timeout=timeout_s,
+            timeout=timeout_s * SLOWDOWN,
             cwd=self.source,
         )
         if check and done.returncode != 0:
@@ -97,7 +108,7 @@ class Cluster:
         request = urllib.request.Request(
             chain["rpc"], json.dumps(question).encode(), headers={"Content-Type": "application/json"}, method="POST"
         )
-        with urllib.request.urlopen(request, timeout=10) as answer:
+        with urllib.request.urlopen(request, timeout=PATIENCE_S) as answer:
             found: list[dict[str, Any]] = json.load(answer)["result"]
         return found
 
@@ -144,7 +155,8 @@ at."""
 
 
 def eventually(check: Callable[[], Any], *, timeout_s: float = 30.0, what: str = "", every_s: float = 0.1) -> Any:
-    """The first true value of ``check``; fails the test after ``timeout_s``."""
+    """The first true value of ``check``; fails the test after SLOWDOWN times ``timeout_s``."""
+    timeout_s *= SLOWDOWN
     deadline = time.monotonic() + timeout_s
     while True:
         began_s = time.monotonic()

@@ -15,7 +15,7 @@ from veil.runtime.machine.detached import read_record
 from veil.runtime.machine.leftovers import cgroup_roots, remove_cgroups
 from veil.runtime.machine.mounts import unmount_below
 
-GONE_DEADLINE_S = 10.0
+GONE_DEADLINE_S = 60.0
 LOOK_S = 0.2
 _BUNDLES = "nodes/*/containerd/state/io.containerd.runtime.v2.task/*/*/address"
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
 from tests.integration.signatures.signing import ISSUER, SigningSite, signing_site
 from veil.runtime.images.busybox import BUSYBOX_IMAGE, build_busybox
 
@@ -46,7 +46,7 @@ def test_an_image_runs_once_its_signer_has_signed_it(
         path = manifest(name)
         path.write_text(path.read_text().replace(BUSYBOX_IMAGE, site.image(name)))
     cluster.veil("apply", "-f", str(tmp_path / "signed.yaml"), "-f", str(tmp_path / "unsigned.yaml"))
-    cluster.veil("wait", "workload/signed", "--for=condition=Available", "--timeout", "110s")
+    cluster.veil("wait", "workload/signed", "--for=condition=Available", "--timeout", PATIENCE)
     eventually(
         lambda: (
             f"signed by ann ({ANN} at {ISSUER}): it has no" in " ".join(cluster.veil("why", "workload/unsigned").stdout.split())

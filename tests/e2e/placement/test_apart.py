@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
 
@@ -76,7 +76,7 @@ def test_a_site_survives_an_organisation_that_leaves(cluster: Cluster, tmp_path:
     eventually(visits, timeout_s=60, what="the visitor reaches the site")
     leaving = ("node-2", "--dir", cluster.members["node-2"]["directory"])
     try:
-        cluster.veil("node", "drain", *leaving, "--timeout", "120s", timeout_s=150)
+        cluster.veil("node", "drain", *leaving, "--timeout", PATIENCE)
         eventually(lambda: ready_by_node(cluster).total() == 3, timeout_s=90, what="three replicas are ready again")
         after, before = ready_by_node(cluster), len(visits())
         eventually(lambda: len(visits()) > before + 5, timeout_s=60, what="the visitor goes on")

@@ -8,7 +8,8 @@ from pathlib import Path
 
 import yaml
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.e2e.cluster.full_rounds import is_checked, place_until
 
 ROOT = Path(__file__).parents[3]
 
@@ -27,7 +28,7 @@ def with_placement(path: Path, **placement: object) -> str:
 def test_replicas_that_are_kept_apart_are_on_three_nodes(cluster: Cluster) -> None:
     file = str(ROOT / "manifests" / "spread.yaml")
     cluster.veil("apply", "-f", file)
-    cluster.veil("wait", "workload/spread", "--for=condition=Available", "--timeout", "90s")
+    cluster.veil("wait", "workload/spread", "--for=condition=Available", "--timeout", PATIENCE)
     assert len({one["status"]["node"] for one in placed(cluster, "spread")}) == 3  # type: ignore[index]
     cluster.veil("delete", "-f", file)
 
@@ -46,13 +47,8 @@ def test_a_fourth_replica_finds_no_node_of_its_own(cluster: Cluster, manifest: C
 
 
 def test_decisions_are_checked_by_more_members_than_needed(cluster: Cluster, manifest: Callable[..., Path]) -> None:
-    file = str(manifest("checked", replicas=2))
-    cluster.veil("apply", "-f", file)
-    cluster.veil("wait", "workload/checked", "--for=condition=Available", "--timeout", "90s")
-    for one in placed(cluster, "checked"):
-        conditions = {entry["type"]: entry for entry in one["status"]["conditions"]}  # type: ignore[index]
-        assert conditions["DecryptionChecked"]["reason"] == "QuorumAgreed"
-    cluster.veil("delete", "-f", file)
+    place_until(cluster, manifest("checked", replicas=2), lambda: is_checked(cluster, "checked"), what="QuorumAgreed")
+    cluster.veil("delete", "workload", "checked")
 
 
 def test_a_profile_that_the_epoch_has_no_circuits_of_places_nothing(cluster: Cluster, manifest: Callable[..., Path]) -> None:
@@ -73,7 +69,7 @@ def test_a_profile_that_the_epoch_has_no_circuits_of_places_nothing(cluster: Clu
         )
     finally:
         policy("set", "--profile", "default", "--keystore", admin)
-    cluster.veil("wait", "workload/profiled", "--for=condition=Available", "--timeout", "90s")
+    cluster.veil("wait", "workload/profiled", "--for=condition=Available", "--timeout", PATIENCE)
     cluster.veil("delete", "-f", file)
 
 
