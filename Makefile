@@ -77,22 +77,25 @@ unit: setup ## all logic in virtual time, long simulations too
 integration: setup ## each part against the real thing: anvil, libp2p, Concrete, containerd, kubectl
 	@$(SUITE) integration
 
+# $(call CONDA,folder,packages). What a failed try leaves would pass for the tool, or hinder the next try.
+CONDA = micromamba create --quiet --yes --prefix $(1) --channel conda-forge $(2) || { rm -rf $(1); exit 1; }
+
 # Copies are tested with a current restic beside that of Debian, and against a real S3 server.
 .setup/restic/bin/restic: | .setup
-	@micromamba create --quiet --yes --prefix .setup/restic --channel conda-forge restic=0.18.1
+	@$(call CONDA,.setup/restic,restic=0.18.1)
 
 .setup/minio/bin/minio: | .setup
-	@micromamba create --quiet --yes --prefix .setup/minio --channel conda-forge minio-server=2025.01.20.14.49.07
+	@$(call CONDA,.setup/minio,minio-server=2025.01.20.14.49.07)
 
 # Signed images are tested with signatures that the real cosign makes.
 .setup/cosign/bin/cosign: | .setup
 	@echo "==> cosign in .setup/cosign"
-	@micromamba create --quiet --yes --prefix .setup/cosign --channel conda-forge cosign=3.0.4
+	@$(call CONDA,.setup/cosign,cosign=3.0.4)
 
 # What Veil makes of a kustomization is compared with what kustomize makes of it.
 .setup/kustomize/bin/kustomize: | .setup
 	@echo "==> kustomize in .setup/kustomize"
-	@micromamba create --quiet --yes --prefix .setup/kustomize --channel conda-forge kustomize=5.8.1
+	@$(call CONDA,.setup/kustomize,kustomize=5.8.1)
 
 FORGE := node_modules/@foundry-rs/forge-linux-amd64/bin
 .PHONY: test-contracts
@@ -120,21 +123,31 @@ test-docker: setup .setup/dockerd ## the docker runtime against a dockerd of its
 	@if command -v dockerd >/dev/null; then mkdir -p $@; else cd .setup && rm -f docker.io_*.deb && apt-get download -qq docker.io && \
 		dpkg -x docker.io_*.deb dockerd.new && rm docker.io_*.deb && mv dockerd.new dockerd; fi
 
-# Built by Go, from the module proxy. These flags leave out what takes the compiler longest; no test measures their speed.
-GO_INSTALL = @command -v go >/dev/null || { echo "Go is not installed, and it builds $@: see https://go.dev/doc/install" >&2; exit 1; }; \
-	GOBIN="$(CURDIR)/$(@D)" go install -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
+# Built by Go, in two steps: `modules` downloads, and the compiler then finds everything in Go's cache and waits for no server.
+GO_PACKAGES_geth := github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
+GO_PACKAGES_containerd := $(patsubst %,github.com/containerd/containerd/v2/cmd/%@v2.4.2,containerd containerd-shim-runc-v2)
+GO_PACKAGES_kube-router := github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
+
+# With -n Go compiles nothing. It prints what it would run, and an error last.
+.setup/%/modules:
+	@command -v go >/dev/null || { echo "Go is not installed, and it builds $*: see https://go.dev/doc/install" >&2; exit 1; }
+	@echo "==> Go modules of $*"
+	@mkdir -p $(@D) && go install -n -pgo=off $(GO_PACKAGES_$*) 2>$@.log || { grep -v '^go: downloading' $@.log >&2; exit 1; }
+	@rm $@.log && touch $@
+
+# These flags leave out what takes the compiler longest; no test measures the programs' speed.
+GO_INSTALL = @echo "==> $(@F) in $(@D)"; \
+	GOPROXY="file://$$(go env GOMODCACHE)/cache/download,$$(go env GOPROXY)" GOBIN="$(CURDIR)/$(@D)" \
+	go install -pgo=off -gcflags='all=-l -dwarf=false' -ldflags='-s -w'
 GETH := .setup/geth/bin/geth
 CONTAINERD := .setup/containerd/bin
-
-$(GETH): | .setup
-	@echo "==> geth in $(@D)"
-	$(GO_INSTALL) github.com/ethereum/go-ethereum/cmd/geth@v1.17.10
-
-$(CONTAINERD)/%: | .setup
-	@echo "==> $* in $(@D)"
-	$(GO_INSTALL) github.com/containerd/containerd/v2/cmd/$*@v2.4.2
-
 CONTAINERD_PROGRAMS := $(CONTAINERD)/containerd $(CONTAINERD)/containerd-shim-runc-v2
+
+$(GETH): | .setup/geth/modules
+	$(GO_INSTALL) $(GO_PACKAGES_geth)
+
+$(CONTAINERD_PROGRAMS): | .setup/containerd/modules
+	$(GO_INSTALL) $(GO_PACKAGES_containerd)
 
 .PHONY: test-geth
 test-geth: setup $(GETH) ## the chain's conformance suite, the released registries' upgrade and the organisations' story on geth (Go builds it first; root)
@@ -229,17 +242,15 @@ bench-apply: setup .setup/dockerd .setup/kubernetes ## from `veil apply` to runn
 .setup/kubernetes: | .setup
 	@echo "==> Kubernetes, etcd and CoreDNS in $@"
 	@command -v micromamba >/dev/null || { echo "micromamba is not installed, and it fetches Kubernetes from conda-forge" >&2; exit 1; }
-	@micromamba create --quiet --yes --prefix $@ --channel conda-forge kubernetes-server=1.34.3 kubernetes-node=1.34.3 \
-		kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4 || { rm -rf $@; exit 1; }
+	@$(call CONDA,$@,kubernetes-server=1.34.3 kubernetes-node=1.34.3 kubernetes-client=1.34.3 etcd=3.4.16 coredns=1.8.4)
 
 # The test cluster's network enforces no NetworkPolicy by itself.
 .setup/enforcer: bench/kubernetes/enforcer.txt | .setup .setup/kube-router/bin/kube-router
 	@SUDO="$(SUDO)" packaging/install-debian $<
 	@touch $@
 
-.setup/kube-router/bin/kube-router: | .setup
-	@echo "==> kube-router in $(@D)"
-	$(GO_INSTALL) github.com/cloudnativelabs/kube-router/v2/cmd/kube-router@v2.1.0
+.setup/kube-router/bin/kube-router: | .setup/kube-router/modules
+	$(GO_INSTALL) $(GO_PACKAGES_kube-router)
 
 .PHONY: test-kubernetes
 test-kubernetes: setup .setup/kubernetes .setup/clients .setup/enforcer .setup/capture image ## a real Kubernetes of two machines as one member: its parts, then the stories (root)
@@ -261,8 +272,10 @@ e2e: setup ## a whole cluster, and machines that become members by the manual al
 # Helm comes from conda-forge, where micromamba is; Debian has none.
 .setup/clients: tests/e2e/clients/requirements.txt | .setup
 	@echo "==> Helm, and Kubernetes' client for Python, in $@"
-	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --no-deps --no-compile --upgrade --target $@ -r $<
-	@command -v helm >/dev/null || micromamba create --quiet --yes --prefix $@/helm --channel conda-forge kubernetes-helm=4.2.0
+	@$(BIN)/pip install --quiet --disable-pip-version-check --require-hashes --no-deps --no-compile --upgrade --target $@ -r $< || \
+		{ rm -rf $@; exit 1; }
+	@command -v helm >/dev/null || micromamba create --quiet --yes --prefix $@/helm --channel conda-forge kubernetes-helm=4.2.0 || \
+		{ rm -rf $@; exit 1; }
 	@touch $@
 
 .PHONY: test-channel
@@ -287,8 +300,8 @@ test-nat: setup ## three organisations that others cannot simply dial: a router,
 	@$(PYTEST) tests/organisations/test_behind_nat.py
 
 # It needs the repository's history: a shallow clone has to get it first (`git fetch --unshallow`).
-test-upgrade: setup ## a cluster of each released version, opened and gone on with by this one (three minutes)
-	@$(SUITE) upgrade
+test-upgrade: setup ## a cluster of each released version, opened and gone on with by this one (a quarter of an hour)
+	@VEIL_TEST_EVERY_RELEASE=yes $(PYTEST) -n 2 --dist loadgroup tests/upgrade
 
 .PHONY: test-side-by-side
 test-side-by-side: setup ## nodes of the last release beside present ones, in each order of updates (ten minutes; RELEASE= an earlier one)

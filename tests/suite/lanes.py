@@ -18,11 +18,18 @@ LANES = 2
 TEARDOWN_S = 120.0
 """How long a part that is told to end has to take down its clusters."""
 
+INSTALL_PAUSES_S = (15.0, 60.0)
+"""The pauses before the second and the third try at a tool that is required: a registry can be away for a moment."""
+
+LAST_LINES, LINE_MAX = 20, 300
+"""So much of a failed program's output is repeated in the verdict, because a reader of CI may get only the end of all output."""
+
 
 class Lanes:
     """Each lane takes the first waiting part whose tools are installed. One more lane installs the tools, in the parts' order.
 
-    If a tool cannot be installed, its tests skip themselves. With ``tools_required`` the parts that need it fail instead.
+    If a tool cannot be installed, its tests skip themselves. With ``tools_required`` it gets further tries, and then the
+    parts that need it fail.
     """
 
     def __init__(self, parts: Sequence[Part], directory: Path, progress: Progress, *, tools_required: bool) -> None:
@@ -30,12 +37,12 @@ class Lanes:
         self._directory = directory
         self._progress = progress
         self._tools_required = tools_required
-        self._installed: dict[Part, bool] = {}
-        """Whether each tool that was tried is there."""
+        self._installed: dict[Part, Attempt] = {}
+        """The last try at each tool."""
         self._changed = asyncio.Event()
         self._runs: list[PartRun] = []
         self._running: set[asyncio.subprocess.Process] = set()
-        self._stopped = False
+        self._stopped = asyncio.Event()
 
     async def run(self) -> list[PartRun]:
         """Returns what became of each part."""
@@ -44,7 +51,7 @@ class Lanes:
 
     def stop(self) -> None:
         """No further part begins, and those that run are told to end as a terminal does it: the whole group is."""
-        self._stopped = True
+        self._stopped.set()
         self._changed.set()
         self._signal(signal.SIGINT)
         asyncio.get_running_loop().call_later(TEARDOWN_S, self._signal, signal.SIGKILL)
@@ -56,24 +63,38 @@ class Lanes:
 
     async def _install(self) -> None:
         for tool in dict.fromkeys(tool for part in self._waiting for tool in part.tools):
-            if self._stopped:
+            if self._stopped.is_set():
                 return
-            self._installed[tool] = (await self._attempt(tool, tool.name)).code == 0
+            self._installed[tool] = await self._try_to_install(tool)
             self._changed.set()
+
+    async def _try_to_install(self, tool: Part) -> Attempt:
+        attempt = await self._attempt(tool, tool.name)
+        for pause_s in INSTALL_PAUSES_S if self._tools_required else ():
+            if not attempt.code or await self._is_stopped_within(pause_s):
+                break
+            attempt = await self._attempt(tool, tool.name)
+        return attempt
+
+    async def _is_stopped_within(self, pause_s: float) -> bool:
+        with suppress(TimeoutError):
+            await asyncio.wait_for(self._stopped.wait(), pause_s)
+        return self._stopped.is_set()
 
     async def _lane(self) -> None:
         while part := await self._next():
-            lacking = [tool.name for tool in part.tools if not self._installed[tool]]
+            tries = {tool.name: self._installed[tool] for tool in part.tools}
+            lacking = [f"{name} failed:\n{last.last_lines}" for name, last in tries.items() if last.code]
             if lacking and self._tools_required:
-                self._runs.append(PartRun(part, why_not=f"{', '.join(lacking)} failed"))
+                self._runs.append(PartRun(part, why_not="\n".join(lacking)))
                 continue
             attempts = [await self._attempt(part, part.name)]
-            if attempts[0].code and not part.program and not self._stopped:
+            if attempts[0].code and not part.program and not self._stopped.is_set():
                 attempts.append(await self._attempt(part, f"{part.name}-again", after=self._notes(part.name)))
             self._runs.append(PartRun(part, attempts))
 
     async def _next(self) -> Part | None:
-        while self._waiting and not self._stopped:
+        while self._waiting and not self._stopped.is_set():
             for part in self._waiting:
                 if self._installed.keys() >= set(part.tools):
                     self._waiting.remove(part)
@@ -99,9 +120,13 @@ class Lanes:
                 start_new_session=True,
             )
         self._running.add(process)
-        if self._stopped:
+        if self._stopped.is_set():
             process.send_signal(signal.SIGINT)
-        attempt = Attempt(await process.wait(), read_notes(notes))
+        attempt = Attempt(await process.wait(), read_notes(notes), _last_lines(log))
         self._running.remove(process)
         self._progress.ends(name, attempt, log)
         return attempt
+
+
+def _last_lines(log: Path) -> str:
+    return "\n".join(line[:LINE_MAX] for line in log.read_text(errors="replace").strip().splitlines()[-LAST_LINES:])

@@ -35,19 +35,24 @@ class Part:
 
 _MAKE = ("make", "--no-print-directory")
 
-_WHEN_IDLE = """
+_DOWNLOAD_THEN_COMPILE = """
+make --no-print-directory "$0" || exit
 { echo 19 >/proc/self/autogroup; chrt --idle --pid 0 $$; } 2>/dev/null
-exec nice -n 19 "$@"
+exec nice -n 19 make --no-print-directory "$@"
 """
-"""Runs a program on processor time that no test wants. Linux shares time between sessions first, and each part has its own."""
+"""Only the compiler runs on processor time that no test wants: a download would miss its deadlines there.
+
+Linux shares time between sessions first, and each part has its own.
+"""
 
 
 def _fetched(name: str, target: str) -> Part:
     return Part(name=f"get-{name}", program=(*_MAKE, f".setup/{target}"))
 
 
-def _built(name: str, *targets: str) -> Part:
-    return Part(name=f"build-{name}", program=("sh", "-c", _WHEN_IDLE, "sh", *_MAKE, *(f".setup/{one}" for one in targets)))
+def _built(name: str, *programs: str) -> Part:
+    targets = (f".setup/{name}/modules", *(f".setup/{name}/bin/{one}" for one in programs))
+    return Part(name=f"build-{name}", program=("sh", "-c", _DOWNLOAD_THEN_COMPILE, *targets))
 
 
 _BROWSER = _fetched("browser", "browser")
@@ -58,8 +63,8 @@ _KUSTOMIZE = _fetched("kustomize", "kustomize/bin/kustomize")
 _MINIO = _fetched("minio", "minio/bin/minio")
 _RESTIC = _fetched("restic", "restic/bin/restic")
 _RUNSC = _fetched("runsc", "runsc")
-_CONTAINERD = _built("containerd", "containerd/bin/containerd", "containerd/bin/containerd-shim-runc-v2")
-_GETH = _built("geth", "geth/bin/geth")
+_CONTAINERD = _built("containerd", "containerd", "containerd-shim-runc-v2")
+_GETH = _built("geth", "geth")
 
 
 def _several(processes: int | str, how: str = "worksteal") -> tuple[str, ...]:
@@ -102,6 +107,7 @@ INTEGRATION = (
     *map(_integration, ("ceremony", "controllers", "manifest", "guardian", "bench", "suite")),
 )
 
+# A part has one cluster at a time: beside a third one, a node needs a minute to start.
 REST = (
     Part(
         name="e2e",
@@ -109,7 +115,7 @@ REST = (
         tools=(_COSIGN, _CLIENTS, _BROWSER),
     ),
     _unit("long", "long"),
-    Part(name="upgrade", tests=("tests/upgrade",), workers=_several(2, "loadgroup")),
+    Part(name="upgrade", tests=("tests/upgrade",)),
     Part(name="storms", tests=("tests/storms",)),
     *INTEGRATION,
     Part(name="kubernetes", tests=("tests/kubernetes", "--ignore=tests/kubernetes/stories", "-m", "short"), tools=(_KUBERNETES,)),

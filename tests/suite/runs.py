@@ -13,6 +13,8 @@ class Attempt:
 
     code: int
     notes: Notes
+    last_lines: str = ""
+    """The end of what it printed."""
 
 
 @dataclass(frozen=True, slots=True)

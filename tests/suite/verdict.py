@@ -1,6 +1,7 @@
 """The last word on a run: what took longest, what was skipped and why, what failed, and how many there are of each."""
 
 import signal
+import textwrap
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -55,7 +56,7 @@ class Verdict:
 
 
 def _listed(findings: Sequence[Finding]) -> list[str]:
-    return [line for one in findings for line in (f"  {one.part}: {one.what}", f"      {one.reason}")]
+    return [line for one in findings for line in (f"  {one.part}: {one.what}", textwrap.indent(one.reason, " " * 6))]
 
 
 def judge(runs: Sequence[PartRun]) -> Verdict:
@@ -93,7 +94,7 @@ def _loss(part: Part, attempt: Attempt, *, again: bool) -> tuple[str, str] | Non
     code, notes = attempt.code, attempt.notes
     end = f"ended by {signal.Signals(-code).name}" if code < 0 else f"ended with {code}"
     if part.program:
-        return (end, "see what it printed") if code else None
+        return (end, attempt.last_lines or "it printed nothing") if code else None
     if code < 0 or not notes.complete:
         return end, f"while it ran {', '.join(notes.running()) or 'no test'}"
     if again and code == pytest.ExitCode.NO_TESTS_COLLECTED:

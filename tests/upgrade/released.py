@@ -10,11 +10,12 @@ import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from pathlib import Path
+from typing import Any
 
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
 
 RELEASES = {
     "0.1.0": "c9d81ba6c030556bd9fb2028119d0a26a6ed3f0e",
@@ -27,10 +28,13 @@ RELEASES = {
 }
 """The commit of each: later versions open its clusters. What the first one can start a node with is below."""
 
-EACH_RELEASE = [pytest.param(release, marks=pytest.mark.xdist_group(release)) for release in RELEASES]
-"""For a test of each. The tests of one release follow each other, and run beside those of another one."""
 
-EACH_EARLIER_REGISTRY = EACH_RELEASE[: list(RELEASES).index("0.4.0")]
+def each_of(releases: Iterable[str]) -> list[Any]:
+    """Returns parameters for a test of each. The tests of one release follow each other, and run beside those of another one."""
+    return [pytest.param(release, marks=pytest.mark.xdist_group(release)) for release in releases]
+
+
+EACH_EARLIER_REGISTRY = each_of(list(RELEASES)[: list(RELEASES).index("0.4.0")])
 """The releases whose registry has other code than today's, and so can be upgraded."""
 
 _START_NODE = """
@@ -75,7 +79,9 @@ class ReleasedCluster(Cluster):
     def start_node(self, name: str) -> None:
         """Begin it; it waits for a chain that is not there yet."""
         command = [sys.executable, "-c", _START_NODE, str(self.directory), name]
-        subprocess.run(command, check=True, cwd=self.source, env={**os.environ, "PYTHONPATH": str(self.source)}, timeout=60)
+        subprocess.run(
+            command, check=True, cwd=self.source, env={**os.environ, "PYTHONPATH": str(self.source)}, timeout=PATIENCE_S
+        )
 
 
 def strangers(processes: Iterable[psutil.Process], tree: Path) -> list[str]:

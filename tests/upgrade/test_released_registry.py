@@ -15,6 +15,7 @@ from eth_abi.abi import encode as abi_encode
 from eth_hash.auto import keccak
 
 from tests.doubles.chain.registry import FAKE_PARTS
+from tests.e2e.cluster.dev_cluster import PATIENCE_S
 from tests.integration.geth.chain import Geth
 from tests.upgrade.chain import Anvil, chain_in
 from tests.upgrade.released import EACH_EARLIER_REGISTRY, check_out
@@ -89,7 +90,9 @@ class Old:
         """The workloads as the released program sees them, after it checked the hash chain over all events."""
         command = [sys.executable, "-c", _READ, self.chain.rpc_url, self.registry, str(self.block)]
         environment = {**os.environ, "PYTHONPATH": str(self.tree)}
-        done = subprocess.run(command, cwd=self.tree, env=environment, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run(
+            command, cwd=self.tree, env=environment, capture_output=True, text=True, timeout=PATIENCE_S, check=False
+        )
         assert done.returncode == 0, done.stderr
         return {key: (generation, envelope) for key, (generation, envelope) in json.loads(done.stdout).items()}
 

@@ -18,7 +18,7 @@ from typing import Any
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import processes_of
 from tests.e2e.cluster.rotation import committee_of_all, hold, switch_to
 from tests.upgrade.released import RELEASES, ReleasedCluster, check_out
@@ -132,7 +132,7 @@ class Space:
     def runs_everywhere(self, says: str) -> None:
         """Both see it, and read what all of its replicas say."""
         for node in (self.owner, self.friend):
-            self.veil(node, "rollout", "status", "workload/greeter", "--timeout", "90s")
+            self.veil(node, "rollout", "status", "workload/greeter", "--timeout", PATIENCE)
             assert sorted(self.instances(node).values()) == list(NODES), node
             eventually(lambda node=node: self._is_said(node, says), what=f"{node} reads {says!r} of all in {self.name}")
 
@@ -179,7 +179,7 @@ def all_work_for_all(spaces: list[Space]) -> None:
         space.runs_everywhere("two")
         space.veil(space.friend, "delete", "workload", "greeter")
     for space in spaces:
-        space.veil(space.owner, "wait", "workload/greeter", "--for=delete", "--timeout", "60s")
+        space.veil(space.owner, "wait", "workload/greeter", "--for=delete", "--timeout", PATIENCE)
 
 
 def test_nodes_of_the_last_release_work_beside_present_ones(mixed: Mixed) -> None:

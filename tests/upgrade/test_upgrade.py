@@ -3,6 +3,9 @@
 One cluster, one flow: the released version brings it up and fills it; the power goes in the middle of a rollout; two nodes come
 back with the present code and one with the old, work together, and then the third is updated as well, and the keys are rotated.
 What runs is judged by the machine's processes, rights by who is refused.
+
+`make test-upgrade` takes every release through that flow. `make test-all` does so with the oldest and the two newest. The
+clusters of the others come back with the present code on all nodes, and have to show everything that they stored.
 """
 
 import json
@@ -22,10 +25,11 @@ from typing import Any
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import ROOT, Cluster, chosen_runtime, eventually
+from tests.e2e.cluster.chain_state import freeze_chain
+from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster, chosen_runtime, eventually
 from tests.e2e.cluster.machine import Watched, cut_power, processes_of, running
 from tests.e2e.cluster.rotation import committee_of_all, hold, key, own_status, switch_to
-from tests.upgrade.released import EACH_RELEASE, ReleasedCluster, check_out, strangers
+from tests.upgrade.released import RELEASES, ReleasedCluster, check_out, each_of, strangers
 from tests.upgrade.user import (
     APART,
     NODES,
@@ -45,11 +49,12 @@ from veil.wire.policy import release_of, version_text
 
 pytestmark = [pytest.mark.e2e, pytest.mark.timeout(900)]
 
-LEASE_S = 20.0
-"""Of the preset `dev`: a replica that was not renewed for so long is placed anew."""
+_ALL = list(RELEASES)
+WHOLE_FLOW = _ALL if os.environ.get("VEIL_TEST_EVERY_RELEASE") else [_ALL[0], *_ALL[-2:]]
+OPENED_ONLY = [release for release in _ALL if release not in WHOLE_FLOW]
 
 
-@pytest.fixture(params=EACH_RELEASE)
+@pytest.fixture
 def old(request: pytest.FixtureRequest) -> Iterator[ReleasedCluster]:
     """A cluster that the released version brought up; the present one takes it down."""
     home = Path(tempfile.mkdtemp(prefix="veil-up-"))
@@ -83,13 +88,6 @@ def begin_rollout(cluster: Cluster) -> None:
     apply(cluster, workload("rolling", replicas=3, says="two"))
     eventually(lambda: containers(cluster, "rolling", 2), timeout_s=60, what="the first replica of the new template")
     assert containers(cluster, "rolling", 1), "the rollout was over before the power went"
-
-
-def let_the_chain_write(cluster: Cluster) -> None:
-    """The first release has no second copy of the chain's state: a cut in the middle of a write would only test anvil."""
-    state = cluster.directory / "chain" / "anvil.json"
-    before_ns = state.stat().st_mtime_ns
-    eventually(lambda: state.stat().st_mtime_ns != before_ns and state.read_bytes()[-1:] == b"}", what="a written state")
 
 
 def come_back(cluster: Cluster, old: ReleasedCluster) -> None:
@@ -141,14 +139,15 @@ class Kept:
 
 
 def before(old: ReleasedCluster) -> Kept:
-    """All that the released version does."""
+    """All that the released version does, until it loses its power."""
     for name in NODES:
         code_of(old, name, old.source)
     fill(old)
     kept = Kept({name: containers(old, name) for name in ("steady", "closed", "shared")}, rights(old))
     assert {node for node, _ in kept.containers["steady"]} == set(NODES)
     begin_rollout(old)
-    let_the_chain_write(old)
+    freeze_chain(old.directory)
+    cut_power(old.directory)
     return kept
 
 
@@ -248,7 +247,7 @@ def rotation_to_sealed_marks_replaces_no_container(new: Cluster) -> None:
 
 def all_can_be_changed_and_deleted(new: Cluster, kept: Kept) -> None:
     apply(new, workload("steady", replicas=2, placement=APART), workload("closed", replicas=2, confidential=True, says="two"))
-    assert "is rolled out" in new.veil("rollout", "status", "workload/closed", "--timeout", "90s").stdout
+    assert "is rolled out" in new.veil("rollout", "status", "workload/closed", "--timeout", PATIENCE).stdout
     eventually(lambda: len(containers(new, "steady")) == 2, timeout_s=60, what="two replicas of three")
     assert containers(new, "steady") < kept.containers["steady"], "scaling replaced what ran"
     new.veil("delete", "workload", "shared", "-n", "team")
@@ -257,18 +256,23 @@ def all_can_be_changed_and_deleted(new: Cluster, kept: Kept) -> None:
     new.veil("delete", "namespace", "team")
 
 
+def all_goes_on(new: Cluster, kept: Kept) -> None:
+    """What ran runs again, what was stored is there, and the rollout ends."""
+    for name, there in kept.containers.items():
+        eventually(lambda: containers(new, name) == there, timeout_s=60, what=f"{name} runs where it ran: {there}")  # noqa: B023
+    everything_is_there(new, kept.rights)
+    assert "is rolled out" in new.veil("rollout", "status", "workload/rolling", "--timeout", PATIENCE).stdout
+    eventually(lambda: len(containers(new, "rolling")) == 3, timeout_s=30, what="the last container of the old template ends")
+    assert len(containers(new, "rolling", 2)) == 3, "the rollout has not ended"
+
+
 def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
     """All that the present version finds and does."""
     with Watched(new.directory) as watched:
         come_back(new, old)
         code_of(new, "node-1", ROOT)
         code_of(new, "node-3", old.source)
-        for name, there in kept.containers.items():
-            eventually(lambda: containers(new, name) == there, timeout_s=60, what=f"{name} runs where it ran: {there}")  # noqa: B023
-        everything_is_there(new, kept.rights)
-        assert "is rolled out" in new.veil("rollout", "status", "workload/rolling", "--timeout", "90s").stdout
-        eventually(lambda: len(containers(new, "rolling")) == 3, timeout_s=30, what="the last container of the old template ends")
-        assert len(containers(new, "rolling", 2)) == 3, "the rollout has not ended"
+        all_goes_on(new, kept)
         both_versions_work_together(old, new)
     assert watched.looks
     assert not watched.twins, f"ran twice, in so many looks: {watched.twins}"
@@ -279,7 +283,19 @@ def after(old: ReleasedCluster, new: Cluster, kept: Kept) -> None:
     all_can_be_changed_and_deleted(new, kept)
 
 
+@pytest.mark.parametrize("old", each_of(WHOLE_FLOW), indirect=True)
 def test_a_cluster_of_a_released_version_goes_on(old: ReleasedCluster) -> None:
-    kept = before(old)
-    cut_power(old.directory)
-    after(old, Cluster(old.directory, old.runtime), kept)
+    after(old, Cluster(old.directory, old.runtime), before(old))
+
+
+@pytest.mark.skipif(not OPENED_ONLY, reason="every release takes the whole flow")
+@pytest.mark.parametrize("old", each_of(OPENED_ONLY), indirect=True)
+def test_what_a_released_version_stored_opens(old: ReleasedCluster) -> None:
+    kept, new = before(old), Cluster(old.directory, old.runtime)
+    with Watched(new.directory) as watched:
+        new.veil("dev", "start", "--dir", str(new.directory), timeout_s=UP_TIMEOUT_S)
+        for name in NODES:
+            code_of(new, name, ROOT)
+        all_goes_on(new, kept)
+    assert watched.looks
+    assert not watched.twins, f"ran twice, in so many looks: {watched.twins}"

@@ -5,7 +5,7 @@ import subprocess
 import tempfile
 from typing import Any
 
-from tests.e2e.cluster.dev_cluster import Cluster
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster
 from tests.e2e.cluster.machine import running
 
 NODES = ("node-1", "node-2", "node-3")
@@ -53,7 +53,7 @@ def apply(cluster: Cluster, *objects: dict[str, Any], at: str = "", check: bool 
 
 def wait_for(cluster: Cluster, *names: str, namespace: str = "default") -> None:
     for name in names:
-        cluster.veil("wait", f"workload/{name}", "-n", namespace, "--for=condition=Available", "--timeout", "90s")
+        cluster.veil("wait", f"workload/{name}", "-n", namespace, "--for=condition=Available", "--timeout", PATIENCE)
 
 
 def instances(cluster: Cluster, name: str) -> dict[str, dict[str, Any]]:

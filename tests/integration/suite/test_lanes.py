@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.suite.lanes import LANES, Lanes
+from tests.suite.lanes import LANES, LAST_LINES, Lanes
 from tests.suite.parts import Part
 from tests.suite.progress import Progress
 from tests.suite.runs import PartRun
@@ -126,10 +126,33 @@ async def test_a_part_that_waits_for_its_tool_holds_up_no_lane(tmp_path: Path) -
     assert [run.attempts[0].code for run in runs] == [0] * (LANES + 1)
 
 
+@pytest.fixture
+def no_pauses(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("tests.suite.lanes.INSTALL_PAUSES_S", (0.0, 0.0))
+
+
+@pytest.mark.usefixtures("no_pauses")
+async def test_a_required_tool_gets_further_tries(tmp_path: Path) -> None:
+    tool = shell(tmp_path, "get-cosign", "echo >>tries && test $(wc -l <tries) = 2")
+    verdict = judge(await lanes_of(tmp_path, shell(tmp_path, "signatures", "true", tool), tools_required=True).run())
+    assert (verdict.good, (tmp_path / "tries").read_text()) == (True, "\n\n")
+
+
+@pytest.mark.usefixtures("no_pauses")
+async def test_the_verdict_has_the_last_lines_of_a_tool_and_of_a_program_that_failed(tmp_path: Path) -> None:
+    needy = shell(tmp_path, "geth", "true", shell(tmp_path, "build-geth", "seq 100; false"))
+    runs = await lanes_of(tmp_path, needy, shell(tmp_path, "lint", "echo line too long; false"), tools_required=True).run()
+    text, last = judge(runs).text(), "".join(f"      {number}\n" for number in range(101 - LAST_LINES, 101))
+    assert f"  geth: did not run\n      build-geth failed:\n{last}" in text
+    assert "  lint: ended with 1\n      line too long\n" in text
+
+
+@pytest.mark.usefixtures("no_pauses")
 @pytest.mark.parametrize("required", [False, True])
 async def test_a_tool_that_cannot_be_installed_fails_the_run_where_it_is_required(tmp_path: Path, required: bool, capfd) -> None:
-    part = shell(tmp_path, "signatures", "touch ran", shell(tmp_path, "get-cosign", "echo no micromamba; false"))
+    part = shell(tmp_path, "signatures", "touch ran", shell(tmp_path, "get-cosign", "echo no micromamba | tee -a tries; false"))
     failed, _ = told(await lanes_of(tmp_path, part, tools_required=required).run())
-    assert failed == ({("signatures", "did not run", "get-cosign failed")} if required else set())
+    assert failed == ({("signatures", "did not run", "get-cosign failed:\nno micromamba")} if required else set())
+    assert len((tmp_path / "tries").read_text().splitlines()) == (3 if required else 1)
     assert (tmp_path / "ran").exists() != required
     assert "no micromamba" in capfd.readouterr().out
