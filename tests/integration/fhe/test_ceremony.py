@@ -64,8 +64,9 @@ def test_no_public_artifact_holds_the_secret(world) -> None:
 @pytest.mark.asyncio(loop_scope="session")
 async def test_outputs_have_the_noise_that_the_budget_assumes(world, evaluator) -> None:
     bits = secret_bits(world)
-    errors = []
-    for _ in range(4):
+    errors: list[int] = []
+    # Half a bit is twice the variance. 100 samples show that by chance in 2e-8 of all runs (chi-squared), and 20 in 0.3 %.
+    while len(errors) < 100:
         telemetry = [world.raw_telemetry(3) for _ in range(4)]
         done = await evaluator.evaluate(CIRCUIT, world.raw_demand(), telemetry)
         for row, bit in zip(vectors.open_result(done.result, world.key.name), world.open(done.result), strict=True):
