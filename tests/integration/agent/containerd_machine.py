@@ -9,6 +9,7 @@ from ipaddress import IPv4Network
 from pathlib import Path
 from typing import Any
 
+from tests.doubles.waiting import ENOUGH_S
 from veil.agent.agent import Agent, AgentSetup
 from veil.agent.dataset_guard import DatasetGuard
 from veil.agent.machine.consent import Consent
@@ -90,7 +91,7 @@ class Machine:
 
     async def said(self, key: ReplicaKey, lines: int) -> list[str]:
         """What the Instance said, once it is so many lines: its output takes a moment to get into the file."""
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(ENOUGH_S):
             while True:
                 text = b"".join([piece async for piece in self.agent.sessions.logs(key, LogOptions())])
                 if text.count(b"\n") >= lines:

@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.ports import free_port
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from veil.agent.network.networks import networks_in
 from veil.agent.plan.network_spec import network_of
@@ -26,7 +27,7 @@ pytestmark = [
 
 async def get(address: str, port: int) -> str:
     """The last line of what it serves, once it does."""
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while True:
             try:
                 reader, writer = await asyncio.open_connection(address, port)
@@ -71,7 +72,7 @@ async def test_instances_reach_each_other_by_address_and_the_node_by_its_publish
 
     machine.agent.set_desired(serving(1, port))
     await machine.until(lambda pids: len(pids) == 2)
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         while "w2-1-0" in (await machine.runtime.exec(f"{first.text}-main", ["cat", "/etc/hosts"])).output.decode():
             await asyncio.sleep(0.05)
 
@@ -106,7 +107,7 @@ async def test_nothing_is_left_of_a_network(machine: Machine) -> None:
     address = address_in(machine, key)
     assert f" {port} : {address} " in rules()
     machine.agent.set_desired({})
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while machine.networks.instances():
             await asyncio.sleep(0.05)
     assert address not in rules()

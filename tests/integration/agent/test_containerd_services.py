@@ -8,6 +8,7 @@ from ipaddress import IPv4Address
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.containerd_machine import PLUGINS, Machine, serving
 from veil.agent.network.firewall import Attached, gateway_of
 from veil.agent.network.networks import networks_in
@@ -97,7 +98,7 @@ async def test_a_container_finds_a_workload_by_its_name(machine: Machine, servic
 
     async def said(command: str) -> str:
         """Once it says something: the process has just begun. busybox' other programs find names only where there is a libc."""
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(ENOUGH_S):
             while True:
                 done = await machine.runtime.exec(f"{first.text}-main", ["sh", "-c", command])
                 if words := done.output.decode().split():

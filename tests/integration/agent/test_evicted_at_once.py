@@ -5,6 +5,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from veil.agent.containers import Containers
 from veil.agent.grace import Grace
 from veil.agent.plan.keys import container_id, container_labels
@@ -42,7 +43,7 @@ async def test_a_program_that_ignores_its_signal_ends_when_it_is_evicted(
         done, _ = await asyncio.wait((removing,), timeout=2)
         assert not done, "it has its time"
         containers.allow(Grace(at_once=frozenset([KEY])))
-        await asyncio.wait_for(removing, 10)
+        await asyncio.wait_for(removing, ENOUGH_S)
         assert await runtime.list() == []
     finally:
         await runtime.close()

@@ -132,7 +132,7 @@ async def test_removal_and_logs(machine: Machine) -> None:
     agent.set_desired({one.key: one})
     await machine.until(runs(1))
     pieces = b""
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(ENOUGH_S):
         while pieces != b"out\nerr\n":
             pieces = b"".join([piece async for piece in agent.sessions.logs(one.key, LogOptions())])
             await asyncio.sleep(0.01)
@@ -140,7 +140,7 @@ async def test_removal_and_logs(machine: Machine) -> None:
     agent.set_desired({})
     await machine.until(lambda views: not views)
     assert not psutil.pid_exists(pid)
-    async with asyncio.timeout(5):
+    async with asyncio.timeout(ENOUGH_S):
         while list((machine.directory / "logs").iterdir()):
             await asyncio.sleep(0.01)
 
@@ -149,7 +149,7 @@ async def test_a_crash_loop_backs_off(machine: Machine) -> None:
     agent = await machine.start()
     one = agent_process.desired(1, "exit 3")
     agent.set_desired({one.key: one})
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         while not machine.statuses or machine.statuses[-1].reason != "CrashLoopBackOff":
             await asyncio.sleep(0.01)
     await asyncio.sleep(0.5)

@@ -10,6 +10,7 @@ from typing import NamedTuple
 import pytest
 
 from tests.doubles.api import FakeNode
+from tests.doubles.waiting import ENOUGH_S
 from veil.api.access.authentication import ensure_token
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kubeconfig import KubeConfig, write
@@ -44,7 +45,7 @@ def kubectl(kubeconfig: Path, tmp_path: Path) -> Run:
         pytest.skip("kubectl is not installed")
     environment = {"PATH": os.environ["PATH"], "HOME": str(tmp_path), "KUBECONFIG": str(kubeconfig)}
 
-    async def run(*arguments: str, stdin: str = "", timeout_s: float = 20.0, **settings: str) -> Ran:
+    async def run(*arguments: str, stdin: str = "", timeout_s: float = ENOUGH_S, **settings: str) -> Ran:
         process = await asyncio.create_subprocess_exec(
             "kubectl",
             *arguments,

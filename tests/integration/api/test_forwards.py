@@ -12,6 +12,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, an_instance
+from tests.doubles.waiting import ENOUGH_S
 from veil.agent.network.connections import connect
 from veil.runtime.machine.netns import tcp_socket
 from veil.runtime.ports import ExecSession
@@ -64,7 +65,7 @@ async def begin(request: pytest.FixtureRequest, kubeconfig: Path, tmp_path: Path
         process = await asyncio.create_subprocess_exec(*words, env=environment, stdout=pipe, stderr=asyncio.subprocess.STDOUT)
         begun.append(process)
         assert process.stdout is not None
-        line = (await asyncio.wait_for(process.stdout.readline(), 20)).decode()
+        line = (await asyncio.wait_for(process.stdout.readline(), ENOUGH_S)).decode()
         found = re.search(r"127\.0\.0\.1:(\d+)", line)
         assert found, line + (await process.stdout.read()).decode()
         return int(found[1]), process
@@ -80,7 +81,7 @@ async def say(port: int, data: bytes) -> bytes:
     reader, writer = await asyncio.open_connection("127.0.0.1", port)
     writer.write(data)
     writer.write_eof()
-    heard = await asyncio.wait_for(reader.read(-1), 20)
+    heard = await asyncio.wait_for(reader.read(-1), ENOUGH_S)
     writer.close()
     return heard
 

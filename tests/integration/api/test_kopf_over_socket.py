@@ -10,6 +10,7 @@ import kopf
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload
+from tests.doubles.waiting import ENOUGH_S
 from veil.client.kinds import WORKLOADS
 
 GROUP = ("veil.dev", "v1alpha1", "workloads")
@@ -73,7 +74,7 @@ async def operator(served: FakeNode) -> AsyncIterator[Operator]:
 
 
 async def until(holds: Callable[[], bool]) -> None:
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         while not holds():
             await asyncio.sleep(0.02)
 

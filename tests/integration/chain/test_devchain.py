@@ -57,13 +57,13 @@ async def test_it_survives_kill_and_its_launcher(tmp_path: Path) -> None:
         seen = [item async for item in _until_head(stream, first + 1)]
         assert isinstance(seen[-1], BlockEvents)
         before, url = await _block(chain.rpc_url), chain.rpc_url
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(ENOUGH_S):
             while _written(tmp_path / "chain" / "anvil.json") < before:
                 await asyncio.sleep(0.02)
         os.kill(chain.pid, signal.SIGKILL)
         again = DevChain(tmp_path / "chain")
         assert again.pid == chain.pid
-        async with asyncio.timeout(5):
+        async with asyncio.timeout(ENOUGH_S):
             while chain.running():
                 await asyncio.sleep(0.01)
         await again.start()
@@ -143,7 +143,7 @@ async def test_a_busy_chain_that_keeps_no_old_states(tmp_path: Path) -> None:
 
 
 async def _until_head(stream, rv: int):  # type: ignore[no-untyped-def]
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         async for item in stream:
             if isinstance(item, BlockEvents | Rollback):
                 yield item

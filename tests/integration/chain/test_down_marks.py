@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.mesh.network import FakeNetwork
+from tests.doubles.waiting import ENOUGH_S
 from veil.chain.events.projector import follow
 from veil.identity import Identity
 from veil.mesh.ports import PeerState
@@ -56,7 +57,7 @@ async def test_operators_mark_a_dead_node_and_it_comes_back(deployed: Any) -> No
         network.set_state(identity.peer_id, PeerState.ALIVE, incarnation=int(time.time()))
 
     async def until(done: Callable[[], bool], *syncing: DownMarks) -> None:
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(ENOUGH_S):
             while not done():
                 await asyncio.gather(*(one.sync() for one in syncing))
                 await asyncio.sleep(0.02)

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.liar import liar
 from veil.chain.client import RegistryChain
 from veil.chain.contract import Contract
@@ -44,7 +45,7 @@ async def fill(chain: RegistryChain, count: int) -> None:
         await chain.apply_object(2, object_id("default", f"w{index}"), Generation(0), b"%d" % index)
 
 
-async def collect(chain: RegistryChain, head: RegistryHead, *, timeout_s: float = 8) -> list[Any]:
+async def collect(chain: RegistryChain, head: RegistryHead, *, timeout_s: float = ENOUGH_S) -> list[Any]:
     """The events up to ``head`` but those of roles and pauses, rolled back ones taken out."""
     blocks: list[BlockEvents] = []
     async with asyncio.timeout(timeout_s):
@@ -253,7 +254,7 @@ async def test_an_endpoint_without_old_states_is_checked_at_the_newest(deployed:
     async with liar(deployed.chain.rpc_url, forget) as url:
         pruned = await deployed.client(rpc_url=url)
         stale = pruned.follow(from_block=latest - 1, from_head=RegistryHead(4, b"?" * 24))
-        assert isinstance(await asyncio.wait_for(anext(stale), 5), Rollback)
+        assert isinstance(await asyncio.wait_for(anext(stale), ENOUGH_S), Rollback)
         assert len(await collect(pruned, await chain.head())) == 5
         await pruned.close()
 
@@ -273,7 +274,7 @@ async def _with_lost_blocks(deployed: Any, lost: range, body: Any) -> None:
             hidden.clear()
         return {**answer, "result": None} if method == "eth_getBlockByNumber" and params[0] in hidden else answer
 
-    async with liar(deployed.chain.rpc_url, lose) as url, asyncio.timeout(20):
+    async with liar(deployed.chain.rpc_url, lose) as url, asyncio.timeout(ENOUGH_S):
         reader = await deployed.client(rpc_url=url)
         items = reader.follow(from_block=0, from_head=EMPTY_HEAD)
         while (await anext(items)) != Finalized(Finality.LATEST, tip):

@@ -7,6 +7,7 @@ from typing import Any
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.clients import PROFILES, Endpoint, Refusal, answering
 from tests.integration.chain.liar import Answer, liar
 from veil.chain.client import RegistryChain
@@ -31,7 +32,7 @@ async def registry_with_history(deployed: Any) -> int:
 async def read(chain: RegistryChain, rv: int) -> list[int]:
     """The numbers of the events up to ``rv``, each once."""
     found: list[int] = []
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         async for item in chain.follow(from_block=0, from_head=EMPTY_HEAD):
             found += [event.rv for event in item.events] if isinstance(item, BlockEvents) else []
             if found and found[-1] >= rv:
@@ -43,7 +44,7 @@ async def interrupted(endpoint: Endpoint, deployed: Any, kept: Path, after: int)
     """A reader that ends after so many calls for logs, in the middle of its first sync."""
     chain = await deployed.client(rpc_url=endpoint.url, unproven=kept)
     reading = asyncio.create_task(read(chain, 10**6))
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while endpoint.calls["eth_getLogs"] < after:
             await asyncio.sleep(0.001)
     reading.cancel()

@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from tests.doubles.ports import free_port
+from tests.doubles.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.devchain import find_anvil
 from veil.chain.endpoints.rpc import Rpc
@@ -28,7 +29,7 @@ async def anvil(where: Path, *arguments: str) -> AsyncIterator[str]:
     child = await asyncio.create_subprocess_exec(find_anvil(), "--port", port, "--silent", *arguments, cwd=where)
     rpc = Rpc(f"http://127.0.0.1:{port}")
     try:
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(ENOUGH_S):
             while True:
                 try:
                     await rpc.call(str, "eth_chainId")

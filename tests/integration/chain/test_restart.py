@@ -35,7 +35,7 @@ async def killed(directory: Path) -> Path:
     state = directory / "anvil.json"
     try:
         await chain.fund(ACCOUNT, 7)  # type: ignore[arg-type]
-        async with asyncio.timeout(15):
+        async with asyncio.timeout(ENOUGH_S):
             while ACCOUNT not in _text(state.with_name("anvil.json.copy")):
                 await asyncio.sleep(0.05)
         os.kill(chain.pid, signal.SIGKILL)

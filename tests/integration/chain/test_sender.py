@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.clocks import HandClock
+from tests.doubles.waiting import ENOUGH_S
 from veil.chain.devchain import DevChain
 from veil.chain.endpoints.failover import Endpoints
 from veil.chain.endpoints.rpc import Rpc
@@ -56,7 +57,7 @@ class Pool:
         return sorted(found, key=lambda tx: int(tx["nonce"], 16))
 
     async def until_waiting(self, count: int) -> list[dict[str, Any]]:
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(ENOUGH_S):
             while len(found := await self.waiting()) < count:
                 await asyncio.sleep(0.02)
         return found
@@ -116,7 +117,7 @@ async def test_an_older_version_may_be_the_one_that_is_mined(pool: Pool) -> None
     (first,) = await pool.until_waiting(1)
     raw = await pool.rpc.call(str, "eth_getRawTransactionByHash", first["hash"])
     clock.time_s = 2.0  # once only: a second replacement would take the place of the first version again
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         while (second := (await pool.until_waiting(1))[0])["hash"] == first["hash"]:
             await asyncio.sleep(0.02)
     await pool.rpc.find(object, "anvil_dropTransaction", second["hash"])

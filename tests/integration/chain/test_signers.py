@@ -13,6 +13,7 @@ from eth_account import Account
 from eth_account.messages import encode_typed_data
 
 from tests.doubles.ports import free_port
+from tests.doubles.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.contract import mark_down_message, signer_of
 from veil.chain.devchain import find_anvil
@@ -49,7 +50,7 @@ async def server(tmp_path: Path) -> AsyncIterator[Server]:
     child = await asyncio.create_subprocess_exec(find_anvil(), "--port", str(port), "--accounts", "1", "--silent", cwd=tmp_path)
     rpc = Rpc(f"http://127.0.0.1:{port}")
     try:
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(ENOUGH_S):
             while True:
                 try:
                     accounts = await rpc.call(list[str], "eth_accounts")

@@ -15,6 +15,7 @@ from typing import Any
 import aiohttp
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.chain.liar import liar
 from veil.chain.client import RegistryChain
 from veil.chain.endpoints.rpc import RpcRefused
@@ -386,7 +387,7 @@ async def test_a_reorg_after_a_range_was_asked_for_ahead(deployed: Any, monkeypa
     async with liar(deployed.chain.rpc_url, twist) as url:
         reader = await deployed.client(rpc_url=url)
         async with projecting(reader) as projection:
-            await asyncio.wait_for(asked.wait(), 10)
+            await asyncio.wait_for(asked.wait(), ENOUGH_S)
             await deployed.rpc.find(object, "anvil_reorg", 13, [[raw, 1]])
             released.set()
             await equals_a_replay(projection, chain)

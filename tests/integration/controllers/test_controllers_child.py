@@ -13,6 +13,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_workload
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.gitops.git_servers import Work
 from veil.api.server import ApiServer
 from veil.client.kinds import GITSOURCES, INSTANCES, WORKLOADS
@@ -52,7 +53,7 @@ class Child:
         assert self.process is not None
         assert self.process.stdin is not None
         self.process.stdin.close()
-        async with asyncio.timeout(10):
+        async with asyncio.timeout(ENOUGH_S):
             return await self.process.wait()
 
     async def kill(self) -> None:
@@ -71,7 +72,7 @@ class Child:
         for obj in self.node.store.list("Instance"):
             self.node.store.put({**obj, "status": {"phase": "Running", "ready": True}})
 
-    async def until(self, condition: Callable[[], Any], timeout_s: float = 20.0) -> float:
+    async def until(self, condition: Callable[[], Any], timeout_s: float = ENOUGH_S) -> float:
         began_s = time.monotonic()
         while not condition():
             if time.monotonic() - began_s > timeout_s:

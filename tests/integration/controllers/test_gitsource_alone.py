@@ -11,6 +11,7 @@ import aiohttp
 from aiohttp import web
 
 from tests.doubles.api import FakeNode
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.gitops.git_servers import Work
 from veil.api.access.tls import ensure_certificates, server_context
 from veil.client.kinds import GITSOURCES
@@ -97,7 +98,7 @@ async def test_follows_a_repository_until_it_is_deleted(tmp_path: Path) -> None:
             await asyncio.sleep(0.1)
         assert not node.store.list("Workload")
         process.send_signal(signal.SIGTERM)
-        async with asyncio.timeout(15):
+        async with asyncio.timeout(ENOUGH_S):
             assert await process.wait() == 0, (tmp_path / "log").read_text()
     finally:
         if process.returncode is None:

@@ -10,6 +10,7 @@ import pytest
 import pytest_asyncio
 
 from tests.doubles.mesh.network import FakeMesh, FakeNetwork
+from tests.doubles.waiting import ENOUGH_S
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
 from veil.mesh.ports import PeerState
@@ -18,7 +19,7 @@ from veil.types import ClusterId, Digest, PeerId
 CLUSTER = ClusterId(b"c" * 32)
 
 
-async def until(condition: Callable[[], bool], timeout_s: float = 20.0) -> None:
+async def until(condition: Callable[[], bool], timeout_s: float = ENOUGH_S) -> None:
     """Returns when ``condition`` holds; fails the test if that takes too long."""
     async with asyncio.timeout(timeout_s):
         while not condition():

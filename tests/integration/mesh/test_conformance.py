@@ -5,6 +5,7 @@ import os
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from veil.errors import DeadlineExceeded, DigestMismatch, LimitExceeded, MeshUnavailable, NotFound
 from veil.identity import Identity
 from veil.mesh.ports import METADATA_MAX_BYTES, REQUEST_MAX_BYTES, PeerState
@@ -212,7 +213,7 @@ async def test_one_struck_off_is_cut_off_and_comes_back_when_allowed(trio_of):
         await c.request(a.peer_id, "echo/1", b"", deadline_s=1)
     assert await b.request(c.peer_id, "echo/1", b"x")
     a.allow(allowed)
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while True:
             try:
                 assert await c.request(a.peer_id, "echo/1", b"y", deadline_s=1) == c.peer_id[:4] + b"y"

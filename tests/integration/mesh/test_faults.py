@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from tests.doubles.waiting import ENOUGH_S
 from veil.errors import MeshUnavailable
 from veil.identity import Identity
 from veil.mesh.client import LibP2PMesh
@@ -53,7 +54,7 @@ async def test_a_killed_meshd_comes_back_a_killed_node_is_found_dead_and_leaving
 
         await kill_node(c)
         states = []
-        async with asyncio.timeout(20):
+        async with asyncio.timeout(ENOUGH_S):
             while PeerState.DEAD not in states:
                 member = await anext(seen)
                 if member.peer == c.peer_id:

@@ -14,6 +14,7 @@ import dns.message
 import dns.query
 
 from bench.mesh.wires import Wire
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import at
 from veil.agent.network.firewall import Attached
 from veil.agent.network.networks import networks_in
@@ -121,7 +122,7 @@ class Node:
 
 async def ask(end: Wire, name: str) -> str:
     """The address of ``name`` for whoever is at ``end``, once the process answers."""
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while True:
             with suppress(dns.exception.DNSException, OSError):
                 return await asyncio.to_thread(_ask, end, name)

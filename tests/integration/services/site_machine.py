@@ -15,6 +15,7 @@ from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption,
 from msgspec import structs
 
 from tests.doubles.ports import free_port
+from tests.doubles.waiting import ENOUGH_S
 from veil.identity import Identity
 from veil.services import proxy
 from veil.services.carrier.connections import Connections
@@ -99,7 +100,7 @@ async def a_machine(directory: Path) -> AsyncIterator[Machine]:
     await web.TCPSite(runner, "127.0.0.1", made.port).start()
     yield made
     made.sites.stop()
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         while made.outgoing.count:
             await asyncio.sleep(0.01)
     await runner.cleanup()

@@ -14,6 +14,7 @@ import dns.rcode
 import pytest
 
 from bench.mesh.wires import Wire
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.agent.company import ROUTER, Company, at, company
 from tests.integration.services.resolver import SITE, WIKI, Resolver
 from veil.agent.network.firewall import Attached
@@ -126,7 +127,7 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
     newer = Node(node.directory)
     await newer.networks.prepare(Network(home=newer.networks.home("team-a-db"), namespace="team-a", names=("db",)))
     await newer.running.sync()
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while first in node.processes():
             assert await asked(node.web, "web") == ["10.88.0.2"]
     assert await asked(node.web, "db") == ["10.88.0.4"]
@@ -141,7 +142,7 @@ async def test_the_process_goes_on_without_the_node_and_a_new_version_takes_its_
 
 
 async def until_answered(end: Wire) -> None:
-    async with asyncio.timeout(20):
+    async with asyncio.timeout(ENOUGH_S):
         while True:
             try:
                 assert await asyncio.to_thread(ask, end, "web", timeout_s=0.2)

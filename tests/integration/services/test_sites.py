@@ -17,6 +17,7 @@ import pytest
 from msgspec import structs
 
 from bench.mesh.wires import wires
+from tests.doubles.waiting import ENOUGH_S
 from tests.integration.services.site_machine import Machine, a_certificate, a_machine
 from veil.runtime.machine.programs import search_path
 from veil.services import proxy
@@ -125,7 +126,7 @@ async def test_haproxy_knows_nothing_of_the_nodes_environment(machine: Machine, 
     await machine.serve(machine.site("shop.test"))
     process = proxy.running(machine.directory)
     assert process is not None
-    async with asyncio.timeout(10):
+    async with asyncio.timeout(ENOUGH_S):
         while not (given := Path(f"/proc/{process.pid}/environ").read_text()):  # it begins anew once its worker is there
             await asyncio.sleep(0.01)
     assert "PATH=" in given
@@ -162,11 +163,11 @@ async def test_connections_outlive_new_rules_and_whoever_wrote_the_old_ones(mach
             old, machine.sites = machine.sites, machine.anew()
             await machine.serve(machine.site("shop.test"), machine.site("new.test"))
             old.close()
-            async with asyncio.timeout(10):
+            async with asyncio.timeout(ENOUGH_S):
                 while (await ask(machine, "new.test"))[0] != 200:
                     await asyncio.sleep(0.05)
             await talk.send_str("you")
-            assert (await talk.receive_str(timeout=5)) == "heard you"
+            assert (await talk.receive_str(timeout=ENOUGH_S)) == "heard you"
     assert proxy.running(machine.directory) == before
 
 

@@ -6,6 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from typing import Protocol
 
 from tests.doubles.chain.registry import FakeChain
+from tests.doubles.waiting import ENOUGH_S
 from veil.chain.client import RegistryChain
 from veil.chain.ports import EMPTY_HEAD, Block, BlockEvents, ChainEvent, Finality, Finalized, Registry, RegistryHead, Rollback
 from veil.chain.records import StakeTerms
@@ -89,7 +90,7 @@ class View:
 Stream = AsyncIterator[BlockEvents | Rollback | Finalized]
 
 
-async def until(stream: Stream, view: View, done: Callable[[View], bool], *, timeout_s: float = 10) -> None:
+async def until(stream: Stream, view: View, done: Callable[[View], bool], *, timeout_s: float = ENOUGH_S) -> None:
     async with asyncio.timeout(timeout_s):
         while not done(view):
             view.take(await anext(stream))
