@@ -13,7 +13,7 @@ from tests.unit.pods.objects.instances import container
 from veil.agent.grace import Grace
 from veil.agent.machine.image_pulls import EveryImage, Refusal
 from veil.agent.plan.keys import DesiredInstance
-from veil.agent.volumes.data_directories import KEPT_S
+from veil.agent.volumes.data_directories import KEPT_S, KeptData
 from veil.errors import RuntimeUnavailable
 from veil.pods.instances.claims import LEFT, prune_claims
 from veil.pods.kinds import CLAIMS
@@ -62,6 +62,9 @@ async def test_a_server_is_adopted_and_leftovers_go_once_the_node_has_said_what_
     assert list((rig.directory / "pods").iterdir()) == []
     assert rig.history(stays)[-1].phase == "Terminating"
     assert rig.agent.statuses() == {}
+
+
+NOTHING = KeptData(homes=frozenset())
 
 
 async def test_work_ends_as_on_a_machine_and_never_runs_again(rig: AgentRig) -> None:
@@ -232,17 +235,17 @@ async def test_data_outlives_its_instance_and_goes_a_week_after_its_workload(rig
         claims = [one["metadata"] for one in (await rig.namespace.list(CLAIMS))["items"]]
         return [LEFT in one["annotations"] for one in claims if "deletionTimestamp" not in one]
 
-    await rig.agent.keep_claims(set())
+    await rig.agent.keep_claims(NOTHING)
     assert await marks() == [False]
     rig.want()
     await eventually("its end", lambda: second.key in rig.gone)
-    await rig.agent.keep_claims(set())
+    await rig.agent.keep_claims(NOTHING)
     assert await marks() == [True]
-    await rig.agent.keep_claims({home_name(first.key.object_id, first.uid)})
+    await rig.agent.keep_claims(KeptData(homes=frozenset({home_name(first.key.object_id, first.uid)})))
     assert await marks() == [False]
     now_s = SystemClock().now_s()
     for later_s, left in ((0, [True]), (KEPT_S - 10, [True]), (KEPT_S, [])):
-        await prune_claims(rig.namespace, set(), now_s + later_s)
+        await prune_claims(rig.namespace, NOTHING, now_s + later_s)
         assert await marks() == left
 
 

@@ -86,7 +86,7 @@ async def test_the_claims_of_replicas_stay(
 async def test_a_node_that_cannot_read_the_claims_refuses_to_drop_them_all(client: ApiClient, served: FakeNode) -> None:
     await write(client, "apply", STATEFULSETS, a_pod_owner("StatefulSet", data="1Gi"))
     withhold(served, "Workload", "db", "template")
-    with pytest.raises(ManifestInvalid, match="its replicas have data"):
+    with pytest.raises(ManifestInvalid, match="its replicas would run without their data"):
         await write(client, "update", STATEFULSETS, a_pod_owner("StatefulSet"))
     await write(client, "update", STATEFULSETS, a_pod_owner("StatefulSet", data="1Gi"))
 

@@ -9,6 +9,7 @@ import tempfile
 from collections.abc import Sequence
 from itertools import count
 from pathlib import Path
+from uuid import UUID
 from unittest.mock import AsyncMock, Mock, patch
 
 from msgspec import inspect
@@ -30,8 +31,8 @@ from veil.node.draining import Draining
 from veil.node.epochs.facts import facts_of
 from veil.node.gitops.previews import Previews
 from veil.node.peers.auditing import Auditing
-from veil.objects import volume_claims
 from veil.objects.agreed import key_epoch
+from veil.objects.claims.of_replicas import lacking_claims
 from veil.placement.audit import CheckState, Evidence, Report, Result
 from veil.rollout.status import workload_status
 from veil.store.rows import NodeRow
@@ -80,7 +81,8 @@ async def _served(directory: Path) -> Entries:
         node.store.put({**a_gitsource(), "status": GITSOURCE_STATUS})
         node.store.put(_ended_job())
         node.store.put(_everywhere())
-        volume_claims.keep(node.store, node.store.put(_numbered()))
+        for claim in lacking_claims(node.store.put(_numbered()), node.store):
+            node.store.put({**claim, "metadata": claim["metadata"] | {"uid": str(UUID(int=5)), "generation": 1}})
         cron = {"schedule": "0 3 * * *", "workload": {"spec": _ended_job()["spec"]}}
         for kind, spec in (
             ("CronJob", cron),
@@ -120,7 +122,7 @@ def _numbered() -> Obj:
     """As the node has it."""
     db = a_workload("db", replicas=1, ordered=True)
     db["spec"]["template"] |= {"identity": "Number", "volumes": [{"name": "data", "claim": {"size": "1Gi"}}]}
-    db["metadata"] |= {"uid": "4", "generation": 1}
+    db["metadata"] |= {"uid": str(UUID(int=4)), "generation": 1}
     return {**db, "status": workload_status({**db, "status": {"data": ["0a1b2c3d"]}}, [], NOW)}
 
 

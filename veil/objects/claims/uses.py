@@ -10,7 +10,7 @@ from veil.manifest.withheld import withheld_from
 from veil.rollout.instance import observed_of
 from veil.store.objects import ObjectStore
 from veil.types import Obj
-from veil.wire.claims import address_at
+from veil.wire.claims import ClaimAddress
 from veil.wire.steering import APART, Places, place_of, same_place
 
 
@@ -38,29 +38,29 @@ def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
     name, place = claim["metadata"]["name"], place_of_claim(claim)
     for workload in store.list("Workload", claim["metadata"]["namespace"]):
         is_beside = "template" in withheld_from(workload) and any(same_place(place, one) for one in places_of(workload))
-        if is_beside or as_own(workload, name) or name in named_claims(workload["spec"].get("template") or {}):
+        if is_beside or _own(workload, claim) or name in named_claims(workload["spec"].get("template") or {}):
             yield workload
 
 
 def claims_by_replica(workload: Obj, store: ObjectStore) -> dict[int, list[Obj]]:
-    """Returns the stored claims that belong to a StatefulSet's replicas, also to those that are not wanted now.
-
-    Until it goes by its claims, it has only those that name its own directories.
-    """
+    """Returns the stored claims that belong to a StatefulSet's replicas, also to those that are not wanted now."""
     found: dict[int, list[Obj]] = {}
     for claim in store.list(KIND, workload["metadata"]["namespace"]) if own_volumes(workload) else ():
-        own = as_own(workload, claim["metadata"]["name"])
-        if own is not None and not ends_with_earlier(claim, workload) and (goes_by_claims(workload) or address_of(claim) == own):
+        if (own := _own(workload, claim)) is not None:
             found.setdefault(own.replica, []).append(claim)
     return found
 
 
-def ends_with_earlier(claim: Obj, workload: Obj) -> bool:
-    """True if the retention policy of a deleted StatefulSet of the same name has yet to decide on the claim."""
-    origin, own = origin_of(claim, ENDS_WITH), as_own(workload, claim["metadata"]["name"])
-    if origin is None or own is None:
-        return False
-    return address_at(own.namespace, own.claim, origin).owner == own.owner and origin != own.origin
+def _own(workload: Obj, claim: Obj) -> ClaimAddress | None:
+    """Returns the volume and replica of a StatefulSet that mount the claim.
+
+    Until it goes by its claims, it has only those that name its own directories. It has none that the retention policy of a
+    deleted StatefulSet of its name has yet to decide on.
+    """
+    own, ends_with = as_own(workload, claim["metadata"]["name"]), origin_of(claim, ENDS_WITH)
+    if own is None or (ends_with is not None and ends_with[1] == len(own.volume) and ends_with[0] != own.uid):
+        return None
+    return own if goes_by_claims(workload) or address_of(claim) == own else None
 
 
 def places_for(workload: Obj, store: ObjectStore, finds_claims: Callable[[str], bool]) -> Places | None:

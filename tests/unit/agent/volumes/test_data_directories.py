@@ -10,7 +10,8 @@ import pytest
 from tests.doubles.clocks import HandClock
 from tests.doubles.runtime import Behaviour
 from veil.agent.plan.references import in_place
-from veil.agent.volumes.data_directories import KEPT_S, MARK, DataDirectories
+from veil.agent.volumes.data_directories import KEPT_S, MARK, DataDirectories, KeptData
+from veil.agent.volumes.directories import ClaimDirectory
 from veil.wire.claims import home_name
 from veil.wire.objects import object_id
 
@@ -67,7 +68,7 @@ async def test_a_named_claim_is_the_namespaces_own_and_waited_for(host: Any) -> 
     (mount,) = [mount for mount in host.machine.records[host.id()].spec.mounts if mount.destination == "/data"]
     home = home_name(object_id(wanted.namespace, "files"), "0a" * 16)
     assert mount.source == host.log_dir.with_name("claims") / home / "data"
-    assert home in host.agent.warnings.claims()
+    assert host.agent.warnings.claims() == {mount.source}
 
 
 @pytest.mark.looptime
@@ -99,16 +100,54 @@ async def test_its_name_has_no_generation(host: Any) -> None:
 
 
 def test_it_goes_a_week_after_its_workload(tmp_path: Path) -> None:
-    clock, there = HandClock(), {"a"}
+    clock, there = HandClock(), KeptData(homes=frozenset("a"))
     claims = DataDirectories(tmp_path / "claims", clock)
     claims.sync(there)
     for name in ("a", "b"):
         (tmp_path / "claims" / name / "data-0").mkdir(parents=True)
     claims.sync(there)
     clock.time_s += KEPT_S - 1
-    claims.sync(there | {"b"})
+    claims.sync(KeptData(homes=frozenset("ab")))
     assert not (tmp_path / "claims" / "b" / MARK).exists(), "a chain that was taken back had it"
     claims.sync(there)
     clock.time_s += KEPT_S
     claims.sync(there)
     assert [path.name for path in (tmp_path / "claims").iterdir()] == ["a"]
+
+
+def test_an_expired_directory_goes_alone_once_no_instance_has_it(tmp_path: Path) -> None:
+    claims, kept = (
+        DataDirectories(tmp_path, HandClock()),
+        KeptData(homes=frozenset("a"), expired=frozenset({"a/data-1", "b/data"})),
+    )
+    for name in ("data-0", "data-1"):
+        (tmp_path / "a" / name).mkdir(parents=True)
+    claims.sync(kept.besides([tmp_path / "a" / "data-1"]))
+    assert (tmp_path / "a" / "data-1").exists()
+    claims.sync(kept)
+    assert [path.name for path in (tmp_path / "a").iterdir()] == ["data-0"]
+
+
+@pytest.mark.looptime
+async def test_it_has_the_directory_and_the_size_that_its_claim_says(host: Any) -> None:
+    await host.restart_agent()  # in virtual time
+    wanted = replace(db(host), claims={"data": ClaimDirectory("earlier/data-0")})
+    host.want(wanted)
+    await host.until(lambda: host.running() == {host.id()})
+    began = host.machine.records[host.id()]
+    host.want(replace(wanted, claims={"data": ClaimDirectory("earlier/data-0", 4 << 20)}))
+    (host.log_dir.with_name("claims") / "earlier" / "data-0" / "rows").write_bytes(bytes(2 << 20))
+    await asyncio.sleep(60)
+    assert (host.status().phase, host.machine.records[host.id()]) == ("Running", began), "it grows under the program"
+
+
+@pytest.mark.looptime
+@pytest.mark.parametrize("keeps_claims", [True, False])
+async def test_a_container_restarts_on_a_deleted_claim_that_waits_for_it(host: Any, keeps_claims: bool) -> None:
+    await host.restart_agent()  # in virtual time
+    host.want(db(host))
+    await host.until(lambda: host.running() == {host.id()})
+    host.want(replace(db(host), has_claims=False, keeps_claims=keeps_claims))
+    host.machine.exit(host.id(), 1)
+    await asyncio.sleep(60)
+    assert host.running() == ({host.id()} if keeps_claims else set())

@@ -408,6 +408,7 @@ async def test_a_template_is_read_once_and_forgotten_with_its_binding(world: Wor
     (first,) = specs(binding(state="reserved"))
     assert specs(binding())[0] is first
     assert specs(binding(state="superseded")) == []
+    assert specs() == []
     assert specs(binding())[0] is not first
     other = {"containers": [{"name": "main", "image": "nginx"}]}
     assert specs(binding(template=encode(Body(spec={"template": other})))) == [other]

@@ -1,173 +1,159 @@
-"""PersistentVolumeClaims are bound to the first node that is to run who names them, and nobody begins elsewhere."""
+"""PersistentVolumeClaims are bound to the first node that is to run a replica with them, and no replica begins elsewhere."""
 
 import asyncio
-from typing import Any
+from collections.abc import AsyncIterator
 
 import pytest
 
-from tests.doubles.api import a_workload
-from tests.unit.node.instances.bindings import binding
-from tests.unit.node.world import World
+from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
 from veil.errors import Conflict
-from veil.identity import Identity, peer_id_text
-from veil.manifest.kubernetes.volume_claims import KIND, asked_of
-from veil.node.instances.replicas import desired_instances
-from veil.node.records.claim_places import ClaimPlaces
-from veil.store.objects import ObjectStore
-from veil.types import Obj, PeerId
-from veil.wire.codec import encode
-from veil.wire.objects import Body, Envelope, encode_envelope, object_id
-from veil.wire.steering import APART, Steering, place_of
+from veil.manifest.kubernetes.volume_claims import KIND
+from veil.types import Obj
+from veil.wire.steering import APART
 
-FIRST, SECOND = Identity.generate().peer_id, Identity.generate().peer_id
-HERE, THERE = place_of(FIRST), place_of(SECOND)
+pytestmark = pytest.mark.looptime
 
 
-class Home:
-    """A home node's store, and a writer that anchors at once."""
-
-    def __init__(self) -> None:
-        self.store = ObjectStore(None, reserve_rv=lambda count: 1)
-        self.down: set[str] = set()
-        self.places = ClaimPlaces(self.store, acts=lambda of: True, apply=self._apply, is_down=self.down.__contains__)
-        self.written: list[str] = []
-
-    async def _apply(self, wanted: Any, live: Obj | None) -> Obj:
-        assert live is not None
-        self.written.append(wanted.parts.name)
-        places = wanted.parts.steering.places
-        return self.store.put({**live, "status": {"data": list(places)}})
-
-    def claim(self, name: str, place: str = "") -> None:
-        metadata = {"name": name, "namespace": "default", "generation": 1}
-        status = {"data": [place]} if place else {}
-        self.store.put({"apiVersion": "v", "kind": KIND, "metadata": metadata, "spec": asked_of("1Gi"), "status": status})
-
-    def workload(self, name: str, *claims: str, replicas: int = 1) -> None:
-        obj = a_workload(name, replicas=replicas, confidential=True)
-        obj["metadata"]["generation"] = 1
-        obj["spec"]["template"]["volumes"] = [{"name": one, "persistentVolumeClaim": {"claimName": one}} for one in claims]
-        self.store.put(obj)
-
-    def instance(self, workload: str, replica: int, peer: PeerId, phase: str = "Creating") -> None:
-        metadata = {"name": f"{workload}-1-{replica}", "namespace": "default"}
-        spec = {"workload": workload, "generation": 1, "replica": replica}
-        status = {"peer": peer_id_text(peer), "phase": phase}
-        self.store.put({"apiVersion": "v", "kind": "Instance", "metadata": metadata, "spec": spec, "status": status})
-
-    def data(self, kind: str, name: str) -> list[str]:
-        found: list[str] = (self.store.get(kind, "default", name).get("status") or {}).get("data", [])
-        return found
+@pytest.fixture
+async def home() -> AsyncIterator[Home]:
+    async with a_home() as made:
+        yield made
 
 
-async def test_the_first_that_names_it_decides_for_all() -> None:
-    home = Home()
-    home.claim("files")
-    home.workload("backup", "files")
-    home.workload("web", "files", replicas=2)
-    home.instance("web", 1, SECOND)
-    home.store.put({key: value for key, value in home.store.get("Instance", "default", "web-1-1").items() if key != "status"})
-    await home.places.sync()
-    assert home.written == [], "nobody runs yet"
-    home.instance("web", 0, FIRST, "Failed")
-    home.instance("web", 1, SECOND)
-    home.instance("backup", 0, FIRST)
-    await home.places.sync()
-    assert home.data(KIND, "files") == [HERE]
-    assert (home.data("Workload", "backup"), home.data("Workload", "web")) == ([HERE], [HERE, HERE])
-    home.written.clear()
-    home.instance("backup", 0, SECOND)
-    await home.places.sync()
-    assert home.written == [], "it stays where it is"
+async def test_the_first_that_names_it_decides_for_all(home: Home) -> None:
+    await home.apply(claim("files"), deployment("backup", "files"), deployment("web", "files", replicas=2))
+    home.put("web", 0, 1, "Failed")
+    await home.sync()
+    assert home.get("files")["status"] == {"phase": "Pending"}
+    assert home.mounts(home.binding("web"), 1) is None
+    home.put("web", 1, 2)
+    home.put("backup", 0, 1)
+    await home.sync()
+    assert (home.data("Workload", "backup"), home.data("Workload", "web")) == ([home.place(1)], [home.place(1)] * 2)
+    home.put("backup", 0, 2)
+    await home.sync()
+    assert home.data(KIND, "files") == [home.place(1)], "it stays where it is"
+    assert home.mounts(home.binding("web"), 1) is not None
+    assert home.mounts(home.binding("web"), 2) is None
+    await home.apply(deployment("later", "files"))
+    assert home.data("Workload", "later") == [home.place(1)], "no other node is asked for it"
 
 
-async def test_what_was_applied_together_is_written_together() -> None:
+async def test_what_was_applied_together_is_written_together(home: Home, monkeypatch: pytest.MonkeyPatch) -> None:
     """One after the other, each would wait for a block of its own. Those that fail hold up no other."""
-    home, under_way, most = Home(), 0, 0
-    apply = home.places._apply
+    under_way, most, write = 0, 0, home.writer.write
 
-    async def slowly(wanted: Any, live: Obj | None) -> Obj:
+    async def slowly(obj: Obj) -> None:
         nonlocal under_way, most
         under_way += 1
         most = max(most, under_way)
         await asyncio.sleep(0.01)
         under_way -= 1
-        if wanted.parts.name == "c3":
-            raise Conflict("somebody else was faster")
-        return await apply(wanted, live)
+        if obj["metadata"]["name"] == "c1":
+            raise Conflict("another node was faster")
+        await write(obj)
 
-    home.places._apply = slowly  # type: ignore[method-assign]
-    for number in range(10):
-        home.claim(f"c{number}")
-        home.workload(f"w{number}", f"c{number}")
-        home.instance(f"w{number}", 0, FIRST)
+    for number in range(3):
+        await home.apply(claim(f"c{number}"), deployment(f"w{number}", f"c{number}"))
+        home.put(f"w{number}", 0, 1)
+    monkeypatch.setattr(home.writer, "write", slowly)
     await home.places.sync()
-    assert most == 10
-    assert [home.data("Workload", f"w{number}") for number in range(10)] == [
-        [HERE] if number != 3 else [] for number in range(10)
-    ]
-    assert home.data(KIND, "c3") == []
+    await home.read()
+    assert most == 3
+    assert [home.data("Workload", f"w{number}") for number in range(3)] == [[home.place(1)], [], [home.place(1)]]
 
 
-async def test_who_makes_a_claim_anew_is_bound_to_no_node() -> None:
-    """The way out when the node with the data never comes back."""
-    home = Home()
-    home.claim("files", HERE)
-    home.workload("web", "files")
-    await home.places.sync()
-    assert home.data("Workload", "web") == [HERE]
-    home.store.delete(KIND, "default", "files")
-    await home.places.sync()
-    assert home.data("Workload", "web") == [HERE], "it may be applied again by a GitSource, or never"
-    home.claim("files")
-    await home.places.sync()
-    assert not any(home.data("Workload", "web"))
-    home.instance("web", 0, SECOND)
-    await home.places.sync()
-    assert (home.data("Workload", "web"), home.data(KIND, "files")) == ([THERE], [THERE])
-
-
-async def test_a_claim_is_not_bound_to_a_node_that_is_down() -> None:
+async def test_a_claim_is_not_bound_to_a_node_that_is_down(home: Home) -> None:
     """It has no data there, and would keep the other claim from being restored elsewhere."""
-    home = Home()
-    home.claim("files", HERE)
-    home.claim("cache")
-    home.workload("web", "files", "cache")
-    home.down.add(HERE)
-    await home.places.sync()
-    assert (home.data(KIND, "cache"), home.data("Workload", "web")) == ([], [HERE])
+    await home.apply(claim("files"), claim("cache"), deployment("web", "files"))
+    await home.start("web")
+    await home.apply(deployment("web", "files", "cache"))
+    home.down.add(home.place(1))
+    await home.sync()
+    assert (home.data(KIND, "cache"), home.data("Workload", "web")) == ([], [home.place(1)])
     home.down.clear()
-    await home.places.sync()
-    assert home.data(KIND, "cache") == [HERE]
+    await home.sync()
+    assert home.data(KIND, "cache") == [home.place(1)]
 
 
-async def test_claims_on_different_nodes_are_never_begun_anew_on_one() -> None:
-    home = Home()
-    home.claim("a", HERE)
-    home.claim("b", THERE)
-    home.claim("c")
-    home.workload("web", "a", "b", "c")
-    home.instance("web", 0, FIRST)
-    await home.places.sync()
+async def test_claims_on_different_nodes_are_never_begun_again_on_one(home: Home) -> None:
+    await home.apply(claim("a"), claim("b"), claim("c"), deployment("one", "a"), deployment("two", "b"))
+    await home.start("one", node=1)
+    await home.start("two", node=2)
+    await home.apply(deployment("web", "a", "b", "c"))
+    assert await home.start("web") is None
     assert (home.data("Workload", "web"), home.data(KIND, "c")) == ([APART], [])
 
 
-@pytest.mark.looptime
-async def test_a_node_starts_nothing_whose_claim_the_chain_has_elsewhere() -> None:
-    world, uid = await World().start(), bytes(range(16))
-    spec = {"template": {"containers": [], "volumes": [{"name": "files", "persistentVolumeClaim": {"claimName": "files"}}]}}
-    named = Body(spec={**spec, "objects": {KIND: {"files": {"size": "1Gi", "uid": uid.hex()}}}})
-    bound = binding(template=encode(named))
+async def test_each_replica_gets_claims_with_the_labels_of_its_template(home: Home) -> None:
+    await home.apply(statefulset(replicas=2, volumes=("data", "log")))
+    assert home.claims() == ["data-db-0", "data-db-1", "log-db-0", "log-db-1"]
+    assert home.get("log-db-1")["metadata"]["labels"] == {"app": "db", "tier": "gold", "veil.dev/workload": "db"}
+    assert home.mounts(home.binding("db", 1), 2) is None, "nothing is written before the chain says where"
+    mounts = await home.start("db", 1, node=2)
+    assert [one.rpartition("/")[2] for one in mounts or ()] == ["data-1", "log-1"]
+    assert home.data("Workload", "db") == ["", home.place(2)]
+    assert await home.start("db", 1, node=1) is None
 
-    def has(place: str, uid: bytes = uid) -> bool:
-        envelope = Envelope(kind=KIND, namespace="default", name="files", uid=uid, steering=Steering(places=(place,)))
-        world.anchor(KIND, object_id("default", "files"), encode_envelope(envelope))
-        (desired,) = desired_instances([bound], world.projection, caught_up=False, here=HERE).values()
-        assert desired.spec["volumes"][0]["claim"]["name"] == "files"
-        return desired.has_claims
 
-    assert not has("")
-    assert not has(THERE)
-    assert has(HERE)
-    assert has(HERE[-8:]), "as an earlier release wrote it"
-    assert not has(HERE, bytes(16)), "another claim of that name"
+async def test_the_home_node_makes_the_claims_that_the_asked_node_did_not(home: Home) -> None:
+    await home.apply(statefulset())
+    live = home.store.get("Workload", "default", "db")
+    await home.writer.write({**live, "spec": live["spec"] | {"replicas": 2}})
+    home.store.put({**(live := home.store.get("Workload", "default", "db")), "metadata": live["metadata"] | {"annotations": {}}})
+    assert await home.start("db", 1) is not None
+    assert home.get("data-db-1")["metadata"]["labels"] == home.get("data-db-0")["metadata"]["labels"]
+
+
+async def test_a_statefulset_finds_its_data_after_it_was_deleted_and_scaled(home: Home) -> None:
+    await home.apply(statefulset(replicas=2))
+    before = [await home.start("db", 0, node=1), await home.start("db", 1, node=2)]
+    await home.delete("StatefulSet", "db")
+    await home.sync()
+    await home.apply(statefulset(replicas=1))
+    assert home.data("Workload", "db") == [home.place(1), home.place(2)], "no other node is asked"
+    await home.apply(statefulset(replicas=2))
+    assert [await home.start("db", 0, node=1), await home.start("db", 1, node=2)] == before
+
+
+async def test_a_claim_can_be_filled_beforehand_and_read_afterwards(home: Home) -> None:
+    await home.apply(claim("data-db-0"), deployment("filler", "data-db-0"))
+    filled = await home.start("filler")
+    await home.delete("Deployment", "filler")
+    await home.apply(statefulset(replicas=2))
+    assert filled is not None
+    assert await home.start("db") == filled
+    made = await home.start("db", 1)
+    await home.apply(deployment("reader", "data-db-1"))
+    assert await home.start("reader") == made
+
+
+async def test_no_node_before_0_8_gets_a_replica_whose_data_it_would_not_find(home: Home) -> None:
+    home.runs_release(1, "0.7.0")
+    await home.apply(statefulset())
+    before = await home.start("db")
+    assert home.data("Workload", "db") == [home.place(1)], "it finds the StatefulSet's own directory"
+    assert "removes their data in 7 days unless it runs 0.8.0" in "".join(await home.delete("StatefulSet", "db"))
+    assert "not known to run 0.8.0" in "".join(await home.apply(statefulset()))
+    await home.sync()
+    assert home.data("Workload", "db") == [APART]
+    home.runs_release(1, "0.8.0")
+    assert await home.start("db") == before
+
+
+async def test_a_claim_grows_by_a_patch_and_with_its_template_and_only_its_node_learns_that(home: Home) -> None:
+    await home.apply(statefulset(replicas=2))
+    for replica in range(2):
+        await home.start("db", replica)
+    await home.patch(KIND, "data-db-0", {"spec": {"resources": {"requests": {"storage": "5Gi"}}}})
+    await home.apply(statefulset(replicas=2, size="2Gi"))
+    await home.sync()
+    assert [home.get(name)["status"]["capacity"]["storage"] for name in home.claims()] == ["5Gi", "2Gi"]
+    assert [home.desired(home.binding("db"), node).claims["data"].size_bytes for node in (1, 2)] == [5 << 30, 0]
+
+
+async def test_the_longest_names_have_room_for_all_that_a_claim_says(home: Home) -> None:
+    name, volume, policy = "w" * 52, "v" * 63, {"whenDeleted": "Delete"}
+    await home.apply(statefulset(name, volumes=(volume,), persistentVolumeClaimRetentionPolicy=policy))
+    assert await home.start(name) is not None
+    assert home.desired(home.binding(name), 1).claims[volume].size_bytes == 1 << 30
