@@ -74,3 +74,18 @@ def test_a_wrong_value_is_named(tmp_path: Path, key: str, value: object) -> None
     assert made.returncode != 0
     assert "schema" in made.stderr
     assert ("PATH" if key == "settings" else key) in made.stderr
+
+
+@pytest.mark.parametrize(
+    "line", ["VEIL_ALLOWED_OWNERS: 0x22", "VEIL_ALLOWED_OWNERS 0x22", f"0x{'22' * 20}", "gvisor", "VEIL_CHAIN_RPC="]
+)
+def test_no_line_of_the_registrys_file_is_lost(tmp_path: Path, line: str) -> None:
+    made = helm(tmp_path, registry=REGISTRY + line)
+    assert made.returncode != 0
+    assert "registry, line 4" in made.stderr
+    assert "0x22" not in made.stderr
+
+
+@pytest.mark.parametrize("line", ["", "[node]", "; sent", "Here are your settings:"])
+def test_a_remark_in_the_registrys_file_changes_nothing(tmp_path: Path, line: str) -> None:
+    assert objects(tmp_path, registry=REGISTRY + line)["Secret/veil-settings"] == objects(tmp_path)["Secret/veil-settings"]

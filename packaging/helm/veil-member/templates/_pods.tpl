@@ -43,3 +43,8 @@ securityContext:
   readOnlyRootFilesystem: true
   capabilities: { drop: [ALL] }
 {{- end }}
+
+{{- /* A line of the registry's file that cannot hold a setting: a comment of another format, a heading, or plain words. */}}
+{{- define "veil.remark" -}}
+^(;.*|//.*|\[[A-Za-z ]+\]|\W*|[A-Za-z][a-z']*,?( [A-Za-z][a-z']*,?)+[.:!]?)$
+{{- end }}

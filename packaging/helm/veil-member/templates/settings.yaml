@@ -1,9 +1,17 @@
 {{- $settings := dict }}
-{{- range splitList "\n" .Values.registry }}
-  {{- $line := trim . }}
-  {{- if and (contains "=" $line) (not (hasPrefix "#" $line)) }}
+{{- range $index, $raw := splitList "\n" .Values.registry }}
+  {{- $line := trim $raw }}
+  {{- $place := printf "registry, line %d" (add1 $index) }}
+  {{- if hasPrefix "#" $line }}
+  {{- else if contains "=" $line }}
     {{- $parts := splitn "=" 2 $line }}
+    {{- if and (get $settings $parts._0) (not $parts._1) }}
+      {{- fail (printf "%s empties %s, which an earlier line sets: keep one line" $place $parts._0) }}
+    {{- end }}
     {{- $_ := set $settings $parts._0 $parts._1 }}
+  {{- else if not (regexMatch (include "veil.remark" $) $line) }}
+    {{- /* The message does not repeat the line: it may be a key. */}}
+    {{- fail (printf "%s has no =, and may be meant as a setting: write NAME=VALUE, or begin a comment with #" $place) }}
   {{- end }}
 {{- end }}
 {{- range $name, $value := .Values.settings }}
