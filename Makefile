@@ -329,7 +329,7 @@ docs: setup ## write the reference pages that are made from the code
 	@$(BIN)/python -m docs.reference.generate
 
 protobuf: ## write the table by which the API decodes Kubernetes' protobuf, and its examples (Go)
-	@cd packaging/protobuf && go run . $(CURDIR)/veil/api/kubernetes/protobuf.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
+	@cd packaging/protobuf && go run . $(CURDIR)/veil/manifest/fates/messages.json $(CURDIR)/tests/unit/api/kubernetes/protobuf_examples.json
 
 .PHONY: image
 image: setup .setup/image-tools ## Veil's image for Kubernetes, as an OCI layout in dist/image (BASE= an image of Debian 12; root)

@@ -7,7 +7,7 @@ import re
 from dataclasses import MISSING, fields
 from pathlib import Path
 
-from docs.reference import cli_page, kind_pages
+from docs.reference import cli_page, kind_pages, kubernetes_page
 from veil.access.table import KINDS, READERS, REQUESTS, ROUTES, SUBRESOURCES, Content, Party
 from veil.cli.diagnosis.explanations import EXPLANATIONS, clusters, gitops, instances, network, placement
 from veil.config import BackupSettings, KubernetesSettings, MeshLimits, NodeSettings
@@ -21,6 +21,7 @@ def pages() -> dict[str, str]:
         "../concepts/privacy.md": {"What is hidden from whom": _readers()},
         "readers.md": {"Who reads what": _readers(), "By request": _requests()},
         "conditions.md": _reasons(),
+        "kubernetes-fields.md": kubernetes_page.tables(),
         "settings.md": {
             "Settings of a node": _settings(NodeSettings),
             "What others may cost": _settings(MeshLimits),

@@ -13,6 +13,7 @@ from typing import Any
 import msgspec
 
 from veil.api.status import Rejected
+from veil.manifest.fates.judging import misspelt
 from veil.manifest.kubernetes.strategic import MERGE_KEYS
 from veil.types import Obj
 
@@ -148,7 +149,7 @@ def _fields(obj: Obj) -> dict[Path, Any]:
     found: dict[Path, Any] = {}
     for key, value in obj.items():
         if key == "metadata":
-            for part in _METADATA:
+            for part in (*_METADATA, *misspelt(value)):
                 if value.get(part):
                     _leaves(value[part], ("metadata", part), found)
         elif key not in ("apiVersion", "kind", "status", *_empty(obj)):

@@ -1,17 +1,21 @@
 """A write to a chain-held object must pass these checks before anything of it leaves this node.
 
 The kinds' schemas decide (:mod:`veil.manifest.validation.validate`). Unknown fields are errors, unless the client asked to be
-warned (then they are dropped, and it is told) or to have them ignored.
+warned (then they are dropped, and it is told) or to have them ignored. A field of Kubernetes is never unknown: it has the
+fate that :mod:`veil.manifest.fates.fields` gives it.
 """
 
+from collections.abc import Callable
 from typing import Any
 
 from veil.api.ports import ObjectWriter
 from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.manifest.kubernetes.forms import KubernetesForm, unheard
+from veil.manifest.fates.fields import Treatment
+from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
 from veil.manifest.kubernetes.pod_placement import reads_back_as
 from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
+from veil.manifest.lost_limits import is_run, lost_limits, misplaced_limits
 from veil.manifest.network import ingresses
 from veil.manifest.parse import Located, Path, as_is, path_text
 from veil.manifest.placement import rules_in
@@ -41,50 +45,71 @@ def admissible(
     warnings: tuple[str, ...] = ()
     clean = _manifest_of(new)
     if validation != "Strict":
-        dropped: list[Path] = []
-        clean = _prune(clean, schema(new["kind"]), (), dropped)
-        warnings = tuple(f'unknown field "{path_text(written_at(path))}"' for path in dropped) if validation == "Warn" else ()
-    checked, record = (
-        validate(Located(clean, written_at=written_at, fields=form and form.schema), kinds=(new["kind"],)),
-        record_of(new),
-    )
+        clean, warnings = _without_unknown(_located(clean, form), validation)
+    checked, record = validate(_located(clean, form), kinds=(new["kind"],)), record_of(new)
     said = [*remarks(checked), *remarks_on_groups(checked)]
-    warnings += tuple(f"{path_text(written_at(path))} {remark}" for path, remark in said) + newly_unheard(new, live)
+    warnings += tuple(f"{path_text(written_at(path))} {remark}" for path, remark in said)
+    warnings += _unhonoured({**new, **checked, "metadata": new["metadata"] | checked["metadata"]}, live, written_at)
     checked = _placed_as_before(checked, live) if form else checked
     return Admitted.of({**checked, "status": record} if record else checked), warnings
 
 
-def check_annotations(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple[str, ...]:
-    """Judges a write that changes only annotations as a new object is judged, and returns warnings for the client.
+def check_metadata(new: Obj, live: Obj, *, form: KubernetesForm | None) -> tuple[str, ...]:
+    """Judges a write that changes only local metadata as a new object is judged, and returns warnings for the client.
 
     Raises ManifestInvalid with the errors that ``live`` does not have already: those must not keep anybody from mending it.
     """
-    if (new["metadata"].get("annotations") or {}) == (live["metadata"].get("annotations") or {}):
+    if _written_metadata(new) == _written_metadata(live):
         return ()
     (errors, warnings), (known_errors, known_warnings) = _judged(new, form), _judged(live, form)
     if errors := [error for error in errors if error not in known_errors]:
         raise ManifestInvalid(errors)
-    return tuple(text for text in warnings if text not in known_warnings)
+    return tuple(text for text in warnings if text not in known_warnings) + _unhonoured(
+        new, live, form.written_at if form else as_is
+    )
 
 
-def with_annotated_fields(new: Obj, live: Obj) -> Obj:
+def _written_metadata(obj: Obj) -> Obj:
+    return {name: value for name, value in obj["metadata"].items() if value and name != "managedFields"}
+
+
+def with_annotated_fields(new: Obj, live: Obj | None) -> Obj:
     """Returns an Ingress in our form with the fields that its changed annotations stand for; other objects as they are.
 
-    `kubectl annotate ingress` and `veil annotate` patch our form, in which an issuer is a field.
+    `kubectl annotate ingress` and `veil annotate` patch our form, in which an issuer is a field. A field that the same write
+    changes goes before the annotation.
     """
     if new["kind"] != ingresses.KIND or not isinstance(new.get("spec"), dict):
         return new
+    live = live or {"metadata": {}}
     before, after = (ingresses.ours({"metadata": obj["metadata"], "spec": {}})["spec"] for obj in (live, new))
     spec = {
         name: value for name, value in new["spec"].items() if name in after or before.get(name) != value or name not in before
     }
-    return {**new, "spec": spec | {name: value for name, value in after.items() if before.get(name) != value}}
+    written = {name for name, value in spec.items() if value != (live.get("spec") or {}).get(name)}
+    return {
+        **new,
+        "spec": spec | {name: value for name, value in after.items() if before.get(name) != value and name not in written},
+    }
 
 
-def newly_unheard(new: Obj, live: Obj | None) -> tuple[str, ...]:
-    """Returns a warning for each thing that ``new`` asks for in vain, and ``live`` did not."""
-    known = unheard(live) if live else []
-    return tuple(f"{path_text(path)} {remark}" for path, remark in unheard(new) if (path, remark) not in known)
+def _unhonoured(new: Obj, live: Obj | None, written_at: Callable[[Path], Path]) -> tuple[str, ...]:
+    """Returns a warning for each harmless thing that ``new`` asks for in vain and ``live`` did not, and for each lost limit.
+
+    Raises ManifestInvalid for a lost limit that ``live`` does not have.
+    """
+    lost = lost_limits(new)
+    misplaced = misplaced_limits(new)
+    if (lost or misplaced) and not (live is None and is_run(new)):
+        stored = [*lost_limits(live), *misplaced_limits(live)] if live else []
+        added = [(one.path, one.message) for one in lost if one not in stored]
+        added += [(written_at(one.path), one.message) for one in misplaced if one not in stored]
+        if added:
+            raise ManifestInvalid([FieldError(path_text(path), message) for path, message in added])
+    harmless = unheard(new)
+    known = unheard(live) if live and harmless else []
+    said = [*((one.path, one.message) for one in lost), *(one for one in harmless if one not in known)]
+    return tuple(f"{path_text(path)} {remark}" for path, remark in said)
 
 
 def granted(new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter) -> tuple[Obj, Admitted, tuple[str, ...]]:
@@ -150,24 +175,43 @@ def _judged(obj: Obj, form: KubernetesForm | None) -> tuple[list[FieldError], li
     if "spec" in withheld_from(obj):
         clean["spec"] = _STAND_INS.get(obj["kind"], {})
     try:
-        checked = validate(Located(clean, written_at=written_at, fields=form and form.schema), kinds=(obj["kind"],))
+        checked = validate(_located(clean, form), kinds=(obj["kind"],))
     except ManifestInvalid as invalid:
         return invalid.errors, []
     return [], [f"{path_text(written_at(path))} {remark}" for path, remark in remarks(checked)]
 
 
-def _prune(value: Any, allowed: Schema, path: Path, dropped: list[Path]) -> Any:
-    """``value`` without the fields that ``allowed`` does not know; their paths are added to ``dropped``."""
+def _located(obj: Obj, form: KubernetesForm | None) -> Located:
+    return form.locate(Located(obj)) if form else Located(obj)
+
+
+def _without_unknown(located: Located, validation: Validation) -> tuple[Obj, tuple[str, ...]]:
+    """Returns the object without the fields that its schema lacks and that it can do without, and warnings of them."""
+    warnings = []
+
+    def drops(path: Path) -> bool:
+        fate, where = fate_of(located, path), path_text(located.written_at(path))
+        if fate is None:
+            warnings.extend([f'unknown field "{where}"'] if validation == "Warn" else [])
+        elif fate.treatment in (Treatment.IGNORED, Treatment.UNSUPPORTED):
+            warnings.append(f"{where} is ignored: {fate.why}")
+        else:
+            return False
+        return True
+
+    return _prune(located.value, schema(located.value["kind"]), (), drops), tuple(warnings)
+
+
+def _prune(value: Any, allowed: Schema, path: Path, drops: Callable[[Path], bool]) -> Any:
+    """``value`` without the fields that ``allowed`` does not know and that ``drops`` agrees to."""
     if isinstance(value, list) and isinstance(allowed.get("items"), dict):
-        return [_prune(item, allowed["items"], (*path, index), dropped) for index, item in enumerate(value)]
+        return [_prune(item, allowed["items"], (*path, index), drops) for index, item in enumerate(value)]
     if not isinstance(value, dict) or "properties" not in allowed:
         return value
     kept = {}
     for key, sub in value.items():
         if key in allowed["properties"]:
-            kept[key] = _prune(sub, allowed["properties"][key], (*path, key), dropped)
-        elif allowed.get("additionalProperties") is False:
-            dropped.append((*path, key))
-        else:
+            kept[key] = _prune(sub, allowed["properties"][key], (*path, key), drops)
+        elif allowed.get("additionalProperties") is not False or not drops((*path, key)):
             kept[key] = sub
     return kept

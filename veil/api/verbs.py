@@ -25,7 +25,7 @@ from veil.api.kubernetes.views import also_about, identity_of, is_shown, served,
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
-from veil.api.validation import admissible, check_annotations, granted, newly_unheard, with_annotated_fields
+from veil.api.validation import admissible, check_metadata, granted, with_annotated_fields
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
@@ -189,8 +189,7 @@ class Verbs:
             return await self._apply(caller, target, change, options)
         live = self._live(caller, target)
         changed = patched(form, self._shown(caller, kind, live), change, strategic=kind.resource.group != GROUP)
-        new = with_annotated_fields(_object(kind, stored(kind, changed)), live)
-        return await self._replace(caller, target, live, new, options)
+        return await self._replace(caller, target, live, _object(kind, stored(kind, changed)), options)
 
     async def _apply(self, caller: Caller, target: RequestTarget, change: object, options: Options) -> Written:
         kind = target.kind
@@ -309,7 +308,7 @@ class Verbs:
     async def _write(
         self, caller: Caller, kind: Kind, live: Obj | None, new: Obj, options: Options, *, by_hand: bool = False
     ) -> Written:
-        new = unmasked(new, live)
+        new = with_annotated_fields(unmasked(new, live), live)
         new = {**new, "metadata": with_own_annotations(new["metadata"], live["metadata"] if live else {})}
         if kind.stored == "GitSource":
             new = with_finalizer(new)
@@ -337,8 +336,7 @@ class Verbs:
             if live is not None:
                 warnings += _checked_change(kind, live, admitted, options)
         elif kind.anchored and live is not None:
-            warnings += () if caller.controllers else check_annotations(new, live, form=written_as(kind))
-            warnings += newly_unheard(new, live) if kind.stored == "Workload" else ()
+            warnings += check_metadata(new, live, form=written_as(kind))
         if by_hand and live is not None:
             new["metadata"] = {**new["metadata"], "managedFields": noted(live, new, manager=options.manager, now=self._now())}
         new = {**new, "metadata": {key: value for key, value in new["metadata"].items() if value not in ({}, [], None)}}

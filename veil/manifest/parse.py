@@ -63,6 +63,8 @@ class Located:
     """Where its author wrote what is at a path of the value."""
     fields: Callable[[], dict[str, Any]] | None = None
     """The schema of what its author wrote, where that is another one than the value's."""
+    message: str = ""
+    """Kubernetes' type of what its author wrote; empty for Veil's own form."""
 
     def around(self, path: Path) -> dict[str, Any] | None:
         """Returns the part of :attr:`fields` that should have ``path``, empty where it has no such part; None without fields."""

@@ -19,17 +19,28 @@ def lasting(template: Mapping[str, Any]) -> list[Any]:
     return [*(template.get("containers") or ()), *(one for one in inits if isinstance(one, Mapping) and is_sidecar(one))]
 
 
+def unlike(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
+    """Returns the resources of which an init container gets another amount than its limit, or no fixed amount."""
+    limits, found = (init.get("resources") or {}).get("limits") or {}, []
+    for name, value in _asked(init).items():
+        parse, others = _PARSERS.get(name), [_asked(container).get(name) for container in lasting(template)]
+        is_same = value in others if parse is None else None not in others and parse(value) == sum(map(parse, others))
+        if not is_same and (name in limits or parse is None or None in others):
+            found.append(name)
+    return found
+
+
+def _asked(container: Mapping[str, Any]) -> dict[str, Any]:
+    resources = container.get("resources") or {}
+    return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
+
+
 def larger(init: Mapping[str, Any], template: Mapping[str, Any]) -> list[str]:
     """Returns the resources of which an init container asks for more than it gets, which is what all lasting ones ask for."""
-
-    def asked(container: Mapping[str, Any]) -> dict[str, Any]:
-        resources = container.get("resources") or {}
-        return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
-
     found = []
-    for name, value in asked(init).items():
+    for name, value in _asked(init).items():
         parse = _PARSERS.get(name)
-        others = [asked(container).get(name) for container in lasting(template)]
+        others = [_asked(container).get(name) for container in lasting(template)]
         if parse is not None and None not in others and parse(value) > sum(map(parse, others)):
             found.append(name)
     return found

@@ -4,7 +4,7 @@ import json
 
 import pytest
 
-from tests.unit.manifest.kubernetes.charts import manifest
+from tests.unit.manifest.kubernetes.charts import at, manifest, ours, plain
 from veil.api.validation import admissible
 from veil.errors import ManifestInvalid
 from veil.gitops.annotations import FROM_GIT
@@ -22,28 +22,9 @@ NO_NETWORK, DAILY = {"veil.dev/network": "none"}, {"veil.dev/backup": "daily"}
 OWNERS = ("Deployment", "StatefulSet", "DaemonSet", "Job", "CronJob", "Pod")
 
 
-def at(obj: Obj, path: str, names: Obj, field: str = "annotations") -> Obj:
-    """Returns ``obj`` with ``names`` in the metadata below ``path``."""
-    part = obj
-    for step in path.split():
-        part = part[step]
-    part.setdefault("metadata", {}).setdefault(field, {}).update(names)
-    return obj
-
-
 def database(annotations: Obj) -> Obj:
     claim = {"metadata": {"name": "data", "annotations": annotations}, "spec": asked_of("1Gi")}
     return manifest({}, "StatefulSet", volumeClaimTemplates=[claim])
-
-
-def plain(kind: str, **more: Obj) -> Obj:
-    return {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}, **more}
-
-
-def ours(obj: Obj) -> Obj:
-    form = form_of(obj["apiVersion"], obj["kind"])
-    assert form is not None
-    return form.read(obj)
 
 
 @pytest.mark.parametrize(

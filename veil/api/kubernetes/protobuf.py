@@ -1,19 +1,19 @@
 """Decodes the protobuf bodies that kubectl and client-go send into the JSON that they would have sent instead.
 
-Every field is decoded, so the checks of JSON decide what becomes of it. ``protobuf.json`` has the numbers, names and types of the
-fields, and `make protobuf` writes it from Kubernetes' Go types. Replies are JSON, which these clients accept.
+Every field is decoded, so the checks of JSON decide what becomes of it. :mod:`veil.manifest.fates.messages` has the numbers,
+names and types of the fields. Replies are JSON, which these clients accept.
 """
 
 import base64
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from functools import cache
-from pathlib import Path
-from typing import Any, Literal
+from typing import Any
 
 import msgspec
 
 from veil.errors import InvalidInput
+from veil.manifest.fates.messages import MessageField, MessageTable, table
 from veil.types import Obj
 
 MEDIA_TYPE = "application/vnd.kubernetes.protobuf"
@@ -22,42 +22,22 @@ MAGIC = b"k8s\x00"
 _SEND_JSON = "send application/json"
 
 
-class _Field(msgspec.Struct, frozen=True, array_like=True):
-    """``type`` is that of a single value, or the name of a message.
-
-    Clients send a field of the form ``unless zero`` also when it is not set, with the zero of its type. The fields of an
-    ``inline`` message stand among those around it.
-    """
-
-    name: str
-    type: str
-    form: Literal["one", "unless zero", "list", "map", "inline"] = "one"
-
-
-_Fields = dict[int, _Field]
-
-
-class _Table(msgspec.Struct, frozen=True):
-    kinds: dict[str, str]
-    """The message of each "apiVersion kind"."""
-    messages: dict[str, _Fields]
-
+_Fields = dict[int, MessageField]
 
 _WRAPPERS: dict[str, _Fields] = {
-    "envelope": {1: _Field("type", "type"), 2: _Field("raw", "raw")},
-    "type": {1: _Field("apiVersion", "text"), 2: _Field("kind", "text")},
-    "quantity": {1: _Field("text", "text")},
-    "number or text": {1: _Field("is text", "flag"), 2: _Field("number", "number"), 3: _Field("text", "text")},
-    "time": {1: _Field("seconds", "number"), 2: _Field("nanoseconds", "number")},
-    "json": {1: _Field("raw", "raw")},
+    "envelope": {1: MessageField("type", "type"), 2: MessageField("raw", "raw")},
+    "type": {1: MessageField("apiVersion", "text"), 2: MessageField("kind", "text")},
+    "quantity": {1: MessageField("text", "text")},
+    "number or text": {1: MessageField("is text", "flag"), 2: MessageField("number", "number"), 3: MessageField("text", "text")},
+    "time": {1: MessageField("seconds", "number"), 2: MessageField("nanoseconds", "number")},
+    "json": {1: MessageField("raw", "raw")},
 }
 """Messages that JSON has no object for."""
 
 
 @cache
-def _table() -> _Table:
-    table = msgspec.json.decode(Path(__file__).with_suffix(".json").read_bytes(), type=_Table)
-    return _Table(table.kinds, table.messages | _WRAPPERS)
+def _table() -> MessageTable:
+    return MessageTable(table().kinds, table().messages | _WRAPPERS)
 
 
 def decode(data: bytes) -> Obj:
@@ -83,7 +63,9 @@ def _message(data: bytes, fields: _Fields, path: str) -> Obj:
             continue
         where = f"{path}.{field.name}".rstrip(".")
         if field.form == "map":
-            entry = _message(_bytes(content, where), {1: _Field("key", "text"), 2: _Field("value", field.type)}, where)
+            entry = _message(
+                _bytes(content, where), {1: MessageField("key", "text"), 2: MessageField("value", field.type)}, where
+            )
             found.setdefault(field.name, {})[entry.get("key", "")] = entry.get("value", "")
             continue
         value = _value(content, field.type, where)

@@ -32,6 +32,10 @@ def ours(cronjob: Obj) -> Obj:
     metadata = template.get("metadata")
     rest = {name: value for name, value in spec.items() if name != "jobTemplate"}
     run = jobs.workload_of({"metadata": metadata if isinstance(metadata, dict) else {}, "spec": template.get("spec")})
+    if beside := {name: value for name, value in template.items() if name not in ("metadata", "spec")}:
+        kept = jobs.OWNER.noted(run)
+        kept.unread["jobTemplate"] = beside
+        run = jobs.OWNER.with_note(run, kept)
     described_by = {name: value for name, value in run["metadata"].items() if value and name not in _OF_NO_RUN}
     own = {"metadata": described_by} if described_by else {}
     return {**new, "spec": {**rest, "workload": {**own, "spec": run["spec"]}}}
@@ -45,7 +49,8 @@ def shown(cronjob: Obj) -> Obj:
         run = jobs.job_of({"metadata": named, "spec": workload["spec"]})
         metadata = {name: value for name, value in run["metadata"].items() if name != "name"}
         fields = {name: value for name, value in run["spec"].items() if name != "selector"}
-        spec["jobTemplate"] = {"metadata": metadata, "spec": fields}
+        beside = jobs.OWNER.noted({"metadata": named}).unread.get("jobTemplate")
+        spec["jobTemplate"] = {**(beside if isinstance(beside, dict) else {}), "metadata": metadata, "spec": fields}
     return {**cronjob, "apiVersion": jobs.BATCH_VERSION, "spec": spec}
 
 
@@ -62,7 +67,8 @@ def written_at(path: Path) -> Path:
 def ignored(cronjob: Obj) -> Iterator[tuple[Path, str]]:
     """Yields where its Job's template asks for something, and why nothing comes of it."""
     run = (cronjob.get("spec") or {}).get("workload") or {}
-    for path, why in jobs.ignored({"metadata": run.get("metadata", {}), "spec": run.get("spec")}):
+    metadata = {**run.get("metadata", {}), "namespace": cronjob["metadata"].get("namespace", "")}
+    for path, why in jobs.ignored({"metadata": metadata, "spec": run.get("spec")}):
         yield ("spec", "jobTemplate", *path), why
 
 

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from veil.manifest import schemas
 from veil.manifest.ending import is_to_end
+from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.deployments import APPS_VERSION, available_of, flat_strategy, nested_strategy
 from veil.manifest.kubernetes.pod_owners import PodOwner
@@ -15,9 +16,7 @@ from veil.types import Obj
 
 KIND = "DaemonSet"
 
-IGNORED = {
-    "revisionHistoryLimit": "",
-}
+IGNORED = ignored_in("DaemonSetSpec")
 """These fields of a DaemonSet change nothing here; each maps to what its author should know."""
 
 OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector",), unspread="a DaemonSet has a pod on every node")

@@ -4,6 +4,7 @@ from collections.abc import Iterator
 
 from veil.manifest import schemas
 from veil.manifest.ending import is_to_end
+from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pod_placement import selects
@@ -18,10 +19,7 @@ KIND = "Deployment"
 REVISION = "deployment.kubernetes.io/revision"
 """kubectl counts templates by this annotation: here it is the generation in which each was new."""
 
-IGNORED = {
-    "revisionHistoryLimit": "",
-    "progressDeadlineSeconds": "a rollout waits as long as it takes",
-}
+IGNORED = ignored_in("DeploymentSpec")
 """These fields of a Deployment change nothing here; each maps to what its author should know."""
 
 OWNER = PodOwner(APPS_VERSION, KIND, IGNORED, kept=("selector",))

@@ -5,12 +5,16 @@ that were written.
 """
 
 import base64
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from typing import NamedTuple
 
 from veil.manifest import autoscalers, schemas
+from veil.manifest.fates.fields import Fate, Treatment
+from veil.manifest.fates.judging import WITHOUT_REASON, Unhonoured, fate_at, in_metadata, unhonoured, without_usual
+from veil.manifest.fates.messages import table
 from veil.manifest.kubernetes import autoscaling, bare_pods, cronjobs, daemonsets, deployments, jobs, statefulsets, volume_claims
+from veil.manifest.kubernetes.pods import is_as_it_is
 from veil.manifest.network import ingresses
 from veil.manifest.network.network_policies import types_of
 from veil.manifest.network.service_addresses import is_shown_alone
@@ -27,7 +31,7 @@ class KubernetesForm(NamedTuple):
     api_version: str
     kind: str
     stored: str
-    read: Callable[[Obj], Obj]
+    translate: Callable[[Obj], Obj]
     show: Callable[[Obj], Obj]
     written_at: Callable[[Path], Path]
     """Returns where the form has what ours has at a path."""
@@ -35,7 +39,21 @@ class KubernetesForm(NamedTuple):
     holds: Callable[[Obj], bool] = lambda obj: True
     """True for each of our objects that is shown in this form."""
     ignored: Callable[[Obj], Iterable[tuple[Path, str]]] = lambda obj: ()
-    """Yields where an object that was written in this form asks for something, and why nothing comes of it."""
+    """Yields where an object that was written in this form asks for something, and why nothing comes of it, as far as
+    :mod:`veil.manifest.fates.fields` cannot say that."""
+
+    @property
+    def message(self) -> str:
+        """Returns the name of its type among Kubernetes' messages."""
+        return table().kinds[f"{self.api_version} {self.kind}"]
+
+    def read(self, obj: Obj) -> Obj:
+        """Returns ``obj`` in our form."""
+        return self.translate(without_usual(obj, self.message, is_as_it_is))
+
+    def locate(self, located: Located) -> Located:
+        """Returns an object in our form whose errors name the fields of this one."""
+        return replace(located, written_at=self.written_at, fields=self.schema, message=self.message)
 
 
 def form_of(api_version: object, kind: object) -> KubernetesForm | None:
@@ -44,17 +62,35 @@ def form_of(api_version: object, kind: object) -> KubernetesForm | None:
 
 
 def unheard(obj: Obj) -> list[tuple[Path, str]]:
-    """Returns where ``obj`` was written to ask for something, and why nothing comes of it."""
-    return [one for form in FORMS if form.stored == obj["kind"] for one in form.ignored(obj)]
+    """Returns where a valid object asks for something harmless, and why nothing comes of it."""
+    found = [one for form in FORMS if form.stored == obj["kind"] for one in form.ignored(obj)]
+    return found + [(one.path, f"is ignored: {one.fate.why}") for one in asked_in_vain(obj) if not one.is_refused]
+
+
+def asked_in_vain(obj: Obj) -> Iterator[Unhonoured]:
+    """Yields the fields of a valid object that are not honoured, by their places in Kubernetes' form."""
+    form = next((form for form in FORMS if form.stored == obj["kind"] and form.holds(obj)), None)
+    if form is None:
+        return in_metadata(obj["metadata"], obj["kind"])
+    return unhonoured(form.show({name: part for name, part in obj.items() if name != "status"}), form.message)
+
+
+def fate_of(located: Located, path: Path) -> Fate | None:
+    """Returns the fate of a field that the schema of ``located`` lacks; None for a field that Kubernetes lacks there, too."""
+    if located.message:
+        return fate_at(located.written_at(path), located.message)
+    found = (fate_at(form.written_at(path), form.message) for form in FORMS if form.stored == located.value["kind"])
+    return next((fate for fate in found if fate and fate is not WITHOUT_REASON and fate.treatment is not Treatment.IGNORED), None)
 
 
 def in_our_form(located: Located) -> Located:
     """Returns ``located`` in our form, if it is written in one of Kubernetes'."""
     value = located.value
     form = form_of(value.get("apiVersion"), value.get("kind")) if isinstance(value, dict) else None
-    if form is None:
-        return located
-    return replace(located, value=form.read(value), written_at=form.written_at, fields=form.schema)
+    if form is not None:
+        return form.locate(replace(located, value=form.read(value)))
+    is_ingress = isinstance(value, dict) and (value.get("apiVersion"), value.get("kind")) == (API_VERSION, ingresses.KIND)
+    return replace(located, value=ingresses.ours(value)) if is_ingress and located.file else located
 
 
 def _flat(kind: str, read: Callable[[Obj], Obj] = lambda obj: obj) -> KubernetesForm:
@@ -117,12 +153,9 @@ def _shown_policy(obj: Obj) -> Obj:
 
 
 def _namespace(obj: Obj) -> Obj:
-    """Returns a Namespace in our form, without the finalizers, which only Kubernetes uses."""
-    spec = obj.get("spec")
-    if isinstance(spec, dict):
-        spec = {name: value for name, value in spec.items() if name != "finalizers"}
-    rest = {name: value for name, value in obj.items() if name not in ("spec", "status")}
-    return {**rest, "apiVersion": API_VERSION, "spec": spec or {}}
+    """Returns a Namespace in our form, without its status, which the node sets."""
+    rest = {name: value for name, value in obj.items() if name != "status"}
+    return {**rest, "apiVersion": API_VERSION, "spec": obj.get("spec") or {}}
 
 
 def _shown_namespace(obj: Obj) -> Obj:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 
 from veil.manifest import schemas
 from veil.manifest.ending import ended, is_to_end
+from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes import pod_owners
 from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pods import described, is_bare
@@ -27,18 +28,8 @@ _OPTIONAL = ("activeDeadlineSeconds", "podFailurePolicy", "successPolicy")
 OF_TEMPLATE = ("backoffLimit", *_OPTIONAL)
 """A Workload has these fields of a Job in its template."""
 
-IGNORED = {
-    "manualSelector": "",
-    "completionMode": "",
-    "podReplacementPolicy": "",
-}
+IGNORED = ignored_in("JobSpec")
 """These fields of a Job change nothing here; each maps to what its author should know."""
-
-_INSTEAD = {
-    "backoffLimitPerIndex": "is not supported: write backoffLimit, which counts for each pod here",
-    "maxFailedIndexes": "is not supported: once a pod has failed permanently, the Job has failed and its other pods stop",
-}
-"""Maps each field that Veil refuses to what the author can do instead."""
 
 OWNER = PodOwner(BATCH_VERSION, KIND, IGNORED, kept=("selector",))
 
@@ -119,8 +110,7 @@ def schema() -> Schema:
     fields = schemas.schema("Workload")["properties"]["spec"]["properties"]
     template = fields["template"]["properties"]
     return OWNER.schema(
-        instead=_INSTEAD,
-        fields={
+        {
             "completions": {**fields["replicas"], "description": "How many pods have to succeed. Public."},
             "parallelism": fields["parallelism"],
             "backoffLimit": {**template["backoffLimit"], "default": BACKOFF_LIMIT_DEFAULT},

@@ -12,10 +12,8 @@ from veil.manifest import schemas
 from veil.manifest.kubernetes.node_affinity import REQUIRED
 from veil.manifest.kubernetes.pod_placement import unmet
 from veil.manifest.kubernetes.pods import (
-    IGNORED,
     IgnoredFields,
     described,
-    is_as_it_is,
     nothing,
     pod_of,
     taken,
@@ -25,7 +23,7 @@ from veil.manifest.kubernetes.pods import (
 from veil.manifest.kubernetes.spreading import OwnPods
 from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
-from veil.manifest.sidecars import larger
+from veil.manifest.sidecars import larger, unlike
 from veil.types import LABEL_WORKLOAD, Obj
 
 _YES_NO = {"true": True, "false": False}
@@ -51,6 +49,12 @@ TOGETHER = "veil.dev/together"
 _LEFT_OUT = ""
 """The annotation has this value for a field that has a default here and is not in the Workload."""
 
+_READ: Obj = {
+    "template": {"metadata": None, "spec": None},
+    "updateStrategy": {"type": None, "rollingUpdate": {"partition": None}},
+}
+"""The translation reads these fields one by one, so no schema sees the others beside them."""
+
 
 class PodOwner(NamedTuple):
     """Describes one of Kubernetes' kinds that own pods."""
@@ -72,6 +76,10 @@ class PodOwner(NamedTuple):
     @property
     def _own(self) -> str:
         return self.kind.lower()
+
+    @property
+    def _read(self) -> tuple[str, ...]:
+        return (*_READ,) if self.kind == "StatefulSet" else ("template",)
 
     def pods_of(self, workload: Obj) -> OwnPods:
         """Returns what selectors can find the pods of a valid Workload by."""
@@ -101,6 +109,7 @@ class PodOwner(NamedTuple):
             return new
         notes, spec, kept = dict(notes), dict(spec), IgnoredFields()
         kept.own = taken(spec, (*self.kept, *self.ignored))
+        kept.unread = {name: rest for name in self._read if (rest := _beside(spec.get(name), _READ[name]))}
         if isinstance(spec.get("template"), dict):
             placement, spec["template"] = template_of(spec["template"], kept, self._pods(metadata, {}))
             spec |= {"placement": placement} if placement else {}
@@ -143,6 +152,8 @@ class PodOwner(NamedTuple):
             spec["template"] = {"metadata": described, "spec": pod_of(template, placement, self._pods(metadata, labels), kept)}
         change(spec, labels, kept.own)
         spec |= kept.own
+        for name in (name for name in self._read if name in spec and isinstance(kept.unread.get(name), dict)):
+            spec[name] = _joined(spec[name], _beside(kept.unread[name], _READ[name]))
         if notes:
             metadata["annotations"] = notes
         else:
@@ -155,36 +166,35 @@ class PodOwner(NamedTuple):
         return self.noted(workload).own
 
     def unheard(self, workload: Obj) -> Iterator[tuple[Path, str]]:
-        """Yields where ``workload`` as it was written asks for something, and why nothing comes of it."""
+        """Yields what ``workload`` asks for in vain, as far as that depends on more than one field."""
         kept = self.noted(workload)
-        for part, path, ignored in (
-            (kept.own, ("spec",), self.ignored),
-            (kept.pod, ("spec", "template", "spec"), IGNORED["pod"]),
-        ):
-            for name, why in ignored.items():
-                if why and part.get(name) and not is_as_it_is(name, part[name]):
-                    yield (*path, name), f"is ignored: {why}"
         template = (workload.get("spec") or {}).get("template") or {}
+        if template and "selector" in kept.own and not self.pods_of(workload).are_found_by(kept.own["selector"]):
+            yield (
+                ("spec", "selector"),
+                f"is ignored: a {self.kind} owns the pods of its template, and it does not match their labels",
+            )
         for index, init in enumerate(template.get("initContainers") or ()):
-            if more := larger(kept.containers.get(init["name"], {}), template):
-                where = ("spec", "template", "spec", "initContainers", index, "resources")
-                yield where, f"is ignored: it gets what all containers request together, which is less {' and '.join(more)}"
+            where, written = ("spec", "template", "spec", "initContainers", index), kept.containers.get(init["name"], {})
+            whole = "is ignored: it gets what all containers request together, which is"
+            if more := larger(written, template):
+                yield (*where, "resources"), f"{whole} less {' and '.join(more)}"
+            elif other := unlike(written, template):
+                yield (*where, "resources"), f"{whole} another amount of {' and '.join(other)}"
+            if written.get("ports"):
+                yield (*where, "ports"), "is ignored: only a container that keeps running has ports"
         for below, why in unmet(kept.pod, self.pods_of(workload)):
             yield ("spec", "template", "spec", *below), f"is ignored: {why}"
 
-    def schema(self, fields: Schema, instead: Mapping[str, str] | None = None) -> Schema:
-        """Returns the schema of this kind, whose spec has its own ``fields``, for clients that ask which fields there are.
-
-        ``instead`` maps each field that only Kubernetes has to what the author can do instead.
-        """
+    def schema(self, fields: Schema) -> Schema:
+        """Returns the schema of this kind, whose spec has its own ``fields``, for clients that ask which fields there are."""
         workload = schemas.schema("Workload")
         spec = fields | nothing(self.ignored) | {"template": template_schema(workload)}
         properties = {
             "apiVersion": {"type": "string", "description": self.api_version},
             "kind": {"type": "string", "description": self.kind},
             "metadata": workload["properties"]["metadata"],
-            "spec": described(workload["properties"]["spec"]["description"], spec)
-            | {"required": ["template"], "x-veil-instead": instead or {}},
+            "spec": described(workload["properties"]["spec"]["description"], spec) | {"required": ["template"]},
             "status": workload["properties"]["status"],
         }
         return described("A Workload, seen through Kubernetes' schema.", properties)
@@ -206,6 +216,18 @@ def written_at(path: Path) -> Path:
         case ("spec", "placement" | "confidential", *_):
             return _annotation(path) or ("spec", "template", "spec", "affinity")
     return path
+
+
+def _beside(value: object, read: Obj) -> Obj:
+    """Returns the parts of ``value`` that ``read`` does not name."""
+    given = value if isinstance(value, dict) else {}
+    below = {name: rest for name, inner in read.items() if inner and (rest := _beside(given.get(name), inner))}
+    return {name: one for name, one in given.items() if name not in read and one is not None} | below
+
+
+def _joined(part: Obj, beside: Obj) -> Obj:
+    """Returns ``part`` with what :func:`_beside` took out of it."""
+    return beside | {name: _joined(one, beside[name]) if name in beside else one for name, one in part.items()}
 
 
 def _annotation(path: Path) -> Path:

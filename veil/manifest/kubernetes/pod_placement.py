@@ -78,8 +78,10 @@ def shown(placement: Obj, own: OwnPods, kept: Obj, *, wishes: bool) -> Obj:
     if selector := selector | kept.get("nodeSelector", {}):
         pod["nodeSelector"] = selector
     wanted = (placement.get("tolerations") or {}).items()
-    tolerations = [{"key": key, "operator": "Equal", "value": value, "effect": "NoSchedule"} for key, value in wanted]
-    if tolerations := [*tolerations, *kept.get("tolerations", ())]:
+    written = [one for one in kept.get("tolerations", ()) if (taint := _taint_of(one)) is None or taint in [*wanted]]
+    plain = [taint for taint in wanted if taint not in map(_taint_of, written)]
+    tolerations = [{"key": key, "operator": "Equal", "value": value, "effect": "NoSchedule"} for key, value in plain]
+    if tolerations := [*tolerations, *written]:
         pod["tolerations"] = tolerations
     return pod
 
@@ -104,6 +106,8 @@ def unmet(kept: Obj, own: OwnPods) -> Iterator[tuple[Path, str]]:
     """Yields where the ``kept`` fields of a pod ask for something, and why nothing comes of it."""
     yield from ((wish.path, wish.remark) for wish in wishes_of(kept, own) if wish.rule is None)
     affinity = kept.get("affinity")
+    if isinstance(affinity, dict) and required_of(affinity.get("podAntiAffinity", {}), own) is None:
+        yield ("affinity", "podAntiAffinity"), "Veil keeps only the pods of this workload apart, in its own namespace"
     for kind, why in _UNHEARD_PREFERENCES.items() if isinstance(affinity, dict) else ():
         if isinstance(part := kept["affinity"].get(kind), dict) and part.get(PREFERRED):
             yield ("affinity", kind, PREFERRED), why
@@ -129,13 +133,17 @@ def _meaning(pod: Obj, own: OwnPods, *, wishes: bool) -> _Meaning | None:
     return _Meaning(nodes, [*required, *(wish.rule for wish in wishes_of(pod, own) if wishes and wish.rule)])
 
 
+def _taint_of(toleration: Any) -> tuple[str, Any] | None:
+    """Returns the key and the value that a toleration names; None if it names no value."""
+    is_named = isinstance(toleration, dict) and toleration.get("key") and toleration.get("operator", "Equal") == "Equal"
+    return (toleration["key"], toleration.get("value", "")) if is_named else None
+
+
 def _tolerations(listed: Any) -> tuple[Obj, list[Any]]:
-    """Returns the tolerations that name a value, as a Workload has them, and then the others."""
-    known: Obj = {}
-    unknown = []
-    for item in listed if isinstance(listed, list) else [listed]:
-        if isinstance(item, dict) and item.get("key") and item.get("operator", "Equal") == "Equal":
-            known[item["key"]] = item.get("value", "")
-        else:
-            unknown.append(item)
-    return known, unknown
+    """Returns the tolerations that name a value, as a Workload has them; and all as written, unless these say it all."""
+    items = listed if isinstance(listed, list) else [listed]
+    taints = [taint for item in items if (taint := _taint_of(item))]
+    is_plain = len(taints) == len(items) and all(
+        item.keys() <= {"key", "operator", "value", "effect"} and item.get("effect") in (None, "", "NoSchedule") for item in items
+    )
+    return dict(taints), [] if is_plain else items

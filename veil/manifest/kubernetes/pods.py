@@ -8,6 +8,7 @@ from typing import Any
 
 import msgspec
 
+from veil.manifest.fates.fields import ignored_in
 from veil.manifest.kubernetes.dataset_volumes import CSI_SCHEMA, from_csi, named_plainly, shown_volume
 from veil.manifest.kubernetes.pod_placement import PLACING, apart_of, placement_of, shown
 from veil.manifest.kubernetes.spreading import CONSTRAINTS, KEYS, OwnPods
@@ -15,38 +16,13 @@ from veil.manifest.schemas import Schema
 from veil.manifest.sidecars import is_sidecar
 from veil.types import LABEL_WORKLOAD, Obj
 
-IGNORED: Mapping[str, Mapping[str, str]] = {
-    "pod": {
-        "serviceAccountName": "containers get no token for an API",
-        "serviceAccount": "containers get no token for an API",
-        "automountServiceAccountToken": "",
-        "enableServiceLinks": "",
-        "schedulerName": "nodes are chosen by a decision on ciphertexts",
-        "priorityClassName": "Veil stops no pod to make room",
-        "priority": "Veil stops no pod to make room",
-        "preemptionPolicy": "",
-        "readinessGates": "Veil sets no such conditions: a pod is ready when its containers are",
-        "hostname": "the host name is the pod's name",
-        "subdomain": "",
-        "setHostnameAsFQDN": "the host name is the pod's name",
-        "hostUsers": "",
-        "os": "",
-        "overhead": "",
-    },
-    "container": {
-        "terminationMessagePath": "",
-        "terminationMessagePolicy": "",
-        "stdin": "",
-        "stdinOnce": "",
-        "tty": "",
-        "resizePolicy": "",
-    },
-}
+IGNORED: Mapping[str, Mapping[str, str]] = {"pod": ignored_in("PodSpec"), "container": ignored_in("Container")}
 """These fields of pods and of their containers change nothing here; each maps to what its author should know."""
 
 _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
     "hostPID": (False,),
     "hostIPC": (False,),
+    "hostUsers": (True,),
     "dnsPolicy": ("ClusterFirst", "ClusterFirstWithHostNet", "Default"),
     "schedulerName": ("default-scheduler",),
     "setHostnameAsFQDN": (False,),
@@ -57,20 +33,8 @@ _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
 }
 """With these values the fields change nothing: tools write them out."""
 
-_INSTEAD = {
-    "pod": {
-        "shareProcessNamespace": "is not supported: containers of a pod share a network and volumes, not their processes",
-        "affinity": "can require a nodeAffinity with In, NotIn, Exists and DoesNotExist, and a podAntiAffinity whose "
-        f"labelSelector names labels of these pods, by {', '.join(KEYS.values())}: "
-        "remove the rest, or choose nodes by nodeSelector",
-        "nodeName": "is not supported: select the node by its label kubernetes.io/hostname (nodeSelector)",
-    },
-    "container": {
-        "restartPolicy": "is not supported: all containers have that of their pod",
-        "volumeDevices": "is not supported: data is in directories, which volumeMounts name",
-    },
-}
-"""Maps each field that Veil refuses to what the author can do instead."""
+_STORED_ALONE = "hostUsers"
+"""A stored object may have this field with a value that a new one may not have."""
 
 _READ_ONLY = "readOnlyRootFilesystem"
 
@@ -98,10 +62,12 @@ class IgnoredFields:
         (:mod:`veil.manifest.kubernetes.wishes`): true if it has, false if the wish is set aside."""
         self.datasets: dict[str, bool] = {}
         """Has the names of the volumes that were written with ``dataset``; the other datasets are shown as ``csi``."""
+        self.unread: Obj = {}
+        """Has the fields that stood between those that the translation reads, nested as they were in the spec."""
 
     def text(self, own: str) -> str:
         parts = {own: self.own, "metadata": self.metadata, "pod": self.pod, "containers": self.containers, "wishes": self.wishes}
-        parts = {name: part for name, part in (parts | {"datasets": self.datasets}).items() if part}
+        parts = {name: part for name, part in (parts | {"datasets": self.datasets, "unread": self.unread}).items() if part}
         return msgspec.json.encode(parts, order="sorted").decode() if parts else ""
 
     @classmethod
@@ -114,7 +80,7 @@ class IgnoredFields:
             return kept
         kept.own, kept.metadata, kept.pod = parts.get(own, {}), parts.get("metadata", {}), parts.get("pod", {})
         kept.containers = {name: part for name, part in parts.get("containers", {}).items() if isinstance(part, dict)}
-        kept.wishes, kept.datasets = parts.get("wishes", {}), parts.get("datasets", {})
+        kept.wishes, kept.datasets, kept.unread = (parts.get(name, {}) for name in ("wishes", "datasets", "unread"))
         return kept
 
 
@@ -140,7 +106,7 @@ def template_of(template: Obj, kept: IgnoredFields, own: OwnPods) -> tuple[Obj, 
     if not isinstance(template.get("spec"), dict):
         return {}, new
     pod = dict(template["spec"])
-    kept.pod = taken(pod, (*IGNORED["pod"], *(name for name, value in pod.items() if is_as_it_is(name, value))))
+    kept.pod = taken(pod, (*IGNORED["pod"], _STORED_ALONE, *(name for name, value in pod.items() if is_as_it_is(name, value))))
     own = own._replace(labels=metadata.get("labels") or {})
     placement, unheard = placement_of(pod, own)
     kept.pod |= unheard
@@ -219,13 +185,14 @@ def template_schema(workload: Schema) -> Schema:
         known = {**items["properties"], **nothing(IGNORED["container"])}
         context = known["securityContext"]
         known["securityContext"] = {**context, "properties": {**context["properties"], _READ_ONLY: known.pop(_READ_ONLY)}}
-        template[kind] = {**template[kind], "items": {**items, "properties": known, "x-veil-instead": _INSTEAD["container"]}}
+        template[kind] = {**template[kind], "items": {**items, "properties": known}}
     volume = template["volumes"]["items"]
     template["volumes"] = {**template["volumes"], "items": {**volume, "properties": {**volume["properties"], "csi": CSI_SCHEMA}}}
-    pod = nothing(IGNORED["pod"]) | template | {"nodeSelector": placement["nodeSelector"]}
+    pod = nothing(IGNORED["pod"]) | {_STORED_ALONE: {"type": "boolean", "description": "Must be true, if given."}}
+    pod |= template | {"nodeSelector": placement["nodeSelector"]}
     pod["tolerations"] = {"type": "array", "description": placement["tolerations"]["description"], "items": {"type": "object"}}
     among = f"among the pods of this workload, by {', '.join(KEYS.values())}"
     pod["affinity"] = described(f"A required nodeAffinity, and a required or preferred podAntiAffinity {among}.", {})
     pod[CONSTRAINTS] = {"type": "array", "description": f"How evenly to spread, {among}.", "items": {"type": "object"}}
-    spec = described("Its containers and volumes.", pod) | {"x-veil-instead": _INSTEAD["pod"]}
+    spec = described("Its containers and volumes.", pod)
     return described("What each pod runs.", {"metadata": metadata, "spec": spec})

@@ -52,8 +52,23 @@ class OwnPods(NamedTuple):
         except (KeyError, TypeError, ValueError, AttributeError):
             return False
 
+    def are_found_by(self, selector: Any) -> bool:
+        """True if a label selector is well formed, and finds these pods."""
+        labels = {**dict.fromkeys(_NAMING, self.name), **self.labels}
+        try:
+            is_known = selector.keys() <= {"matchLabels", "matchExpressions"}
+            has_all = all(self._have(name, value) for name, value in (selector.get("matchLabels") or {}).items())
+            return is_known and has_all and all(_holds(one, labels) for one in selector.get("matchExpressions") or ())
+        except (KeyError, TypeError, AttributeError):
+            return False
+
     def _have(self, name: str, value: object) -> bool:
         return bool(self.labels.get(name) == value or (name in _NAMING and self.name in ("", value)))
+
+
+def _holds(expression: Obj, labels: Obj) -> bool:
+    has, is_in = expression["key"] in labels, labels.get(expression["key"]) in (expression.get("values") or ())
+    return {"In": is_in, "NotIn": not is_in, "Exists": has, "DoesNotExist": not has}[expression["operator"]]
 
 
 def _label_in(expression: Obj) -> tuple[str, object]:

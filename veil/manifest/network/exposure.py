@@ -4,6 +4,7 @@ Elsewhere an annotation or a class keeps a site private, or asks for a login. Ve
 of such controllers is ever complete. Only writes are checked: an object that is stored is served as before.
 """
 
+import ipaddress
 import re
 from collections.abc import Iterator
 
@@ -77,6 +78,20 @@ _PUBLIC_CLASSES = {
 }
 """A class whose name consists of these words is a controller's usual one, which serves everybody."""
 
+_FOR_SITES = re.compile(r"ingress|haproxy|nginx|traefik|apisix|pomerium|contour|ambassador|ngrok|citrix|gloo")
+_LIMITING_A_SITE = re.compile(
+    r"allow|deny|white-?list|black-?list|block-?list|source-range|internal|private|auth(?!or\b)|jwt|oidc|policy|policies"
+    r"|plugin|middleware|snippet|waf|modsecurity|security-group|inbound-cidrs|rate-limit|limit-(rps|rpm|connections)",
+    re.I,
+)
+_NAMING_LIMITS = re.compile(r"(beta\.)?cloud\.google\.com/backend-config|getambassador\.io/config")
+"""These annotations name or hold a controller's configuration, which can ask for a login."""
+
+_PRIVATE = (
+    *("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "127.0.0.0/8", "169.254.0.0/16"),
+    *("fc00::/7", "fe80::/10", "::1/128"),
+)
+
 
 def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
     """Yields where an object that its schema allows may ask for a limit on access that Veil would drop."""
@@ -98,6 +113,34 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
                 f"may limit who gets in, and Veil does not follow it: remove it {way_out}. "
                 "For a note of your own, use a name without a prefix, such as note",
             )
+
+
+def of_service(obj: Obj) -> Iterator[tuple[Path, str]]:
+    """Yields the limits on access that a valid Service names besides: for the Ingresses that lead to it, or by its address."""
+    spec = obj.get("spec") or {}
+    for name in (obj["metadata"].get("annotations") or {}) if spec.get("type") not in OPENS else ():
+        prefix, _, rest = name.partition("/")
+        is_of_controller = ingresses.is_of_known_controller(name) or _FOR_SITES.search(prefix)
+        if (is_of_controller and _LIMITING_A_SITE.search(rest)) or _NAMING_LIMITS.fullmatch(name):
+            yield (
+                ("metadata", "annotations", name),
+                "may limit who reaches this Service through an Ingress, and Veil does not follow it: remove it if everybody may "
+                "reach the site; otherwise check clients in the program",
+            )
+    if spec.get("type") == "LoadBalancer" and _is_private(address := spec.get("loadBalancerIP", "")):
+        yield (
+            ("spec", "loadBalancerIP"),
+            f"the private address {address} may keep the ports private, and Veil opens them at the home nodes' own addresses: "
+            "remove it if everybody who reaches these may reach the ports; otherwise use the type ClusterIP",
+        )
+
+
+def _is_private(text: str) -> bool:
+    try:
+        address = ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return any(address in ipaddress.ip_network(network) for network in _PRIVATE)
 
 
 def _class(path: Path, name: str, way_out: str) -> Iterator[tuple[Path, str]]:

@@ -96,6 +96,16 @@ def broken(obj: Obj) -> Iterator[tuple[Path, str]]:
             )
 
 
+def remarks(obj: Obj) -> Iterator[tuple[Path, str]]:
+    """Yields the fields of a valid Ingress that differ from what its annotations ask for."""
+    for name, value in _meant(obj["metadata"].get("annotations") or {}).items():
+        if obj["spec"].get(name) != value:
+            yield (
+                ("spec", name),
+                "differs from an annotation, which has no effect: write the same in both, or remove that",
+            )
+
+
 def is_of_known_controller(annotation: str) -> bool:
     """True if :func:`broken` judges the annotation."""
     return _split(annotation)[0] in _CONTROLLERS

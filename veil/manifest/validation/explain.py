@@ -7,6 +7,7 @@ from difflib import get_close_matches
 from typing import Any
 
 from veil.errors import FieldError
+from veil.manifest.kubernetes.forms import fate_of
 from veil.manifest.parse import Located, Path, path_text
 
 SHOWN_MAX_CHARS = 60
@@ -32,11 +33,14 @@ def explain(located: Located, path: Path, error: Any) -> Iterator[FieldError]:
     """Yields one schema error as field errors: one for each unknown or missing field."""
     if error.validator == "additionalProperties" and error.validator_value is False:
         for name in (name for name in error.instance if name not in error.schema.get("properties", {})):
+            if fate := fate_of(located, (*path, name)):
+                yield located.error((*path, name), f"is not supported: {fate.why}")
+                continue
             there = located.around((*path, name))
             there = error.schema if there is None else there
             known = [other for other in there.get("properties", {}) if other != name]
-            likely, instead = near(name, known), there.get("x-veil-instead", {}).get(name)
-            found = located.error((*path, name), instead or f"unknown field{likely or _known(known)}")
+            likely = near(name, known)
+            found = located.error((*path, name), f"unknown field{likely or _known(known)}")
             is_told = not error.schema.get("x-veil-secret") and (likely or _FIELD_NAME.fullmatch(name))
             yield found if is_told else found._replace(path=path_text((*path, MASK)))
     elif error.validator == "required":

@@ -402,6 +402,8 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
         )
     if obj["kind"] == autoscalers.KIND:
         yield from autoscalers.remarks(obj)
+    if obj["kind"] == ingresses.KIND:
+        yield from ingresses.remarks(obj)
     yield from own_names.remarks(obj)
     yield from _without_network(obj)
     yield from _revealing_policy(obj)

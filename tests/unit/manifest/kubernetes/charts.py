@@ -2,6 +2,7 @@
 
 from typing import Any
 
+from veil.manifest.kubernetes.forms import form_of
 from veil.types import Obj
 
 REQUIRED, PREFERRED = "requiredDuringSchedulingIgnoredDuringExecution", "preferredDuringSchedulingIgnoredDuringExecution"
@@ -42,3 +43,22 @@ def manifest(pod: Obj, kind: str = "Deployment", notes: Obj | None = None, **spe
 def pod_in(obj: Obj) -> Obj:
     spec = obj["spec"].get("jobTemplate", obj)["spec"]
     return dict(spec.get("template", obj)["spec"])
+
+
+def at(obj: Obj, path: str, names: Obj, field: str = "annotations") -> Obj:
+    """Returns ``obj`` with ``names`` in the metadata below ``path``."""
+    part = obj
+    for step in path.split():
+        part = part[step]
+    part.setdefault("metadata", {}).setdefault(field, {}).update(names)
+    return obj
+
+
+def plain(kind: str, **more: Obj) -> Obj:
+    return {"apiVersion": "v1", "kind": kind, "metadata": {"name": "a"}, **more}
+
+
+def ours(obj: Obj) -> Obj:
+    form = form_of(obj["apiVersion"], obj["kind"])
+    assert form is not None
+    return form.read(obj)

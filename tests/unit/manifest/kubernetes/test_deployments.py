@@ -10,8 +10,8 @@ import yaml
 
 from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
-from veil.manifest.kubernetes import pods
-from veil.manifest.kubernetes.deployments import IGNORED, OWNER, deployment_of, ignored, replica_set, schema, workload_of
+from veil.manifest.kubernetes.deployments import OWNER, deployment_of, replica_set, schema, workload_of
+from veil.manifest.kubernetes.forms import unheard
 from veil.manifest.kubernetes.pod_owners import ANNOTATED
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
@@ -167,7 +167,7 @@ def test_affinity_as_others_write_it(affinity: dict[str, Any], is_apart: bool, i
     written["spec"]["template"]["metadata"]["name"] = "web"
     workload = workload_of(written)
     assert stored(workload)["placement"]["antiAffinity"] is is_apart
-    assert any("affinity" in path for path, _ in ignored(workload)) is is_warned
+    assert any("affinity" in path for path, _ in unheard(workload)) is is_warned
     assert _missing(written, deployment_of({**workload, "spec": stored(workload)})) == set()
 
 
@@ -250,9 +250,11 @@ def test_what_cannot_be_had_is_refused_with_the_way_out(at: tuple[str | int, ...
 
 
 def test_what_changes_nothing_is_said_where_it_matters() -> None:
-    said = {path[-1] for path, _ in ignored(workload_of(web(progressDeadlineSeconds=5)))}
-    assert said == {"serviceAccountName", "progressDeadlineSeconds"}
-    assert not list(ignored({"metadata": {"annotations": {OWNER.note: "[1]"}}})), "users can write annotations"
+    said = {path[-1] for path, _ in unheard(workload_of(web(progressDeadlineSeconds=5)))}
+    assert said == {"serviceAccountName", "progressDeadlineSeconds", "revisionHistoryLimit"}
+    assert not list(unheard({"kind": "Workload", "metadata": {"annotations": {OWNER.note: "[1]"}}})), (
+        "users can write annotations"
+    )
 
 
 def test_the_fields_of_its_schema_are_those_that_are_read() -> None:
@@ -263,10 +265,9 @@ def test_the_fields_of_its_schema_are_those_that_are_read() -> None:
     assert {*web()["spec"]["template"]["spec"]["containers"][0]} <= pod["containers"]["items"]["properties"].keys()
 
 
-def test_the_page_names_every_annotation_and_every_field_that_changes_nothing() -> None:
+def test_the_page_names_every_annotation() -> None:
     page = (ROOT / "docs" / "how-to" / "come-from-kubernetes.md").read_text()
-    names = [*ANNOTATED, *IGNORED, *(name for fields in pods.IGNORED.values() for name in fields)]
-    assert not [name for name in names if f"`{name}`" not in page]
+    assert not [name for name in ANNOTATED if f"`{name}`" not in page]
 
 
 PLAIN_FIELDS: dict[str, Any] = {
@@ -286,7 +287,7 @@ def test_what_tools_write_out_changes_nothing_and_is_not_remarked_on() -> None:
     written["spec"]["template"]["spec"] |= PLAIN_FIELDS
     workload = workload_of(written)
     assert stored(workload) == plain
-    assert not {path[-1] for path, _ in ignored(workload)} & PLAIN_FIELDS.keys()
+    assert not {path[-1] for path, _ in unheard(workload)} & PLAIN_FIELDS.keys()
     assert _missing(written, deployment_of({**workload, "spec": stored(workload)})) == set()
 
 
@@ -327,7 +328,7 @@ def test_an_init_container_that_asks_for_more_than_it_gets_is_remarked_on() -> N
         written["spec"]["template"]["spec"]["initContainers"] = [first]
         workload = workload_of(written)
         assert _missing(written, deployment_of({**workload, "spec": stored(workload)})) == set()
-        return {message for path, message in ignored(workload) if path[-1] == "resources"}
+        return {message for path, message in unheard(workload) if path[-1] == "resources"}
 
     assert remarks("64Mi") == set()
     assert remarks("65Mi") == {"is ignored: it gets what all containers request together, which is less memory"}

@@ -5,11 +5,11 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
 from veil.manifest.ending import WorkOutcome
 from veil.manifest.kubernetes import deployments, jobs
-from veil.manifest.kubernetes.jobs import IGNORED, ignored, job_of, schema, workload_of
+from veil.manifest.kubernetes.forms import unheard
+from veil.manifest.kubernetes.jobs import job_of, schema, workload_of
 from veil.manifest.validation.validate import default, read, validate_object
 from veil.objects.canonical import Admitted
 
@@ -58,7 +58,7 @@ def test_a_job_becomes_a_workload() -> None:
     assert spec["confidential"]
     assert "paused" not in spec
     assert workload_of(migrate(suspend=True))["spec"]["paused"] is True
-    assert {path[-1] for path, _ in ignored(workload_of(migrate()))} == {"serviceAccountName"}
+    assert {path[-1] for path, _ in unheard(workload_of(migrate()))} == {"serviceAccountName"}
 
 
 @pytest.mark.parametrize(
@@ -141,8 +141,3 @@ def test_errors_name_what_was_written(before: str, after: str, message: str) -> 
 def test_the_fields_of_its_schema_are_those_that_are_read() -> None:
     fields = schema()["properties"]["spec"]["properties"]
     assert {*migrate(suspend=True)["spec"]} <= fields.keys()
-
-
-def test_the_page_names_every_field_that_changes_nothing() -> None:
-    page = (ROOT / "docs" / "how-to" / "come-from-kubernetes.md").read_text()
-    assert not [name for name in IGNORED if f"`{name}`" not in page]

@@ -5,10 +5,9 @@ from typing import Any
 import pytest
 import yaml
 
-from tests.unit.docs.proofs import ROOT
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes import deployments
-from veil.manifest.kubernetes.statefulsets import IGNORED, holds, ignored, schema, statefulset_of, workload_of
+from veil.manifest.kubernetes.statefulsets import holds, ignored, schema, statefulset_of, workload_of
 from veil.manifest.steering import places_of
 from veil.manifest.validation.validate import read, validate_object
 from veil.objects.canonical import Admitted, make_envelope
@@ -104,7 +103,7 @@ def test_where_data_is_goes_with_the_workload() -> None:
     ("before", "after", "message"),
     [
         ("storage: 10Gi", "storage: lots", "spec.volumeClaimTemplates"),
-        ("accessModes: [ReadWriteOnce]", "dataSource: {name: x}", "spec.volumeClaimTemplates.dataSource: unknown field"),
+        ("accessModes: [ReadWriteOnce]", "dataSource: {name: x}", "spec.volumeClaimTemplates.dataSource: is not supported"),
         ("volumeClaimTemplates:\n  - metadata", "volumeClaimTemplates:\n    metadata", "spec.volumeClaimTemplates"),
         ("replicas: 2", "replicas: 1001", "spec.replicas"),
         ("type: RollingUpdate", "type: OnDelete", "spec.updateStrategy.type: unsupported value"),
@@ -127,8 +126,3 @@ def test_data_needs_numbers() -> None:
     workload = {"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "metadata": {"name": "w"}, "spec": spec}
     with pytest.raises(ManifestInvalid, match=r"spec\.ordered: must be true where replicas have data"):
         validate_object(workload)
-
-
-def test_the_page_names_every_field_that_changes_nothing() -> None:
-    page = (ROOT / "docs" / "how-to" / "come-from-kubernetes.md").read_text()
-    assert not [name for name in IGNORED if f"`{name}`" not in page]

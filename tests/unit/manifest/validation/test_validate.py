@@ -397,13 +397,13 @@ def test_probes_and_init_containers_are_taken() -> None:
             "livenessProbe: needs exactly one of exec, httpGet, tcpSocket, grpc",
         ),
         ({"livenessProbe": {**EXEC, "successThreshold": 2}}, "livenessProbe.successThreshold: must be 1: one success is enough"),
-        ({"readinessProbe": {**EXEC, "terminationGracePeriodSeconds": 1}}, "unknown field"),
+        ({"readinessProbe": {**EXEC, "terminationGracePeriodSeconds": 1}}, "is not supported"),
         ({"readinessProbe": {"tcpSocket": {"port": 65536}}}, "must be at most 65535"),
         ({"readinessProbe": {"grpc": {"port": "web"}}}, "grpc.port: must be an integer"),
         ({"readinessProbe": {"tcpSocket": {"port": "web"}}}, 'tcpSocket.port: the container has no port with the name "web"'),
         ({"readinessProbe": {"tcpSocket": {"port": "80"}}}, 'the container has no port with the name "80"'),
         ({"readinessProbe": {"httpGet": {"port": 1, "path": "x"}}}, "must begin with /"),
-        ({"readinessProbe": {"httpGet": {"port": 1, "host": "10.0.0.1"}}}, "unknown field"),
+        ({"readinessProbe": {"httpGet": {"port": 1, "host": "10.0.0.1"}}}, "is not supported"),
         ({"readinessProbe": {"exec": {"command": []}}}, "needs at least 1"),
         ({"startupProbe": {**EXEC, "periodSeconds": 0}}, "must be at least 1"),
     ],
@@ -448,7 +448,7 @@ def test_no_container_is_privileged(field: str) -> None:
     """Whatever Kubernetes calls it, and wherever it has it."""
     template = container()["spec"]["template"]
     for found in (container(**{field: True}), workload(template={**template, field: True})):
-        assert f"{field}: unknown field" in "\n".join(problems(found))
+        assert any(f"{field}: {said}" in "\n".join(problems(found)) for said in ("unknown field", "is not supported"))
 
 
 def test_a_grace_period_is_an_hour_at_most() -> None:

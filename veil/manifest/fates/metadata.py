@@ -1,0 +1,89 @@
+"""Gives their fate to the finalizers, labels and annotations that have an effect in Kubernetes, and none here. Pure.
+
+:mod:`veil.manifest.own_names` judges the names below ``veil.dev/``, and :mod:`veil.manifest.network.exposure` those that limit
+who reaches a port.
+"""
+
+import re
+from collections.abc import Iterator, Mapping
+from typing import NamedTuple
+
+from veil.manifest.fates.fields import APPARMOR, Fate, Treatment
+from veil.manifest.fates.messages import FieldPath
+from veil.types import Obj
+
+FINALIZERS: Mapping[str, tuple[str, ...]] = {
+    "PersistentVolumeClaim": ("kubernetes.io/pvc-protection",),
+    "GitSource": ("veil.dev/applied-objects",),
+    "Pod": ("batch.kubernetes.io/job-tracking",),
+    "Service": (
+        *("service.kubernetes.io/load-balancer-cleanup", "service.k8s.aws/resources"),
+        *("gke.networking.io/l4-ilb-v2", "gke.networking.io/l4-netlb-v2"),
+    ),
+    "Ingress": ("ingress.k8s.aws/resources", "networking.gke.io/ingress-finalizer-V2"),
+}
+"""Each kind may have these finalizers. Veil honours the first two. The others come with exports, and guard nothing here."""
+
+
+class NameFate(NamedTuple):
+    """Holds the fate of the labels or annotations with a name. ``*`` in a name stands for any text."""
+
+    of: str
+    """Is ``Pod``, which includes templates of pods, or another kind."""
+    names: tuple[str, ...]
+    fate: Fate
+
+
+_REFUSED, _IGNORED = Treatment.REFUSED, Treatment.IGNORED
+_NO_MESH = Fate(_IGNORED, "Veil adds no sidecar to a pod", ("false", "disabled"))
+_NO_STANDARD = "Veil checks no Pod Security Standard"
+
+NAMES = (
+    NameFate("Pod", ("container.apparmor.security.beta.kubernetes.io/*",), Fate(_REFUSED, APPARMOR, ("unconfined",))),
+    NameFate(
+        "Pod",
+        ("io.kubernetes.cri.untrusted-workload", "io.kubernetes.cri-o.userns-mode"),
+        Fate(_REFUSED, "remove it, and choose a sandbox with runtimeClassName", ("false", "host")),
+    ),
+    NameFate(
+        "Namespace",
+        ("pod-security.kubernetes.io/enforce",),
+        Fate(_REFUSED, f"{_NO_STANDARD}: remove it, and check the manifests before you apply them", ("privileged",)),
+    ),
+    NameFate(
+        "Namespace",
+        ("scheduler.alpha.kubernetes.io/node-selector", "openshift.io/node-selector"),
+        Fate(_REFUSED, "a Namespace selects no nodes: remove it, and write a nodeSelector into each pod"),
+    ),
+    NameFate(
+        "Namespace",
+        ("pod-security.kubernetes.io/warn", "pod-security.kubernetes.io/audit"),
+        Fate(_IGNORED, _NO_STANDARD, ("privileged",)),
+    ),
+    NameFate("Namespace", ("istio-injection", "linkerd.io/inject"), _NO_MESH),
+    NameFate("Pod", ("sidecar.istio.io/inject", "linkerd.io/inject", "vault.hashicorp.com/agent-inject"), _NO_MESH),
+    NameFate(
+        "Pod",
+        ("kubernetes.io/ingress-bandwidth", "kubernetes.io/egress-bandwidth"),
+        Fate(_IGNORED, "a pod cannot limit its own bandwidth"),
+    ),
+    NameFate("Pod", ("k8s.v1.cni.cncf.io/networks",), Fate(_IGNORED, "a pod has one network")),
+    NameFate("Pod", ("controller.kubernetes.io/pod-deletion-cost",), Fate(_IGNORED, "Veil chooses which replicas go", ("0",))),
+)
+
+_PATTERNS = [(one, re.compile("|".join(map(re.escape, one.names)).replace(r"\*", ".*"))) for one in NAMES]
+
+
+def fates_in(metadata: Obj, kind: str) -> Iterator[tuple[FieldPath, Fate]]:
+    """Yields where the metadata of an object of ``kind`` asks for something that Veil does not do."""
+    listed = metadata.get("finalizers") or []
+    for name in listed if isinstance(listed, list) else [listed]:
+        if name not in FINALIZERS.get(kind, ()):
+            why = f"Veil would delete the object without waiting for {name}: remove it, and clean up before you delete the object"
+            yield ("finalizers",), Fate(_REFUSED, why)
+    for part in ("labels", "annotations"):
+        said = metadata.get(part)
+        for name, value in said.items() if isinstance(said, dict) else ():
+            for one, pattern in _PATTERNS:
+                if one.of == kind and pattern.fullmatch(name) and not one.fate.is_usual(value, metadata):
+                    yield (part, name), one.fate

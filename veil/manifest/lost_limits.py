@@ -1,0 +1,38 @@
+"""Finds what would narrow access or guard data elsewhere, and has no effect here. Pure.
+
+A write that adds such a thing is refused. An object that is stored with one can still be changed, scaled and deleted, so only a
+node, which has the stored object, can judge this.
+"""
+
+from typing import Any, NamedTuple
+
+from veil.manifest import own_names
+from veil.manifest.kubernetes.cronjobs import LABEL_CRONJOB
+from veil.manifest.kubernetes.forms import asked_in_vain
+from veil.manifest.network import exposure
+from veil.manifest.parse import Path
+from veil.types import Obj
+
+
+class LostLimit(NamedTuple):
+    """Holds where an object asks for a limit, why it does not get it, and what it asks for."""
+
+    path: Path
+    message: str
+    value: Any = None
+
+
+def lost_limits(obj: Obj) -> list[LostLimit]:
+    """Returns those of a valid object, by their places in Kubernetes' form. Annotations below veil.dev/ are left out."""
+    found = [LostLimit(one.path, f"is not supported: {one.fate.why}", one.value) for one in asked_in_vain(obj) if one.is_refused]
+    return found + [LostLimit(*one) for one in (exposure.of_service(obj) if obj["kind"] == "Service" else ())]
+
+
+def misplaced_limits(obj: Obj) -> list[LostLimit]:
+    """Returns the annotations below veil.dev/ that have no effect, by their places in our form."""
+    return [LostLimit(*one) for one in own_names.broken(obj, in_file=True)]
+
+
+def is_run(obj: Obj) -> bool:
+    """True if the object is a run of a CronJob, which has what the stored CronJob has."""
+    return obj["kind"] == "Workload" and LABEL_CRONJOB in (obj["metadata"].get("labels") or {})
