@@ -1,13 +1,15 @@
-"""Checks a change against the stored object: one table says, for each kind, what is immutable and what may only grow. Pure.
+"""Checks a change against the stored object: one table says, for each kind, what is immutable, what may only grow, and
+what replaces Instances. Pure.
 
 The table follows Kubernetes where a change would lose data. Other fields that are immutable there, such as a selector or a
 Secret's type, can change here without harm.
 """
 
 from collections.abc import Callable, Iterator, Mapping
+from typing import NamedTuple
 
 from veil.errors import FieldError, Forbidden, ManifestInvalid
-from veil.manifest.kubernetes.volume_claims import size_of
+from veil.manifest.kubernetes.volume_claims import is_for_one_pod, size_of
 from veil.manifest.parse import Path, path_text
 from veil.manifest.steering import has_data, keeps_claims
 from veil.manifest.validation.rules import Broken
@@ -33,39 +35,65 @@ def _size_only_grows(live: Obj, spec: Obj) -> Iterator[Broken]:
     return _shrunk(("spec", "resources", "requests", "storage"), size_of(live["spec"]), size_of(spec))
 
 
-def _claims_stay_and_only_grow(live: Obj, spec: Obj) -> Iterator[Broken]:
+_VOLUMES: Path = ("spec", "template", "volumes")
+
+
+def _claims_stay(live: Obj, spec: Obj) -> Iterator[Broken]:
     """A replica finds its data by the name of its claim. A further claim is harmless."""
-    volumes: Path = ("spec", "template", "volumes")
     if is_unchecked(live) and not has_data(spec):
-        yield (*volumes, 0, "claim"), "its replicas would run without their data: keep their claims, or ask a home node"
-    wanted = _claims(spec)
-    for name, (index, size) in _claims(live["spec"]).items():
-        if name in wanted:
-            yield from _shrunk((*volumes, wanted[name][0], "claim", "size"), size, wanted[name][1])
-        else:
-            way_out = f"keep that name, or first run `veil delete workload/{live['metadata']['name']}`, which keeps the claims"
-            yield (*volumes, index, "claim"), f"the claim {name} cannot be renamed or removed, because it holds data: {way_out}"
+        yield (*_VOLUMES, 0, "claim"), "its replicas would run without their data: keep their claims, or ask a home node"
+    way_out = f"keep that name, or first run `veil delete workload/{live['metadata']['name']}`, which keeps the claims"
+    for name, (index, _) in _claims(live["spec"]).items():
+        if name not in _claims(spec):
+            yield (*_VOLUMES, index, "claim"), f"the claim {name} cannot be renamed or removed, because it holds data: {way_out}"
 
 
-RULES: Mapping[str, tuple[ChangeRule, ...]] = {
-    "Namespace": (),
-    "ConfigMap": (_frozen_on_request,),
-    "Secret": (_frozen_on_request,),
-    "PersistentVolumeClaim": (_size_only_grows,),
-    "Service": (),
-    "Ingress": (),
-    "NetworkPolicy": (),
-    "HorizontalPodAutoscaler": (),
-    "Workload": (_claims_stay_and_only_grow,),
-    "CronJob": (),
-    "GitSource": (),
+def _claims_only_grow(live: Obj, spec: Obj) -> Iterator[Broken]:
+    before = _claims(live["spec"])
+    for name, (index, size) in _claims(spec).items():
+        if name in before:
+            yield from _shrunk((*_VOLUMES, index, "claim", "size"), before[name][1], size)
+
+
+def _sole_use_stays(live: Obj, spec: Obj) -> Iterator[Broken]:
+    """Programs that run were started under the mode that it has."""
+    if is_for_one_pod(live["spec"]) != is_for_one_pod(spec):
+        yield ("spec", "accessModes"), "ReadWriteOncePod cannot be added or removed: copy the data into a claim with that mode"
+
+
+class KindChanges(NamedTuple):
+    """Says what may change in objects of one kind, and what follows."""
+
+    immutable: tuple[ChangeRule, ...] = ()
+    growing: tuple[ChangeRule, ...] = ()
+    replacing: tuple[str, ...] = ()
+    """A change of these fields of the spec replaces Instances. The envelope decides it, and a test holds both equal."""
+
+
+RULES: Mapping[str, KindChanges] = {
+    "Namespace": KindChanges(),
+    "ConfigMap": KindChanges(immutable=(_frozen_on_request,)),
+    "Secret": KindChanges(immutable=(_frozen_on_request,)),
+    "PersistentVolumeClaim": KindChanges(immutable=(_sole_use_stays,), growing=(_size_only_grows,)),
+    "Service": KindChanges(),
+    "Ingress": KindChanges(),
+    "NetworkPolicy": KindChanges(),
+    "HorizontalPodAutoscaler": KindChanges(),
+    "Workload": KindChanges(
+        immutable=(_claims_stay,),
+        growing=(_claims_only_grow,),
+        replacing=("template", "placement", "strategy", "confidential", "together", "trial", "everyNode"),
+    ),
+    "CronJob": KindChanges(),
+    "GitSource": KindChanges(),
 }
 """Every kind that users write has a line here, so that adding a kind needs a decision."""
 
 
 def check_change(live: Obj, spec: Obj, written_at: Callable[[Path], Path]) -> None:
     """Raises ManifestInvalid or Forbidden unless ``live`` may get ``spec``, which is valid and has its defaults."""
-    broken = [one for rule in RULES[live["kind"]] for one in rule(live, spec)]
+    rules = RULES[live["kind"]]
+    broken = [one for rule in (*rules.immutable, *rules.growing) for one in rule(live, spec)]
     if broken:
         raise ManifestInvalid([FieldError(path_text(written_at(path)), message) for path, message in broken])
 

@@ -30,7 +30,10 @@ HOST_MAX_CHARS = 253
 
 Label = Annotated[str, Meta(min_length=1, max_length=NAME_MAX_CHARS, pattern=LABEL)]
 
-_DOTTED_KINDS = ("ConfigMap", "Secret")
+CLAIM_NAME_MAX_CHARS = 140
+"""A claim's name has room for those of a volume and a StatefulSet, and leaves room in its envelope for where its data is."""
+
+_DOTTED_KINDS = {"ConfigMap": LONG_NAME_MAX_CHARS, "Secret": LONG_NAME_MAX_CHARS, "PersistentVolumeClaim": CLAIM_NAME_MAX_CHARS}
 
 
 def is_label(text: str) -> bool:
@@ -45,7 +48,7 @@ def is_dotted(text: str) -> bool:
 
 def is_name_of(kind: str, text: str) -> bool:
     """True if admission accepts ``text`` as the name of an object of ``kind``."""
-    return _is(DOTTED, text, LONG_NAME_MAX_CHARS) if kind in _DOTTED_KINDS else _is(LABEL, text)
+    return _is(DOTTED, text, _DOTTED_KINDS[kind]) if kind in _DOTTED_KINDS else _is(LABEL, text)
 
 
 def is_node_name(text: str) -> bool:

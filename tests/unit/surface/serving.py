@@ -9,8 +9,8 @@ import tempfile
 from collections.abc import Sequence
 from itertools import count
 from pathlib import Path
-from uuid import UUID
 from unittest.mock import AsyncMock, Mock, patch
+from uuid import UUID
 
 from msgspec import inspect
 

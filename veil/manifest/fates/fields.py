@@ -67,9 +67,6 @@ _IGNORED: Mapping[str, tuple[Any, ...]] = {
     "DaemonSetSpec.revisionHistoryLimit": (_HISTORY, (10,)),
     "StatefulSetSpec.revisionHistoryLimit": (_HISTORY, (10,)),
     "StatefulSetSpec.serviceName": ("each Service that selects the pods gives them names", always),
-    "StatefulSetSpec.persistentVolumeClaimRetentionPolicy": (
-        "data stays for a week after its StatefulSet, and as long as the StatefulSet exists",
-    ),
     "RollingUpdateStatefulSetStrategy.maxUnavailable": ("Veil replaces one replica after the other", (1, "1")),
     "JobSpec.manualSelector": ("a Job owns the pods of its template", (False,)),
     "JobSpec.completionMode": ("every pod gets JOB_COMPLETION_INDEX", ("NonIndexed", "Indexed")),

@@ -3,6 +3,7 @@
 Each volumeClaimTemplate is a volume with a claim in the Workload's template, for which each replica gets a PersistentVolumeClaim.
 """
 
+import re
 from collections.abc import Iterator
 
 from veil.manifest import schemas
@@ -13,9 +14,11 @@ from veil.manifest.kubernetes.pod_owners import PodOwner
 from veil.manifest.kubernetes.pod_placement import selects
 from veil.manifest.kubernetes.pods import NUMBER, described
 from veil.manifest.kubernetes.volume_claims import FIELDS, LOCAL, asked_of, is_for_one_pod, unmet
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.parse import Path
 from veil.manifest.schemas import DEFAULT_STRATEGY, Schema
 from veil.types import Obj
+from veil.wire.scalars import LABELS_MAX
 
 KIND = "StatefulSet"
 
@@ -141,9 +144,22 @@ def _claim(volume: Obj, written: object) -> Obj:
 def claim_metadata(workload: Obj, volume: str) -> Obj:
     """Returns the labels and annotations that Kubernetes gives the claims of a volume, as far as this node was told them."""
     kept = OWNER.kept_of(workload)
-    written = _claim_template(kept, volume).get("metadata") or {}
+    annotations = _texts((_claim_template(kept, volume).get("metadata") or {}).get("annotations"))
+    return {"labels": _claim_labels(kept, volume)[0], "annotations": annotations}
+
+
+def _claim_labels(kept: Obj, volume: str) -> tuple[dict[str, str], list[str]]:
+    """Returns the labels of the selector and the claim template, and the names of those that a claim cannot have."""
     selected = selector.get("matchLabels") if isinstance(selector := kept.get("selector"), dict) else None
-    return {"labels": _texts(written.get("labels")) | _texts(selected), "annotations": _texts(written.get("annotations"))}
+    given = _texts(selected) | _texts((_claim_template(kept, volume).get("metadata") or {}).get("labels")) | _texts(selected)
+    labels = schemas.schema(CLAIM)["properties"]["metadata"]["properties"]["labels"]
+
+    def fits(text: str, part: Schema) -> bool:
+        return len(text) <= part["maxLength"] and re.fullmatch(part["pattern"], text) is not None
+
+    valid = [name for name in given if fits(name, labels["propertyNames"]) and fits(given[name], labels["additionalProperties"])]
+    taken = {name: given[name] for name in valid[: LABELS_MAX - 1]}
+    return taken, [name for name in given if name not in taken]
 
 
 def claim_spec(workload: Obj, volume: str, size: object) -> Obj:
@@ -185,6 +201,9 @@ def ignored(workload: Obj) -> Iterator[tuple[Path, str]]:
     for index, claim in enumerate(claims if isinstance(claims, list) else ()):
         for name in unmet(claim["spec"]) if "name" in _volume(claim) else ():
             yield ("spec", TEMPLATES, index, "spec", name), "is ignored: each replica has a directory of its node"
+        for name in _claim_labels(OWNER.kept_of(workload), _volume(claim).get("name", ""))[1] if "name" in _volume(claim) else ():
+            why = f"is ignored: a claim gets at most {LABELS_MAX - 1} labels, with valid names and values"
+            yield ("spec", TEMPLATES, index, "metadata", "labels", name), why
 
 
 def schema() -> Schema:

@@ -6,7 +6,7 @@ goes by its claims. No file is touched, so a node that is away, or is killed bet
 
 from collections.abc import Mapping
 
-from veil.manifest.claims import address_of, is_terminating, own_address, own_volumes, place_of_claim
+from veil.manifest.claims import STARTS_EMPTY, address_of, is_terminating, own_address, own_volumes, place_of_claim
 from veil.manifest.kubernetes.statefulsets import claim_metadata, claim_spec
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.manifest.schemas import API_VERSION
@@ -34,8 +34,9 @@ def new_claim(workload: Obj, own: ClaimAddress, store: ObjectStore) -> Obj:
     labels = claim_metadata(workload, own.volume)["labels"]
     first = store.find(KIND, own.namespace, own_address(workload, own.volume, 0).claim)
     if not labels and first is not None and address_of(first) == own_address(workload, own.volume, 0):
-        labels = first["metadata"].get("labels") or {}
-    labels = {LABEL_WORKLOAD: own.owner} | labels if len(labels) < LABELS_MAX else labels
+        labels = dict(list((first["metadata"].get("labels") or {}).items())[: LABELS_MAX - 1])
+        labels.pop(STARTS_EMPTY, None)  # that was decided for the first claim's data alone
+    labels[LABEL_WORKLOAD] = own.owner
     return {
         "apiVersion": API_VERSION,
         "kind": KIND,

@@ -148,6 +148,6 @@ async def test_a_container_restarts_on_a_deleted_claim_that_waits_for_it(host: A
     host.want(db(host))
     await host.until(lambda: host.running() == {host.id()})
     host.want(replace(db(host), has_claims=False, keeps_claims=keeps_claims))
-    host.machine.exit(host.id(), 1)
+    host.machine.finish(host.id(), 1)
     await asyncio.sleep(60)
     assert host.running() == ({host.id()} if keeps_claims else set())

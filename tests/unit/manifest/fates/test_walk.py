@@ -21,11 +21,7 @@ from veil.types import Obj
 
 ROOT = FilePath(__file__).parents[4]
 
-WITHOUT_A_FATE = {
-    "StatefulSetSpec.persistentVolumeClaimRetentionPolicy": "guards data, and is only warned of",
-    "volumeClaimTemplates ObjectMeta.labels": "is only shown again",
-    "PersistentVolumeClaimSpec.accessModes ReadWriteOncePod": "guards data, and no code reads it",
-}
+WITHOUT_A_FATE: dict[str, str] = {}
 """The walk expects these faults, and fails when one of them is gone."""
 
 GUARDS = (

@@ -157,3 +157,12 @@ async def test_the_longest_names_have_room_for_all_that_a_claim_says(home: Home)
     await home.apply(statefulset(name, volumes=(volume,), persistentVolumeClaimRetentionPolicy=policy))
     assert await home.start(name) is not None
     assert home.desired(home.binding(name), 1).claims[volume].size_bytes == 1 << 30
+
+
+async def test_labels_that_a_claim_cannot_have_are_named_and_keep_no_replica_waiting(home: Home) -> None:
+    written = statefulset()
+    written["spec"]["volumeClaimTemplates"][0]["metadata"]["labels"] = {"a b": "c"} | {f"l{number}": "v" for number in range(15)}
+    warnings = await home.apply(written)
+    assert [one.partition(" is ignored")[0].rpartition("labels")[2] for one in warnings] == [".a b", ".l14"]
+    assert len(home.get("data-db-0")["metadata"]["labels"]) == 16
+    assert await home.start("db") is not None
