@@ -13,7 +13,9 @@ from veil.api.targets import Validation
 from veil.errors import FieldError, Forbidden, ManifestInvalid
 from veil.manifest.fates.fields import Treatment
 from veil.manifest.kubernetes.forms import KubernetesForm, fate_of, unheard
+from veil.manifest.kubernetes.init_resources import in_annotation
 from veil.manifest.kubernetes.pod_placement import reads_back_as
+from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.kubernetes.wishes import remarks_on_groups, without_wishes
 from veil.manifest.lost_limits import is_run, lost_limits, misplaced_limits
 from veil.manifest.network import ingresses
@@ -23,12 +25,18 @@ from veil.manifest.records import record_of
 from veil.manifest.schemas import Schema, schema
 from veil.manifest.validation.rules import remarks
 from veil.manifest.validation.validate import validate
+from veil.manifest.values.container_resources import is_reserved_only
 from veil.manifest.withheld import withheld_from
 from veil.objects.canonical import Admitted
 from veil.types import Obj
 
 _STAND_INS: dict[str, Obj] = {"Ingress": {"defaultBackend": {"service": {"name": "any", "port": {"number": 80}}}}}
 """Valid specs in place of those that this node cannot read, for kinds whose annotations have rules of their own."""
+
+_RESERVED_ONLY = (
+    "requests and limits reserve what is reserved already, so the replicas keep running: a node before 0.8.0 stored only that "
+    "figure, and Veil stores what you wrote when you apply it with the next change of the template"
+)
 
 
 def admissible(
@@ -123,6 +131,17 @@ def granted(new: Obj, admitted: Admitted, live: Obj | None, writer: ObjectWriter
         admitted, why = Admitted.of(rest), f"{refused.errors[0].message}: {refused.hint}"
         return {**rest, "spec": admitted.spec}, admitted, tuple(f"{path_text(path)} is ignored: {why}" for path in paths)
     return new, admitted, ()
+
+
+def as_stored(new: Obj, admitted: Admitted, live: Obj | None) -> tuple[Obj, Admitted, tuple[str, ...]]:
+    """Returns ``new``, whose spec is the admitted one, with the stored requests and limits if its own mean the same.
+
+    Where those cannot be compared with their author's, it also returns a warning.
+    """
+    if live is None or (same := with_stored_resources(new, live)) is new:
+        return new, admitted, ()
+    is_lost = is_reserved_only(live) and in_annotation(new)["spec"] != same["spec"]
+    return same, Admitted.of(same), (_RESERVED_ONLY,) if is_lost else ()
 
 
 def _placed_as_before(new: Obj, live: Obj | None) -> Obj:

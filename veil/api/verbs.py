@@ -25,7 +25,7 @@ from veil.api.kubernetes.views import also_about, identity_of, is_shown, served,
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
-from veil.api.validation import admissible, check_metadata, granted, with_annotated_fields
+from veil.api.validation import admissible, as_stored, check_metadata, granted, with_annotated_fields
 from veil.client.kinds import EVENTS, GROUP, PODS
 from veil.client.requests import APPLY, JSON_PATCH, MERGE
 from veil.errors import AlreadyExists, Conflict, InvalidInput, NotFound
@@ -323,7 +323,8 @@ class Verbs:
                 warnings += (text,)
             new = {**new, "metadata": {**new["metadata"], "labels": admitted.parts.labels}, "spec": admitted.spec}
             new, admitted, set_aside = granted(new, admitted, live, self._writer)
-            warnings += set_aside
+            new, admitted, not_stored = as_stored(new, admitted, live)
+            warnings += set_aside + not_stored
             if kind.scales and (live is None or live["spec"].get("replicas") != new["spec"]["replicas"]):
                 autoscaled.warn_of_count(asked, new, self._store)
             if kind.stored == AUTOSCALER.stored:

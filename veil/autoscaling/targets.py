@@ -9,6 +9,7 @@ from veil.errors import InvalidInput, ManifestInvalid
 from veil.manifest.autoscalers import KIND, PARSERS, scales, scaling
 from veil.manifest.sidecars import lasting
 from veil.manifest.validation.validate import validate_object
+from veil.manifest.values.container_resources import asked
 from veil.manifest.withheld import withheld_from
 from veil.types import Obj
 
@@ -65,5 +66,5 @@ def _is_valid(autoscaler: Obj) -> bool:
 
 
 def _requests(template: Obj) -> Requests:
-    asked = {one["name"]: one.get("resources", {}).get("requests", {}) for one in lasting(template)}
-    return {name: {resource: parse(of.get(resource, 0)) for resource, parse in PARSERS.items()} for name, of in asked.items()}
+    reserved = {one["name"]: asked(one.get("resources", {})) for one in lasting(template)}
+    return {name: {resource: parse(of.get(resource, 0)) for resource, parse in PARSERS.items()} for name, of in reserved.items()}

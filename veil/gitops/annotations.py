@@ -5,12 +5,13 @@ Each node has its own annotations of an object, and among them the names of thos
 
 from collections.abc import Mapping
 
+from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.rollout.names import TEMPLATE_GENERATION
 
 FROM_GIT = "veil.dev/annotations-from-git"
 
-_NODES = (WITHHELD, TEMPLATE_GENERATION, FROM_GIT)
+_NODES = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION, FROM_GIT)
 """Nodes set these, whatever an exported manifest says."""
 
 

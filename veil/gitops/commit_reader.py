@@ -15,8 +15,10 @@ from veil.gitops.owner import Identity
 from veil.gitops.plan import DescribedObject, whole
 from veil.gitops.status import digest_of, inventory_of, named
 from veil.manifest.git_sources import masked
+from veil.manifest.kubernetes.init_resources import in_template
 from veil.manifest.kubernetes.wishes import as_granted
 from veil.manifest.schemas import DEFAULT_REPLICAS, identity_of, is_namespaced
+from veil.manifest.values.container_resources import with_resources, written_in
 from veil.types import Obj
 
 NOTHING_APPLIED = "nothing of this commit was applied"
@@ -223,6 +225,9 @@ def with_defaults(obj: Obj, answer: Obj, written_as: str) -> DescribedObject:
     if obj["kind"] == "Workload" and "replicas" not in obj["spec"] and "replicas" in spec:
         spec = {**spec, "replicas": DEFAULT_REPLICAS}  # the answer may have an autoscaler's number, which will change
     shown = {**obj, "metadata": {**obj["metadata"], "labels": labels}, "spec": spec}
+    if obj["kind"] == "Workload" and "template" in spec:  # the answer may have the stored resources, which can change
+        template = with_resources(spec["template"], written_in(obj["spec"]["template"]))
+        shown = in_template({**shown, "spec": {**spec, "template": template}})
     return DescribedObject(obj, shown, digest_of(masked(obj)), written_as)
 
 

@@ -15,6 +15,7 @@ from veil.gitops import nested
 from veil.gitops.annotations import merged
 from veil.gitops.owner import OWNER, Identity, is_owned, mark, owner_of
 from veil.gitops.retention import why_confirmed, why_kept
+from veil.manifest.kubernetes.same_resources import with_stored_resources
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.names import SUPPLIED
 from veil.types import Obj
@@ -161,7 +162,7 @@ def plan(facts: Facts) -> SyncPlan:
             if facts.inventory.get(identity) != ABOUT_TO_BE_MADE:
                 claimed[identity] = ABOUT_TO_BE_MADE
             continue
-        shown = whole(wanted.shown, facts.uid, identity, live)
+        shown = with_stored_resources(whole(wanted.shown, facts.uid, identity, live), live)
         noted, notes = _annotations(live), _annotations(shown)
         if _differs(shown, live, is_new=_is_new(facts, identity)):
             change.append(whole(wanted.obj, facts.uid, identity, live))

@@ -14,6 +14,7 @@ from veil.manifest.kubernetes.pod_owners import ANNOTATED, TOGETHER
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.parse import Path
 from veil.manifest.runtime_class import class_of
+from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.types import Obj
 
@@ -25,7 +26,7 @@ _STORED = f"{PREFIX}template-generation"
 """The API puts this annotation on each write of a Workload that exists, and takes it off a new one."""
 
 WRITTEN_BY_VEIL = {
-    *(_STORED, WITHHELD, autoscaling.REST),
+    *(_STORED, WITHHELD, RESERVED_ONLY, autoscaling.REST),
     *(f"{PREFIX}{kind}" for kind in ("deployment", "statefulset", "daemonset", "job", "pod")),
     *(f"{PREFIX}{name}" for name in ("restartedAt", "annotations-from-git", "supplied", "stopped")),
     *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since")),

@@ -7,6 +7,9 @@ from veil.manifest.values.quantity import parse_bytes, parse_cpu
 
 _PARSERS: Mapping[str, Callable[[Any], int]] = {"cpu": parse_cpu, "memory": parse_bytes}
 
+SMALLER = "is ignored: it gets what all containers request together, which is less"
+"""The warning for an init container, before the names that :func:`larger` returns."""
+
 
 def is_sidecar(init: Mapping[str, Any]) -> bool:
     """True if this one of the ``initContainers`` stays."""

@@ -2,7 +2,6 @@
 
 from copy import deepcopy
 
-from veil.manifest.sidecars import lasting
 from veil.types import Obj
 
 WITHHELD = "veil.dev/withheld"
@@ -26,6 +25,7 @@ def spec_without(parts: frozenset[str], obj: Obj) -> Obj:
         spec.pop("template", None)
         spec.pop("strategy", None)
     if "resources" in parts:
-        for container in lasting(spec.get("template") or {}):
+        template = spec.get("template") or {}
+        for container in (*(template.get("containers") or ()), *(template.get("initContainers") or ())):
             container.pop("resources", None)
     return spec

@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from veil.manifest.records import RECORDED
 from veil.manifest.schemas import HOMES_KINDS
 from veil.manifest.steering import steered_status
+from veil.manifest.values.container_resources import RESERVED_ONLY
 from veil.manifest.withheld import WITHHELD
 from veil.objects.canonical import plain_lists
 from veil.objects.split import join
@@ -21,7 +22,7 @@ from veil.wire.objects import Body, Envelope, Resources
 
 API_VERSION = "veil.dev/v1alpha1"
 
-_OWN = (WITHHELD, TEMPLATE_GENERATION)
+_OWN = (WITHHELD, RESERVED_ONLY, TEMPLATE_GENERATION)
 """Annotations that say what this node knows of an object: set here, whatever a request says."""
 
 
@@ -51,11 +52,18 @@ def assemble(
     spec = plain_lists(envelope.kind, join(envelope, body, resources, (template.spec.get("template") if template else None)))
     applied = record.spec if record else None
     withheld = _withheld(envelope, spec, resources) + (["labels"] if envelope.annex else [])
-    return with_spec(row, envelope, spec, live, withheld=withheld, record=applied)
+    return with_spec(row, envelope, spec, live, withheld=withheld, record=applied, resources=resources)
 
 
 def with_spec(
-    row: ObjectRow, envelope: Envelope, spec: Obj, live: Obj | None, *, withheld: Sequence[str], record: Obj | None = None
+    row: ObjectRow,
+    envelope: Envelope,
+    spec: Obj,
+    live: Obj | None,
+    *,
+    withheld: Sequence[str],
+    record: Obj | None = None,
+    resources: Resources | None = None,
 ) -> Obj:
     """Returns the object of a projection's row whose spec is known. ``withheld``: what this node cannot read of it.
 
@@ -75,6 +83,8 @@ def with_spec(
         own[WITHHELD] = ",".join(withheld)
     if envelope.kind == "Workload":
         own[TEMPLATE_GENERATION] = str(row.template_generation)
+    if resources is not None and not resources.written:
+        own[RESERVED_ONLY] = "true"
     metadata = with_own_annotations(metadata, {"annotations": own})
     obj: Obj = {"apiVersion": API_VERSION, "kind": envelope.kind, "metadata": metadata, "spec": spec}
     status = dict((live or {}).get("status") or {})

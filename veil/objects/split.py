@@ -1,12 +1,14 @@
 """Takes a valid object apart into what is public, what is sealed and what is only ever encrypted, and joins it again.
 
-Public: the envelope's fields and the body. Sealed: the exact resources, and with ``confidential`` the template. The resources
-leave the template before anything else is done with it, so that no public part can have a figure.
+Public: the envelope's fields and the body. Sealed: the resources as written and as reserved, and with ``confidential`` the
+template. The resources leave the template before anything else is done with it, so that no public part can have a figure.
 """
 
+from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, field, replace
 
+from veil.errors import InvalidInput
 from veil.manifest.machine_needs import needs_of
 from veil.manifest.placement import PlacementRules, rules_of, with_rules
 from veil.manifest.records import record_of
@@ -14,9 +16,18 @@ from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import DEFAULT_STRATEGY, HOMES_KINDS, identity_of
 from veil.manifest.sidecars import lasting
 from veil.manifest.steering import claim_steering, steered_spec, workload_steering
-from veil.manifest.validation.rules import PARSERS, asked
 from veil.manifest.validation.validate import default
-from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes
+from veil.manifest.values.container_resources import (
+    ByContainer,
+    amounts,
+    as_requests,
+    asked,
+    is_reserved_only,
+    reserved_in,
+    with_resources,
+    written_in,
+)
+from veil.manifest.values.quantity import parse_bytes
 from veil.types import Obj, ObjectId
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Body, Envelope, ObjectKind, Resources, object_id
@@ -88,7 +99,7 @@ def split(obj: Obj) -> ObjectParts:
         where = object_id(name, "") if kind == "Namespace" else object_id(namespace, name)
         body = Body(spec=spec) if spec else None
         return ObjectParts(kind=kind, namespace=namespace, name=name, object_id=where, labels=labels, body=body)
-    template, resources = _without_figures(spec["template"])
+    template, resources = _without_figures(spec["template"], was_reserved_only=is_reserved_only(obj))
     public = {} if spec["confidential"] else {"template": template}
     if spec["strategy"] != DEFAULT_STRATEGY:
         public["strategy"] = spec["strategy"]
@@ -114,19 +125,23 @@ def split(obj: Obj) -> ObjectParts:
     )
 
 
-def _without_figures(template: Obj) -> tuple[Obj, Resources]:
-    public: Obj = deepcopy(template)
-    figures = {c["name"]: _figures(c.pop("resources", {})) for c in lasting(public)}
+def _without_figures(template: Obj, *, was_reserved_only: bool) -> tuple[Obj, Resources]:
+    """Requests that only repeat what a node showed as reserved are not sealed as their author's."""
+    written = written_in(template)
+    figures = {one["name"]: _figures(written[one["name"]]) for one in lasting(template)}
+    if was_reserved_only and written == reserved_in(template):
+        written = {}
     data_bytes = sum(parse_bytes(volume["claim"]["size"]) for volume in template.get("volumes", ()) if "claim" in volume)
-    return public, Resources(containers=figures, needs=needs_of(template), data_bytes=data_bytes)
+    resources = Resources(containers=figures, written=written, needs=needs_of(template), data_bytes=data_bytes)
+    return deepcopy(with_resources(template, {})), resources
 
 
 def _figures(resources: Obj) -> ContainerResources:
-    return ContainerResources(**{_FIELDS[name]: PARSERS[name](value) for name, value in asked(resources).items()})
+    return ContainerResources(**{_FIELDS[name]: figure for name, figure in asked(amounts(resources)).items()})
 
 
 def join(envelope: Envelope, body: Body | None, resources: Resources | None, template: Obj | None = None) -> Obj:
-    """Returns the spec as far as its parts are known: the inverse of :func:`split`, with quantities in their shortest form.
+    """Returns the spec as far as its parts are known: the inverse of :func:`split`.
 
     ``template`` is the opened sealed one of a confidential object, or a GitSource's spec. Without ``body`` and ``template`` there
     is no template, without ``resources`` its containers have none: both are simply not known here.
@@ -155,24 +170,17 @@ def join(envelope: Envelope, body: Body | None, resources: Resources | None, tem
         "strategy": public.get("strategy", dict(DEFAULT_STRATEGY)),
     }
     if known is not None:
-        spec["template"] = known if resources is None else _with_figures(known, resources)
+        spec["template"] = known if resources is None else with_resources(known, _shown(resources))
     return with_rules(spec, envelope)
 
 
-def _with_figures(template: Obj, resources: Resources) -> Obj:
-    for container in lasting(template):
-        figures = resources.containers.get(container["name"])
-        requests = _requests(figures) if figures else {}
-        if requests:
-            container["resources"] = {"requests": requests}
-    return template
-
-
-def _requests(figures: ContainerResources) -> dict[str, str]:
-    texts = {
-        "cpu": format_cpu(figures.cpu_milli),
-        "memory": format_bytes(figures.memory_bytes),
-        "ephemeral-storage": format_bytes(figures.disk_bytes),
-        "nvidia.com/gpu": str(figures.gpu_count),
+def _shown(resources: Resources) -> ByContainer:
+    """Returns what was written, if that is known and says what is reserved: a writer can seal any text beside the figures."""
+    with suppress(InvalidInput, KeyError):
+        derived = {name: _figures(written) for name, written in resources.written.items()}
+        if all(derived[name] == figures for name, figures in resources.containers.items()):
+            return deepcopy(resources.written)
+    return {
+        container: as_requests({name: getattr(figures, attribute) for name, attribute in _FIELDS.items()})
+        for container, figures in resources.containers.items()
     }
-    return {name: text for name, text in texts.items() if getattr(figures, _FIELDS[name])}

@@ -165,7 +165,15 @@ class ChainWriter:
         log.info("anchored %s, generation %d", what, generation)
         withheld = ["resources"] if sealed is None and "resources" in withheld_from(live) else []
         envelope = decode(data, Envelope).with_annex(decode(annex, Annex)) if annex else decode(data, Envelope)
-        written = with_spec(replace(seen, generation=generation), envelope, spec, live, withheld=withheld, record=parts.record)
+        written = with_spec(
+            replace(seen, generation=generation),
+            envelope,
+            spec,
+            live,
+            withheld=withheld,
+            record=parts.record,
+            resources=parts.resources,
+        )
         if envelope.steering.ended != parts.steering.ended:
             self._show_with_record(written)
         return written

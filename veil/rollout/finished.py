@@ -10,6 +10,7 @@ from datetime import datetime
 from veil.errors import Forbidden
 from veil.manifest.ending import WorkOutcome, ended
 from veil.manifest.kubernetes.jobs import OF_TEMPLATE, is_job
+from veil.manifest.values.container_resources import as_reserved
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.instance import desired_of
 from veil.rollout.names import SUPPLIED
@@ -57,8 +58,8 @@ def lasting_outcome(live: Obj, spec: Obj) -> WorkOutcome | None:
 
 
 def _pods(spec: Obj) -> Obj:
-    """Returns the template without the Job's own fields, and without what a home node has noted there."""
-    template = {name: value for name, value in spec["template"].items() if name not in OF_TEMPLATE}
+    """Returns the template as it runs: without the Job's own fields, and without what a home node has noted there."""
+    template = {name: value for name, value in as_reserved(spec["template"]).items() if name not in OF_TEMPLATE}
     metadata = template.get("metadata") or {}
     notes = {name: value for name, value in (metadata.get("annotations") or {}).items() if name != SUPPLIED}
     return template | {"metadata": metadata | {"annotations": notes}}

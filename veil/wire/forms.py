@@ -12,12 +12,19 @@ from msgspec.structs import replace
 
 from veil.errors import InvalidInput, LimitExceeded, WireInvalid
 from veil.wire.codec import ExtensibleMessage, M, decode, encode, sha256
+from veil.wire.needs import ContainerResources
 from veil.wire.objects import ENVELOPE_MAX_BYTES, Annex, Envelope, Resources, encode_envelope
 from veil.wire.released.envelope import STEERING_LABELS, EnvelopeV4
 from veil.wire.released.resources import ResourcesV1
 
 EXTENSIBLE_SINCE = (0, 4, 0)
 """The first version that reads the extensible forms of envelopes, resources, node infos and the policy."""
+
+FIGURES_MAX_BYTES = 420
+"""What one container's figures take at most: four reserved ones, and eight quantities of 32 characters with their names."""
+
+_SPARE_BYTES = 320
+"""Room for the names of fields and for ``data_bytes``, and 256 bytes more: CBOR writes a shorter filler's length in fewer."""
 
 _SINCE = ".".join(map(str, EXTENSIBLE_SINCE))
 
@@ -88,15 +95,26 @@ def _readable(data: bytes, kind: type[M]) -> M:
 
 
 def write_resources(resources: Resources, *, extensible: bool) -> bytes:
-    """Returns the plaintext of a ``resources`` part. Raises LimitExceeded."""
+    """Returns the plaintext of a ``resources`` part. Raises LimitExceeded.
+
+    The released form has no room for what was written: readers then show what is reserved.
+    """
     if extensible:
-        return encode(resources)
+        return encode(_filled(resources) if resources.written else resources)
     with for_older_nodes():
         data = encode(ResourcesV1.of(resources))
-        rewritten = {"surplus_bytes", "ports", "directories", "nfs", "shared"}
+        rewritten = {"written", "surplus_bytes", "ports", "directories", "nfs", "shared"}
         found_in_template = {"features", "registries", "images"}  # by the node that gets the replica, which then gives it up
         require_carried(resources, decode(data, Resources), rewritten=rewritten | found_in_template)
     return data
+
+
+def _filled(resources: Resources) -> Resources:
+    """Returns ``resources`` with a filler, so that their length depends only on the containers' names and on the needs."""
+    names = resources.containers.keys() | resources.written.keys()
+    blank = Resources(containers=dict.fromkeys(resources.containers, ContainerResources()), needs=resources.needs)
+    room = len(encode(blank)) + sum(len(name) + FIGURES_MAX_BYTES for name in names) + _SPARE_BYTES
+    return replace(resources, filler=bytes(room - len(encode(resources))))
 
 
 def require_carried(wanted: ExtensibleMessage, found: ExtensibleMessage, *, rewritten: set[str]) -> None:

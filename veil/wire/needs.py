@@ -39,7 +39,7 @@ class Feature(StrEnum):
 
 
 class ContainerResources(Message, frozen=True, tag="veil/container-resources.1"):
-    """Holds one container's exact request (and limit: they are one thing here)."""
+    """Holds what a node reserves for one container, which is also the most that the container gets."""
 
     cpu_milli: UInt = 0
     memory_bytes: UInt = 0

@@ -248,7 +248,7 @@ of 4 GiB.
 
 
 class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
-    """Holds the plaintext of a ``resources`` part, padded to a constant size before it is boxed. Units: see each field."""
+    """Holds the plaintext of a ``resources`` part, whose length says nothing about its figures. Units: see each field."""
 
     RELEASED = (ResourcesV1,)
 
@@ -258,6 +258,10 @@ class Resources(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
     """Room on the disk for the replica's claims."""
     surplus_bytes: UInt = 0
     """Memory that the released form counts and no container gets. The demand was encrypted with it, and winners check that."""
+    written: dict[str, dict[str, dict[str, str]]] = {}
+    """The requests and limits of each container and init container, as their author wrote them. They are only shown."""
+    filler: bytes = b""
+    """Zeros that make the length the same for all figures (:func:`veil.wire.forms.write_resources`)."""
 
     def total(self, *, overhead_bytes: int = 0) -> Figures:
         """Returns what one replica is promised: what it asks for, and MEMORY_DEFAULT_BYTES for a container that names no memory.

@@ -8,13 +8,16 @@ from typing import Any
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
+from msgspec.structs import replace
 
 from veil.errors import ManifestInvalid
 from veil.manifest.validation.validate import default, read, validate_object
-from veil.manifest.values.quantity import format_bytes, format_cpu
+from veil.manifest.values.container_resources import PARSERS
+from veil.manifest.values.quantity import QUANTITY_MAX_CHARS, format_bytes, format_cpu
 from veil.objects.split import ObjectParts, join, split
 from veil.types import Figures
-from veil.wire.codec import encode
+from veil.wire.codec import ExtensibleMessage, decode, encode
+from veil.wire.forms import write_resources
 from veil.wire.needs import ContainerResources
 from veil.wire.objects import Envelope, Resources, object_id
 
@@ -60,7 +63,8 @@ def test_hello() -> None:
     assert parts.object_id == object_id("default", "hello")
     assert parts.labels == {"app": "hello"}
     figures = {"hello": ContainerResources(cpu_milli=100, memory_bytes=64 << 20)}
-    assert parts.resources == Resources(containers=figures)
+    written = {"hello": {"requests": {"cpu": "100m", "memory": "64Mi"}}}
+    assert parts.resources == Resources(containers=figures, written=written)
     assert parts.template is None
     assert parts.body is not None
     assert "resources" not in parts.body.spec["template"]["containers"][0]
@@ -131,11 +135,47 @@ def test_what_is_not_known_is_left_out() -> None:
     assert "template" not in spec
 
 
-def test_limits_alone_are_requests() -> None:
+def test_limits_alone_reserve_what_requests_do() -> None:
     obj = example("hello.yaml")
     container = obj["spec"]["template"]["containers"][0]
     container["resources"] = {"limits": container["resources"]["requests"]}
-    assert split(obj) == split(example("hello.yaml"))
+    limited, requested = split(obj).resources, split(example("hello.yaml")).resources
+    assert limited is not None
+    assert requested is not None
+    assert limited.containers == requested.containers
+
+
+@pytest.mark.parametrize("said", [{"requests": {"cpu": "1m"}}, {"requests": {"cpu": "much"}}, {"claims": {}}, None])
+def test_written_words_that_are_not_what_is_reserved_are_not_shown(said: dict[str, Any] | None) -> None:
+    parts = split(example("hello.yaml"))
+    assert parts.resources is not None
+    lying = replace(parts.resources, written={"hello": said} if said else {"other": {}})
+    assert join(envelope(parts), parts.body, lying) == join(envelope(parts), parts.body, parts.resources)
+
+
+@pytest.mark.parametrize("count", [1, 23, 32])
+def test_the_length_of_sealed_resources_says_nothing_about_figures(count: int) -> None:
+    widest = dict.fromkeys(PARSERS, "0" * (QUANTITY_MAX_CHARS - 14) + "9" * 14)
+    lengths = set()
+    for resources in ({}, {"requests": {"cpu": "1"}}, {"requests": widest, "limits": widest}):
+        obj = example("hello.yaml")
+        obj["spec"]["template"]["containers"] = [{"name": f"c{n}", "image": "x", "resources": resources} for n in range(count)]
+        figures = split(obj).resources
+        assert figures is not None
+        data = write_resources(replace(figures, data_bytes=2**61 * len(resources)), extensible=True)
+        assert decode(data, Resources).written == figures.written
+        lengths.add(len(data))
+    assert len(lengths) == 1
+
+
+def test_a_node_that_does_not_know_the_written_words_reserves_the_same() -> None:
+    class Released(ExtensibleMessage, frozen=True, tag="veil/resources.2"):
+        containers: dict[str, ContainerResources]
+
+    figures = split(example("hello.yaml")).resources
+    assert figures is not None
+    assert decode(write_resources(figures, extensible=True), Released).containers == figures.containers
+    assert decode(write_resources(figures, extensible=False), Resources) == replace(figures, written={})
 
 
 def test_a_limit_above_the_request_is_what_is_set_aside() -> None:
@@ -189,7 +229,8 @@ def test_figures_are_exact_and_in_no_public_part(figures: dict[str, ContainerRes
     spec = {"confidential": confidential, "template": {"containers": containers}}
     obj = validate_object({"apiVersion": "veil.dev/v1alpha1", "kind": "Workload", "metadata": {"name": "w"}, "spec": spec})
     parts = split(obj)
-    assert parts.resources == Resources(containers=figures)
+    assert parts.resources is not None
+    assert parts.resources.containers == figures
     bare = split({**obj, "spec": {**spec, "template": {"containers": [{"name": name, "image": "x"} for name in figures]}}})
     for part in (field.name for field in fields(ObjectParts) if field.name != "resources"):
         assert getattr(parts, part) == getattr(bare, part), "public parts are the same whatever is asked for"

@@ -1,6 +1,6 @@
 """The API shows lists as their author wrote them, where they mean the same as those that are anchored.
 
-`kubectl apply` compares lists of kinds that it does not know as a whole. What is anchored has quantities in their shortest form
+`kubectl apply` compares lists of kinds that it does not know as a whole. What is anchored has quantities as text
 and no defaults inside of lists, so that it would call each apply a change. It keeps what was applied last in an annotation: that
 is shown again. Lists of many objects have the anchored form.
 """
@@ -12,6 +12,7 @@ import msgspec
 
 from veil.errors import VeilError
 from veil.manifest.validation.validate import validate_object
+from veil.manifest.values.container_resources import as_reserved, is_reserved_only
 from veil.objects.canonical import Admitted
 from veil.types import Obj
 
@@ -19,7 +20,7 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 
 
 def as_written(obj: Obj) -> Obj:
-    """Returns ``obj`` with its lists as they were last applied.
+    """Returns ``obj`` with its lists as they were last applied, and with the switches that were applied as off.
 
     It must be of one of Veil's kinds, with all that this node may read of it.
     """
@@ -27,6 +28,8 @@ def as_written(obj: Obj) -> Obj:
     if not text or not obj.get("spec"):
         return obj
     written, anchored = _read(text, obj["kind"])
+    if written and obj["kind"] == "Workload" and is_reserved_only(obj):
+        anchored = {**anchored, "template": as_reserved(anchored["template"])}
     return {**obj, "spec": _as_written(obj["spec"], anchored, written)} if written else obj
 
 
@@ -45,7 +48,8 @@ def _read(text: str, kind: str) -> tuple[Any, Any]:
 def _as_written(shown: Any, anchored: Any, written: Any) -> Any:
     if isinstance(shown, dict) and isinstance(anchored, dict) and isinstance(written, dict):
         common = anchored.keys() & written.keys()
-        return {
+        defaults = {name: value for name, value in written.items() if name not in anchored and value is False}
+        return defaults | {
             name: _as_written(value, anchored[name], written[name]) if name in common else value for name, value in shown.items()
         }
     return written if isinstance(shown, list) and shown == anchored else shown

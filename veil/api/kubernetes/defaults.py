@@ -15,8 +15,8 @@ _PROBES = ("startupProbe", "readinessProbe", "livenessProbe")
 
 
 def with_defaults(obj: Obj) -> Obj:
-    """Returns ``obj`` with the defaults of its containers (a Pod, or what has a template of pods), or with a Service's ports and
-    address.
+    """Returns ``obj`` with the defaults of its containers (a Pod, or what has a template of pods), of a NetworkPolicy's ports, or
+    of a Service's ports and address.
 
     It is not changed itself.
     """
@@ -27,6 +27,8 @@ def with_defaults(obj: Obj) -> Obj:
         ports = [{"protocol": "TCP", "targetPort": port["port"], **port} for port in spec.get("ports") or ()]
         address = spec.get("clusterIP") or usual(f"{obj['metadata']['namespace']}/{obj['metadata']['name']}")
         return {**obj, "spec": {**spec, "clusterIP": address, **({"ports": ports} if ports else {})}}
+    if obj.get("kind") == "NetworkPolicy":
+        return {**obj, "spec": spec | {way: [_rule(one) for one in spec[way]] for way in ("ingress", "egress") if way in spec}}
     if "jobTemplate" in spec:
         return {**obj, "spec": {**spec, "jobTemplate": with_defaults(spec["jobTemplate"])}}
     if "template" in spec:
@@ -35,9 +37,13 @@ def with_defaults(obj: Obj) -> Obj:
     return {**obj, "spec": spec | filled}
 
 
+def _rule(rule: Obj) -> Obj:
+    return rule | ({"ports": [{"protocol": "TCP", **port} for port in rule["ports"]]} if "ports" in rule else {})
+
+
 def _container(container: Obj) -> Obj:
     fields = _fields()
-    new = dict(container)
+    new = {"resources": {}, **container}
     if "ports" in new:
         new["ports"] = [_filled(port, fields["ports"]["items"]) for port in new["ports"]]
     return new | {name: _filled(new[name], fields[name]) for name in _PROBES if name in new}

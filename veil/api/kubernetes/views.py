@@ -16,6 +16,7 @@ from veil.errors import InvalidInput
 from veil.manifest.git_sources import masked
 from veil.manifest.kubernetes import bare_pods, controller_revisions, deployments, volume_claims
 from veil.manifest.kubernetes.forms import KubernetesForm, form_of
+from veil.manifest.kubernetes.init_resources import in_template
 from veil.objects.claims import views as claims
 from veil.rollout import runs
 from veil.rollout.instance import desired_of
@@ -97,11 +98,11 @@ def stored(kind: Kind, obj: Obj) -> Obj:
     wanted = (kind.resource.api_version, kind.resource.kind)
     form = form_of(*(("v1", "Namespace") if kind.stored == "Namespace" else wanted))
     if form is None or kind.view:
-        return obj
+        return in_template(obj) if kind.stored == "Workload" else obj
     for key, value in zip(("apiVersion", "kind"), wanted, strict=True):
         if kind.stored != "Namespace" and obj.get(key, value) != value:
             raise InvalidInput(f"the {key} in the data ({obj[key]}) does not match the expected ({value})")
-    return form.read(obj)
+    return in_template(form.read(obj)) if kind.stored == "Workload" else form.read(obj)
 
 
 def is_shown(kind: Kind, obj: Obj) -> bool:

@@ -8,6 +8,7 @@ from veil.manifest.kubernetes import jobs
 from veil.manifest.kubernetes.pods import described
 from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
+from veil.manifest.sidecars import is_sidecar
 from veil.types import Obj
 
 KIND = "CronJob"
@@ -80,6 +81,10 @@ def broken(cronjob: Obj) -> Iterator[tuple[Path, str]]:
     if not ends(spec["workload"]["spec"]["template"]):
         where = ("spec", "workload", "spec", "template", "restartPolicy")
         yield where, "must be OnFailure or Never: a run has to end"
+    for index, init in enumerate(spec["workload"]["spec"]["template"].get("initContainers", ())):
+        if "resources" in init and not is_sidecar(init):  # a home node before 0.8.0 would refuse each run
+            at: Path = ("spec", "workload", "spec", "template", "initContainers", index, "resources")
+            yield at, "needs restartPolicy: Always; others run alone, with what all containers ask for together"
     if spec["workload"]["spec"].get("trial"):
         yield ("spec", "workload", "spec", "trial"), "would only ask, and no run would ever end: remove it, and use `veil fits`"
 

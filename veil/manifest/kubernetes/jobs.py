@@ -74,8 +74,7 @@ def job_of(workload: Obj) -> Obj:
             del spec["strategy"]
         spec["completions"] = spec.pop("replicas", 1)
         spec["parallelism"] = spec.get("parallelism", spec["completions"])
-        if spec.pop("paused", False):
-            spec["suspend"] = True
+        spec["suspend"] = spec.pop("paused", False)
         pod = spec["template"]["spec"] if "template" in spec else {}
         spec["backoffLimit"] = pod.pop("backoffLimit", None)
         spec |= {name: pod.pop(name) for name in _OPTIONAL if name in pod}

@@ -23,7 +23,7 @@ from veil.manifest.kubernetes.pods import (
 from veil.manifest.kubernetes.spreading import OwnPods
 from veil.manifest.parse import Path
 from veil.manifest.schemas import API_VERSION, Schema
-from veil.manifest.sidecars import larger, unlike
+from veil.manifest.sidecars import SMALLER, larger, unlike
 from veil.types import LABEL_WORKLOAD, Obj
 
 _YES_NO = {"true": True, "false": False}
@@ -96,6 +96,8 @@ class PodOwner(NamedTuple):
     def with_note(self, workload: Obj, kept: IgnoredFields) -> Obj:
         """Returns ``workload`` with an annotation that keeps ``kept``."""
         notes = {**(workload["metadata"].get("annotations") or {}), self.note: kept.text(self._own)}
+        if not notes[self.note]:
+            del notes[self.note]
         return {**workload, "metadata": {**workload["metadata"], "annotations": notes}}
 
     def workload_of(self, obj: Obj, change: Callable[[Obj], None]) -> Obj:
@@ -118,6 +120,8 @@ class PodOwner(NamedTuple):
         for name, (path, otherwise) in ANNOTATED.items():
             said = notes.pop(name, None)
             value = otherwise if said is None else _YES_NO.get(said, said)
+            if said is not None and value == otherwise:
+                kept.defaults[name] = said
             if value not in (None, _LEFT_OUT) and (whole or (said is not None and path[0] != "template")):
                 _set(spec, path, value)
         if notes.get(TOGETHER, "false") not in ("false", False):
@@ -141,7 +145,7 @@ class PodOwner(NamedTuple):
         for name, (path, otherwise) in ANNOTATED.items():
             value = _pop(held, path)
             meaningless = path[0] == "template" and (not template or template.get("hostNetwork"))
-            if value != otherwise and not meaningless:
+            if (value != otherwise or name in kept.defaults) and not meaningless:
                 notes[name] = _LEFT_OUT if value is None else str(value).lower() if isinstance(value, bool) else str(value)
         if spec.pop("together", False) or kept.wishes.get("together") is False:
             notes[TOGETHER] = "true"
@@ -178,7 +182,7 @@ class PodOwner(NamedTuple):
             where, written = ("spec", "template", "spec", "initContainers", index), kept.containers.get(init["name"], {})
             whole = "is ignored: it gets what all containers request together, which is"
             if more := larger(written, template):
-                yield (*where, "resources"), f"{whole} less {' and '.join(more)}"
+                yield (*where, "resources"), f"{SMALLER} {' and '.join(more)}"
             elif other := unlike(written, template):
                 yield (*where, "resources"), f"{whole} another amount of {' and '.join(other)}"
             if written.get("ports"):

@@ -36,7 +36,7 @@ _AS_IT_IS: Mapping[str, tuple[Any, ...]] = {
 _STORED_ALONE = "hostUsers"
 """A stored object may have this field with a value that a new one may not have."""
 
-_READ_ONLY = "readOnlyRootFilesystem"
+_CONTEXT, _READ_ONLY = "securityContext", "readOnlyRootFilesystem"
 
 NUMBER, OWN_NAME = "Number", "Name"
 """A template has the first ``identity`` if its programs know themselves by their replica's number, and the second if its only
@@ -64,10 +64,13 @@ class IgnoredFields:
         """Has the names of the volumes that were written with ``dataset``; the other datasets are shown as ``csi``."""
         self.unread: Obj = {}
         """Has the fields that stood between those that the translation reads, nested as they were in the spec."""
+        self.defaults: dict[str, str] = {}
+        """Has the annotations that were written with the value that holds without them."""
 
     def text(self, own: str) -> str:
         parts = {own: self.own, "metadata": self.metadata, "pod": self.pod, "containers": self.containers, "wishes": self.wishes}
-        parts = {name: part for name, part in (parts | {"datasets": self.datasets, "unread": self.unread}).items() if part}
+        parts |= {"datasets": self.datasets, "unread": self.unread, "defaults": self.defaults}
+        parts = {name: part for name, part in parts.items() if part}
         return msgspec.json.encode(parts, order="sorted").decode() if parts else ""
 
     @classmethod
@@ -81,6 +84,7 @@ class IgnoredFields:
         kept.own, kept.metadata, kept.pod = parts.get(own, {}), parts.get("metadata", {}), parts.get("pod", {})
         kept.containers = {name: part for name, part in parts.get("containers", {}).items() if isinstance(part, dict)}
         kept.wishes, kept.datasets, kept.unread = (parts.get(name, {}) for name in ("wishes", "datasets", "unread"))
+        kept.defaults = parts.get("defaults", {})
         return kept
 
 
@@ -127,17 +131,28 @@ def _container(container: Obj, kept: IgnoredFields, *, is_first: bool) -> Obj:
     ignored_here = taken(new, tuple(IGNORED["container"]))
     if is_first and not is_sidecar(container):
         ignored_here |= taken(new, ("resources", "ports"))
-    if isinstance(context := new.get("securityContext"), dict):
-        context = new["securityContext"] = dict(context)
-        if context.pop(_READ_ONLY, False):
-            new[_READ_ONLY] = True
-        if isinstance(capabilities := context.get("capabilities"), dict):
-            context["capabilities"] = {kind: _in_capitals(names) for kind, names in capabilities.items()}
-        if not context:
-            del new["securityContext"]
+    if isinstance(context := new.get(_CONTEXT), dict):
+        del new[_CONTEXT]
+        new |= (ours := _our_context(context))
+        if _shown_context(ours) != {_CONTEXT: context}:
+            ignored_here[_CONTEXT] = context
     if ignored_here and isinstance(container.get("name"), str):
         kept.containers[container["name"]] = ignored_here
     return new
+
+
+def _our_context(context: Obj) -> Obj:
+    """Returns the fields of our container that a securityContext stands for."""
+    rest = {name: value for name, value in context.items() if name != _READ_ONLY}
+    if isinstance(capabilities := rest.get("capabilities"), dict):
+        rest["capabilities"] = {kind: _in_capitals(names) for kind, names in capabilities.items()}
+    return ({_READ_ONLY: True} if context.get(_READ_ONLY) else {}) | ({_CONTEXT: rest} if rest else {})
+
+
+def _shown_context(ours: Obj) -> Obj:
+    """Returns the field securityContext for these fields of our container: the inverse of :func:`_our_context`."""
+    context = ours.get(_CONTEXT, {}) | ({_READ_ONLY: True} if ours.get(_READ_ONLY) else {})
+    return {_CONTEXT: context} if context else {}
 
 
 def _in_capitals(names: Any) -> Any:
@@ -157,10 +172,12 @@ def pod_of(template: Obj, placement: Obj, own: OwnPods, kept: IgnoredFields) -> 
 
 
 def _shown_container(container: Obj, kept: Obj) -> Obj:
-    new = {**container, **kept}
-    if new.pop(_READ_ONLY, False):
-        new["securityContext"] = {**new.get("securityContext", {}), _READ_ONLY: True}
-    return new
+    """The securityContext has its author's spelling for as long as that means what is stored."""
+    new, kept = dict(container), dict(kept)
+    context, written = _shown_context(taken(new, (_CONTEXT, _READ_ONLY))), kept.pop(_CONTEXT, None)
+    if isinstance(written, dict) and _shown_context(_our_context(written)) == context:
+        context = {_CONTEXT: written}
+    return kept | new | context
 
 
 def described(description: str, properties: Schema) -> Schema:

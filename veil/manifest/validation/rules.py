@@ -18,10 +18,11 @@ from veil.manifest.placement import contradictions
 from veil.manifest.references import references
 from veil.manifest.runtime_class import class_of, selecting
 from veil.manifest.schemas import ANCHORED_KINDS, HOMES_KINDS
-from veil.manifest.sidecars import is_sidecar
+from veil.manifest.sidecars import SMALLER, is_sidecar, larger
 from veil.manifest.steering import PLACES, SPEC_FIELDS, has_data, names_claims
 from veil.manifest.validation.explain import shown
-from veil.manifest.values.quantity import QUANTITY_MAX, parse_bytes, parse_count, parse_cpu
+from veil.manifest.values.container_resources import PARSERS, asked
+from veil.manifest.values.quantity import QUANTITY_MAX
 from veil.wire.codec import encode
 from veil.wire.objects import BODY_MAX_BYTES, Body
 from veil.wire.released.envelope import STEERING_LABELS
@@ -29,9 +30,6 @@ from veil.wire.released.envelope import STEERING_LABELS
 TEMPLATE_MAX_BYTES = BODY_MAX_BYTES - 2048
 """What a template takes at most, so that it fits a sealed part with its padding: twice PAD_BYTES of :mod:`veil.wire.sealed`. That
 module would load a cryptographic library here."""
-
-PARSERS = {"cpu": parse_cpu, "memory": parse_bytes, "ephemeral-storage": parse_bytes, "nvidia.com/gpu": parse_count}
-"""How each resource's quantity is read."""
 
 LOGIN_FILE = "config.json"
 """The file of a secret that imagePullSecrets names: what docker login writes."""
@@ -46,7 +44,7 @@ PROBE_ACTIONS = ("exec", "httpGet", "tcpSocket", "grpc")
 _NONE = (0, "0%")
 _SHARE = re.compile(r"[0-9]{1,3}%", re.ASCII)
 
-_SIDECARS_ALONE = {"ports", "resources", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
+_SIDECARS_ALONE = {"ports", "lifecycle", "startupProbe", "readinessProbe", "livenessProbe"}
 
 CONTAINERS_MAX = 32
 """How many containers and init containers one template may have together."""
@@ -234,10 +232,7 @@ def _inits(inits: list[dict[str, Any]], taken: set[str], path: Path) -> Iterator
             yield (*here, "name"), f'"{init["name"]}" is the name of a container, too'
         yield from _twice([entry["name"] for entry in init.get("env", [])], (*here, "env"))
         for name in () if is_sidecar(init) else _SIDECARS_ALONE & init.keys():
-            yield (
-                (*here, name),
-                "needs restartPolicy: Always; others run alone, with what all containers ask for together",
-            )
+            yield (*here, name), "needs restartPolicy: Always; others run alone, before the containers"
     if len(inits) + len(taken) > CONTAINERS_MAX:
         yield (*path, "initContainers"), f"more than CONTAINERS_MAX={CONTAINERS_MAX} with the containers"
 
@@ -372,11 +367,6 @@ def _twice(names: list[str], path: Path) -> Iterator[Broken]:
             yield (*path, index, "name"), f'"{name}" appears twice'
 
 
-def asked(resources: dict[str, Any]) -> dict[str, Any]:
-    """Returns what a node sets aside for a container with these ``resources``, and gives it: the limit, else the request."""
-    return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
-
-
 HARMLESS = {
     "IPC_LOCK": "the limit on locked memory stays the same",
     "SYS_NICE": "a container's share of the processors is what it asks for",
@@ -416,6 +406,9 @@ def remarks(obj: dict[str, Any]) -> Iterator[Broken]:
             if name in requests and PARSERS[name](value) > PARSERS[name](requests[name]):
                 where = ("spec", "template", "containers", index, "resources", "limits", name)
                 yield where, "is above the request: a node sets the limit aside"
+    for index, init in enumerate(obj["spec"]["template"].get("initContainers", ()) if obj["kind"] == "Workload" else ()):
+        if not is_sidecar(init) and (more := larger(init, obj["spec"]["template"])):
+            yield ("spec", "template", "initContainers", index, "resources"), f"{SMALLER} {' and '.join(more)}"
 
 
 def _without_network(obj: dict[str, Any]) -> Iterator[Broken]:

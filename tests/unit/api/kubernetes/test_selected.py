@@ -98,6 +98,7 @@ def test_what_containers_have_without_saying_so_is_shown() -> None:
     figures = {"periodSeconds": 1, "timeoutSeconds": 1, "successThreshold": 1, "failureThreshold": 3}
     filled = {
         **container,
+        "resources": {},
         "ports": [{"containerPort": 80, "protocol": "TCP"}],
         "readinessProbe": {"httpGet": {"port": 80, "path": "/", "scheme": "HTTP"}, **figures},
     }

@@ -431,10 +431,12 @@ def test_names_are_unique_among_containers_and_init_containers() -> None:
     ]
 
 
-def test_an_init_container_has_no_resources_of_its_own() -> None:
+def test_only_a_sidecar_among_init_containers_has_ports_and_probes() -> None:
     first = {"name": "first", "image": "veil.dev/busybox:1", "resources": {"requests": {"cpu": 1}}}
     template = container()["spec"]["template"] | {"initContainers": [first]}
-    assert "initContainers[0].resources: needs restartPolicy: Always" in "\n".join(problems(workload(template=template)))
+    assert problems(workload(template=template)) == []
+    template["initContainers"] = [first | {"ports": [{"containerPort": 80}]}]
+    assert "initContainers[0].ports: needs restartPolicy: Always" in "\n".join(problems(workload(template=template)))
     stays = first | {"restartPolicy": "Always", "livenessProbe": {"exec": {"command": ["a"]}}, "ports": [{"containerPort": 80}]}
     assert problems(workload(template=template | {"initContainers": [stays]})) == []
     wrong = stays | {"livenessProbe": {"httpGet": {"port": "web"}}, "resources": {"requests": {"cpu": 2}, "limits": {"cpu": 1}}}

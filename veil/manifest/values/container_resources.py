@@ -1,0 +1,94 @@
+"""Reads and replaces the requests and limits of a template's containers. Pure.
+
+A node reserves one figure for each resource. What the author wrote is kept beside it, in the author's spelling, and always as
+text: that is how Kubernetes' clients read a quantity.
+"""
+
+from collections.abc import Callable, Mapping
+from typing import Any
+
+from veil.errors import InvalidInput
+from veil.manifest.sidecars import lasting
+from veil.manifest.values.quantity import format_bytes, format_cpu, parse_bytes, parse_count, parse_cpu
+from veil.types import Obj
+
+PARSERS: Mapping[str, Callable[[Any], int]] = {
+    "cpu": parse_cpu,
+    "memory": parse_bytes,
+    "ephemeral-storage": parse_bytes,
+    "nvidia.com/gpu": parse_count,
+}
+
+_FORMATS: Mapping[str, Callable[[int], str]] = {"cpu": format_cpu, "nvidia.com/gpu": str}
+
+_SIDES = ("requests", "limits")
+_LISTS = ("containers", "initContainers")
+
+RESERVED_ONLY = "veil.dev/reserved-only"
+"""A node puts this annotation on a Workload that is stored without its author's requests and limits, as nodes before 0.8.0 store
+it. Its requests then show what is reserved."""
+
+ByContainer = dict[str, dict[str, dict[str, str]]]
+"""The ``resources`` of containers, by their names."""
+
+
+def asked(resources: Mapping[str, Any]) -> dict[str, Any]:
+    """Returns what a node sets aside for a container with these ``resources``, and gives it: the limit, else the request."""
+    return {**(resources.get("requests") or {}), **(resources.get("limits") or {})}
+
+
+def amounts(resources: Mapping[str, Any]) -> dict[str, dict[str, int]]:
+    """Returns ``resources`` as numbers. Raises InvalidInput for anything but requests and limits of known resources."""
+    try:
+        found = {side: {name: PARSERS[name](value) for name, value in given.items()} for side, given in resources.items()}
+    except (AttributeError, KeyError) as error:
+        raise InvalidInput(f"resources are quantities of {', '.join(PARSERS)}") from error
+    if found.keys() - set(_SIDES):
+        raise InvalidInput(f"resources are {' and '.join(_SIDES)}")
+    return {side: given for side, given in found.items() if given}
+
+
+def as_requests(figures: Mapping[str, int]) -> dict[str, dict[str, str]]:
+    """Returns ``resources`` that request these figures, each in its shortest form."""
+    requests = {name: _FORMATS.get(name, format_bytes)(figure) for name, figure in figures.items() if figure}
+    return {"requests": requests} if requests else {}
+
+
+def as_text(resources: Mapping[str, Any]) -> dict[str, dict[str, str]]:
+    """Returns valid ``resources`` as they are stored."""
+    return {side: {name: str(value) for name, value in given.items()} for side, given in resources.items() if given}
+
+
+def written_in(template: Obj) -> ByContainer:
+    """Returns the requests and limits of each container and init container of a valid template."""
+    return {one["name"]: as_text(one.get("resources", {})) for one in _all(template)}
+
+
+def reserved_in(template: Obj) -> ByContainer:
+    """Returns what a node reserves for each container of a valid template, as requests."""
+    reserved = {one["name"]: as_requests(asked(amounts(one.get("resources", {})))) for one in lasting(template)}
+    return {one["name"]: reserved.get(one["name"], {}) for one in _all(template)}
+
+
+def with_resources(template: Obj, resources: ByContainer) -> Obj:
+    """Returns ``template`` with these resources in place of its own. A container that is not named has none."""
+
+    def changed(container: Obj) -> Obj:
+        rest = {name: value for name, value in container.items() if name != "resources"}
+        return rest | ({"resources": own} if (own := resources.get(container["name"])) else {})
+
+    return template | {kind: [changed(one) for one in template[kind]] for kind in _LISTS if kind in template}
+
+
+def as_reserved(template: Obj) -> Obj:
+    """Returns a valid template with what is reserved as its requests: two that run the same are then equal."""
+    return with_resources(template, reserved_in(template))
+
+
+def is_reserved_only(workload: Obj) -> bool:
+    """True if the Workload is stored without its author's requests and limits."""
+    return RESERVED_ONLY in (workload["metadata"].get("annotations") or {})
+
+
+def _all(template: Obj) -> list[Obj]:
+    return [one for kind in _LISTS for one in template.get(kind) or ()]
