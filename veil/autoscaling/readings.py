@@ -10,6 +10,7 @@ from datetime import datetime
 
 from veil.rollout.instance import observed_of
 from veil.rollout.state import TERMINATING
+from veil.rollout.surplus import counted
 from veil.types import Obj
 from veil.wire.peers.use import InstanceUse
 
@@ -76,7 +77,9 @@ def waiting_of(replicas: int, instances: Iterable[Obj]) -> int:
 
 def _lasting(replicas: int, instances: Iterable[Obj]) -> list[Obj]:
     ended = (TERMINATING, "Failed", "Succeeded")
-    return [one for one in instances if one["spec"]["replica"] < replicas and observed_of(one).phase not in ended]
+    lasting = [one for one in instances if observed_of(one).phase not in ended]
+    numbers = counted(replicas, (one["spec"]["replica"] for one in lasting))
+    return [one for one in lasting if one["spec"]["replica"] in numbers]
 
 
 def _life(instance: Obj) -> tuple[object, ...]:

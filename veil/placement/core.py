@@ -198,7 +198,7 @@ class Core:
         if self.leases.is_retired(key) and self.coordinator.shards.is_acting(shard_of(key.object_id)):
             log.debug("a retired replica is still held")  # another coordinator may want it again
         elif lease is not None and lease.peer == sender and lease.bound.leaf == renew.bound.leaf:
-            self._reports.report(*key, renew.status, lease.bound)
+            self._reports.report(*key, self.leases.shown(renew), lease.bound)
         elif lease is None and renew.status.reason == STOPPED and self._may_be_gone(key):
             self._reports.gone(*key)
         return reply

@@ -13,6 +13,9 @@ from veil.types import Obj
 PORT_TAKEN = "PortTaken"
 """An Instance has this reason when another one on its node publishes its port."""
 
+LISTENING, SCALED_DOWN = "Listening", "ScaledDown"
+"""Two of :mod:`veil.placement.reasons`."""
+
 API_VERSION = "veil.dev/v1alpha1"
 
 STOPPED = "veil.dev/stopped"
@@ -33,8 +36,8 @@ def can_change_plan(before: Obj, after: Obj) -> bool:
 
 
 def _planned_with(instance: Obj) -> tuple[object, Observed]:
-    """To a plan all phases before an Instance's end are the same."""
-    one = observed_of(instance)
+    """Restarts, and the phases before an Instance's end, start no step: they only choose which Instances one removes."""
+    one = replace(observed_of(instance), restarts=0)
     return instance["metadata"].get("uid"), one if one.has_ended or one.phase == TERMINATING else replace(one, phase="")
 
 
@@ -63,9 +66,10 @@ def desired_of(workload: Obj) -> Desired:
         parallel=bool(spec.get("parallel")),
         partition=int(spec.get("partition", 0)),
         is_over=record is not None and record.covers(int(generation), replicas),
+        is_placed_by_number=bool(spec.get("together") or spec.get("everyNode")),
     )
     if spec.get("trial"):
-        return Desired(generation=desired.generation, replicas=replicas, strategy=ALL_AT_ONCE)
+        return Desired(generation=desired.generation, replicas=replicas, strategy=ALL_AT_ONCE, is_placed_by_number=True)
     return replace(desired, strategy=ALL_AT_ONCE, ordered=False) if spec.get("together") else desired
 
 
@@ -109,6 +113,9 @@ def observed_of(instance: Obj) -> Observed:
         ready=bool(status.get("ready", False)),
         node=str(status.get("node", "")),
         waits_for_port=status.get("reason") == PORT_TAKEN,
+        restarts=int(status.get("restarts", 0)),
+        is_heard=bool(status.get("phase")) and status.get("reason") != LISTENING,
+        has_to_leave=status.get("reason") == SCALED_DOWN,
     )
 
 

@@ -1,8 +1,8 @@
 """Plans which Instances to create and which to remove next, given what is there now.
 
-One pass says one next step; applied again and again to what it led to, it comes to rest exactly when the desired replicas of
-the desired (template) generation are the only ones left. Removals are meant to be done before creations. A Workload that is being
-deleted is planned with ``replicas=0``.
+One pass says one next step; applied again and again to what it led to, it comes to rest exactly when as many replicas as desired
+are left, all of the desired (template) generation. :mod:`veil.rollout.surplus` says which. Removals are meant to be done before
+creations. A Workload that is being deleted is planned with ``replicas=0``.
 
 An Instance is *gone* once its object is gone. One that is Terminating still is there for ``Recreate`` (which wants the old
 one stopped first) and not there for the surge of ``RollingUpdate``, as in Kubernetes: else one lost node could stop a rollout.
@@ -16,6 +16,7 @@ from collections.abc import Collection
 from veil.rollout.ordered import ordered_plan
 from veil.rollout.state import TERMINATING, Desired, Observed, RolloutStep
 from veil.rollout.strategy import StrategyType
+from veil.rollout.surplus import leaving, surplus_of
 
 
 def next_step(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
@@ -35,14 +36,20 @@ def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
     """Returns the next step from ``observed`` towards ``desired``; an empty one when there is nothing to do now."""
     current = [one for one in observed if one.generation == desired.generation]
     old = [one for one in observed if one.generation != desired.generation]
-    keep = [one for one in current if one.replica < desired.replicas]
-    surplus = [one for one in current if one.replica >= desired.replicas and one.phase != TERMINATING]
+    stops_first = desired.strategy.type is StrategyType.RECREATE and not desired.goes_by_number
+    surplus = surplus_of(desired, _alive(current))
+    replaced = [] if stops_first and desired.paused else leaving(desired, _alive(current))  # no successor would begin
+    going = {*surplus, *replaced}
+    keep = [one for one in current if one not in going and (one.replica < desired.replicas or one.phase != TERMINATING)]
     if desired.is_over or (desired.ends and desired.paused):
         idle = [one for one in _alive(keep) if not one.has_ended]
         has_run_again = desired.is_over and bool(current)  # otherwise the old ones are the run that has ended
         return _removal([*surplus, *idle, *(one for one in _alive(old) if has_run_again or not one.has_ended)])
-    if desired.paused and (old or not keep):
-        return _removal([one for one in _alive(observed) if one.replica >= desired.replicas])
+    if desired.paused and (old or not (keep if desired.goes_by_number else current)):
+        templates = ([one for one in _alive(observed) if one.generation == of] for of in {one.generation for one in observed})
+        return _removal([one for alike in templates for one in surplus_of(desired, alike)])
+    if stops_first or sum(one.is_placed for one in _alive(keep)) >= desired.replicas:
+        surplus += replaced
     if desired.strategy.type is StrategyType.RECREATE:
         removed_old = _alive(old)
         limit = 0 if old else desired.replicas
@@ -50,8 +57,9 @@ def plan(desired: Desired, observed: Collection[Observed]) -> RolloutStep:
         removed_old = _replaceable(desired, _alive(keep), _alive(old))
         removed_old += [one for one in _in_the_way(_alive(keep), _alive(old)) if one not in removed_old]
         limit = desired.replicas + desired.strategy.max_surge - (len(_alive(old)) - len(removed_old))
-    missing = sorted(set(range(desired.replicas)) - {one.replica for one in keep})
-    room = max(0, limit - len(_alive(keep)))
+    missing = sorted(set(range(desired.replicas)) - {one.replica for one in current})
+    there = [one for one in current if one in keep or one.is_placed] if stops_first else _alive(keep)
+    room = max(0, min(limit - len(_alive(keep)), desired.replicas - len(there)))
     if desired.parallelism is not None:
         active = sorted((one for one in _alive(keep) if not one.has_ended), key=_highest_first)
         surplus += active[: max(0, len(active) - desired.parallelism)]

@@ -4,7 +4,7 @@ from dataclasses import dataclass, field
 
 from veil.rollout.strategy import Strategy
 
-TERMINATING = "Terminating"
+RUNNING, TERMINATING = "Running", "Terminating"
 SUCCEEDED, FAILED = "Succeeded", "Failed"
 
 
@@ -28,6 +28,13 @@ class Desired:
     """Replicas with a lower number keep the template that they run."""
     is_over: bool = False
     """True if the chain says that this work has ended."""
+    is_placed_by_number: bool = False
+    """True for a group, a trial, and a Workload with a replica on every node."""
+
+    @property
+    def goes_by_number(self) -> bool:
+        """True if its Instances are exactly the numbers below ``replicas``. Otherwise one is as good as another."""
+        return self.ordered or self.ends or self.parallelism is not None or self.is_placed_by_number
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -42,6 +49,16 @@ class Observed:
     node: str = ""
     waits_for_port: bool = False
     """True if another Instance on its node has a port that it publishes."""
+    restarts: int = 0
+    is_heard: bool = False
+    """False until its node or its coordinator has said how it fares."""
+    has_to_leave: bool = False
+    """True if it runs with a number that cannot be placed, on a node that wants to be rid of it."""
+
+    @property
+    def is_placed(self) -> bool:
+        """True if a node holds it."""
+        return bool(self.node) or self.ready
 
     @property
     def succeeded(self) -> bool:

@@ -13,6 +13,7 @@ from typing import Any
 from veil.rollout.instance import desired_of, observed_of, settled
 from veil.rollout.ordered import is_outdated
 from veil.rollout.state import TERMINATING
+from veil.rollout.surplus import counted
 from veil.rollout.trial import FITS, trial_answer
 from veil.rollout.work import ALL_SUCCEEDED, REPLICA_FAILED, SUCCESS_POLICY, WorkTally, tally
 from veil.types import Obj
@@ -55,7 +56,9 @@ def workload_status(workload: Obj, instances: list[Obj], now: str) -> dict[str, 
     desired, generation = desired_of(workload), int(workload["metadata"]["generation"])
     observed = [(one, observed_of(one)) for one in instances]
     lasting = [(one, seen) for one, seen in observed if seen.phase != TERMINATING]
-    current = [one for one, seen in lasting if seen.generation == desired.generation and seen.replica < desired.replicas]
+    there = [seen.replica for _, seen in lasting if seen.generation == desired.generation]
+    numbers = range(desired.replicas) if desired.goes_by_number else counted(desired.replicas, there)
+    current = [one for one, seen in lasting if seen.generation == desired.generation and seen.replica in numbers]
     old = [one for one, seen in observed if seen.generation != desired.generation]
     updated, left = len(current), [one for one in old if desired.ordered and not is_outdated(desired, observed_of(one))]
     current, old = current + [one for one in left if not _ending(one)], [one for one in old if one not in left]

@@ -47,10 +47,15 @@ def test_a_start_is_no_load_but_a_replica_that_load_made_unready_is() -> None:
 
 def test_a_silent_node_s_replica_is_unknown_and_not_idle() -> None:
     waits = {"phase": "Pending", "ready": False, "node": ""}
-    instances = [instance(0, reason=reasons.NODE_LOST, **waits), instance(1, reason="NoNodeFits", **waits), instance(3)]
+    instances = [instance(0, reason=reasons.NODE_LOST, **waits), instance(1, reason="NoNodeFits", **waits)]
     assert NODE_LOST == reasons.NODE_LOST
     assert loads_of(3, instances, {}, {}, 0) == [ReplicaLoad(), ReplicaLoad(is_pending=True), ReplicaLoad()]
     assert waiting_of(3, instances) == 3
+
+
+def test_a_replica_that_stayed_with_a_high_number_counts_and_a_surplus_does_not() -> None:
+    assert waiting_of(2, [instance(1), instance(4)]) == 0
+    assert len(loads_of(2, [instance(1), instance(4), instance(5)], {}, {}, 0)) == 2
 
 
 def test_a_rollout_s_surge_does_not_count_as_waiting() -> None:

@@ -6,7 +6,8 @@ from veil.rollout.state import Observed
 
 
 def seen(generation: int, replica: int, *, ready: bool = True, phase: str = "Running") -> Observed:
-    return Observed(name=f"w-{generation}-{replica}", generation=generation, replica=replica, phase=phase, ready=ready)
+    name, node = f"w-{generation}-{replica}", "node" if phase == "Succeeded" else ""
+    return Observed(name=name, generation=generation, replica=replica, phase=phase, ready=ready, node=node)
 
 
 OBSERVED = st.lists(

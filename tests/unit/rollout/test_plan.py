@@ -74,8 +74,7 @@ def settle(desired: Desired, instances: list[Observed], seed: int, planner: Plan
         check_step(desired, before, instances, step)
         instances = live(instances, slow)
         if not planner(desired, instances) and all(one.available for one in instances):
-            rest = {(one.generation, one.replica) for one in instances}
-            assert rest == {(desired.generation, n) for n in range(desired.replicas)}, "at rest at the wrong place"
+            assert [one.generation for one in instances] == [desired.generation] * desired.replicas, "at rest at the wrong place"
             return
     raise AssertionError("the plan does not come to rest")
 
@@ -92,9 +91,8 @@ def check_step(desired: Desired, before: list[Observed], after: list[Observed], 
         assert all(one.generation == desired.generation for one in before), "an old one was still there"
     if desired.strategy.type is ROLLING:
         floor = desired.replicas - desired.strategy.max_unavailable
-        kept = [one for one in before if one.generation != desired.generation or one.replica < desired.replicas]
-        left = [one for one in kept if one.name not in step.remove]
-        assert available(left) >= min(floor, available(kept)), "fewer available than promised"
+        left = [one for one in before if one.name not in step.remove]
+        assert available(left) >= min(floor, available(before)), "fewer available than promised"
 
 
 @settings(max_examples=300, deadline=None)
@@ -240,7 +238,8 @@ def test_a_workload_is_steady_with_exactly_its_replicas_unless_it_ends() -> None
 def test_phases_before_the_end_are_the_same_to_a_plan(
     desired: Desired, observed: list[Observed], ordered: bool, ends: bool
 ) -> None:
-    """The controllers are not told of changes between them."""
+    """The controllers are not told of changes between them. A phase only chooses among too many."""
     desired = replace(desired, ordered=ordered, ends=ends)
     unsaid = [replace(one, phase="") if one.phase in ("Pending", "Creating", "Running") else one for one in observed]
-    assert next_step(desired, unsaid) == next_step(desired, observed)
+    one, other = next_step(desired, unsaid), next_step(desired, observed)
+    assert (one.create, len(one.remove)) == (other.create, len(other.remove))

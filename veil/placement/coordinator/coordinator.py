@@ -36,6 +36,7 @@ from veil.placement.rules.company import has_company, strangers_of
 from veil.placement.rules.draws import places_max
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_demand, choose_circuit, eligible
 from veil.placement.rules.groups import group_size, places_with
+from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
 from veil.placement.site_refusals import SiteRefusals
@@ -279,6 +280,8 @@ class Coordinator:
             return []
         if any(round.open.object_id == object_id for round in self._rounds.values()):
             return []
+        if lost := self._lost_above(group, found):
+            return lost
         if self._gathers(group, found):
             return []
         group = [entry for entry in group if self._may_place(entry.wanted.key) and entry.wanted.replica < found.envelope.replicas]
@@ -295,6 +298,10 @@ class Coordinator:
             )
         if not self.shards.may_place(shard, found.block):
             return self._show_all(group, reasons.LISTENING, "waiting for one lease, in case another node runs it")
+        if may_stay_above(found):
+            if (room := found.envelope.replicas - len(self.leases.staying(found))) <= 0:
+                return self._show_all(group, reasons.PLACING, "as many replicas as the workload asks for have a node")
+            group = group[:room]
         parts = self.local.epoch
         if parts is None:
             return self._postpone(group, reasons.EPOCH_MISSING, "the cluster has no key epoch that this node can use")
@@ -302,6 +309,13 @@ class Coordinator:
         if demand is None or demand.resources != found.envelope.resources:
             return self._postpone(group, reasons.DEMAND_NOT_IN_EPOCH, "its demand is not encrypted for the current key epoch")
         return self._open(group, parts, found, demand)
+
+    def _lost_above(self, group: list[BacklogEntry], found: Anchored) -> Effects:
+        """Shows that no node holds replicas whose numbers cannot be placed. The controller then replaces them."""
+        if not may_stay_above(found) or not self.shards.may_place(shard_of(found.object_id), found.block):
+            return []
+        lost = [entry for entry in group if is_above(found, entry.wanted.key) and not self._is_held(entry)]
+        return self._show_all(lost, reasons.SCALED_DOWN, "the workload has fewer replicas now")
 
     def _gathers(self, group: list[BacklogEntry], found: Anchored) -> bool:
         """True if replicas of the workload may still be on their way here, so that one round can place them with these."""
@@ -476,7 +490,9 @@ class Coordinator:
         leaves = [*(lease.bound.leaf for lease in running), *(one.accepted.leaf for one in waiting)]
         own = (leaf for leaf in leaves if (leaf.object_id, leaf.generation) == (found.object_id, found.generation))
         held = {key.replica: peer for key, peer in self.groups.holders.items() if key[:2] == (found.object_id, found.generation)}
-        return {leaf.replica: PeerId(leaf.peer) for leaf in own} | held
+        holders = {leaf.replica: PeerId(leaf.peer) for leaf in own} | held
+        above = self.leases.staying(found) if may_stay_above(found) else ()
+        return {replica: peer for replica, peer in holders.items() if replica < found.envelope.replicas or replica in above}
 
     def _is_held(self, entry: BacklogEntry) -> bool:
         return self.leases.get(entry.wanted.key) is not None

@@ -10,11 +10,14 @@ start, and the winner is told that it is alone once the holder has said that it 
 from collections.abc import Callable
 from dataclasses import dataclass
 
+from msgspec.structs import replace
+
 from veil.placement import reasons
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound, rank_of
 from veil.placement.log.leaves import hash_of, key_of
-from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.eligibility import WORKLOAD, Anchored, anchored
+from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.settings import SILENT_LEASES, UNHEARD_LEASES
 from veil.types import Digest, PeerId, ReplicaKey, Shard
 from veil.wire.placement.rounds import AnyBound, Bound, Countersigned, Decline, InstanceStatus, Renew, RenewReply
@@ -212,6 +215,17 @@ class LeaseTable:
         """Notes that no node holds the retired replica. Should a holder turn up yet, it is told to stop."""
         self._retired[key] = True
 
+    def staying(self, found: Anchored) -> set[int]:
+        """Returns the numbers of the present template's replicas that a node holds and is to keep."""
+        own = ((key, lease) for key, lease in self._leases.items() if key[:2] == (found.object_id, found.generation))
+        return {key.replica for key, lease in own if not lease.moving and key not in self._retired}
+
+    def shown(self, renew: Renew) -> InstanceStatus:
+        """Returns the holder's status. A replica that is to move and cannot be placed gets a reason, so that it is replaced."""
+        key = key_of(renew.bound.leaf)
+        found = anchored(self.local.view, key.object_id) if renew.moving else None
+        return replace(renew.status, reason=reasons.SCALED_DOWN) if found is not None and is_above(found, key) else renew.status
+
     def _unwanted(self, key: ReplicaKey) -> str:
         """Returns why no node is to hold ``key``; empty when one may. Its append is in this view, so its workload once was."""
         if key in self._retired:
@@ -220,7 +234,7 @@ class LeaseTable:
         if row is None or row.deleting:
             return reasons.DELETED
         found = anchored(self.local.view, key.object_id)
-        if found is not None and found.generation == key.generation and key.replica >= found.envelope.replicas:
+        if found is not None and is_above(found, key) and not may_stay_above(found):
             return reasons.SCALED_DOWN
         return ""
 

@@ -70,7 +70,7 @@ def has_data(found: Anchored, entry: BacklogEntry) -> bool:
 
 def _held(found: Anchored, group: Sequence[BacklogEntry], holders: Mapping[int, PeerId], able: set[PeerId]) -> Counter[PeerId]:
     """Counts the workload's other replicas by node. One that waits to return to its data counts where the data is."""
-    others = set(range(found.envelope.replicas)) - {entry.wanted.replica for entry in group}
+    others = {*range(found.envelope.replicas), *holders} - {entry.wanted.replica for entry in group}
     places = [place for replica in others - holders.keys() if (place := found.envelope.steering.place(replica))]
     awaited = [peer for place in places for peer in able if is_at(place, peer)]
     return Counter([*(holders[replica] for replica in others & holders.keys()), *awaited])

@@ -21,6 +21,7 @@ from veil.placement.rules.apart import NodeShare
 from veil.placement.rules.company import may_be_asked_alone
 from veil.placement.rules.eligibility import Anchored, anchored, anchored_in, eligible
 from veil.placement.rules.groups import is_group
+from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
 from veil.placement.settings import ROUNDS_HELD_MAX
@@ -190,7 +191,8 @@ class Candidate:
         if not envelope.apart or any(envelope.steering.place(replica) for replica in opened.replicas):
             return NodeShare()
         others = {opened.key_of(replica) for replica in range(envelope.replicas) if replica not in opened.replicas}
-        held = sum(one.key in others for one in self._holdings.unfinished())
+        keys = [one.key for one in self._holdings.unfinished()]
+        held = sum(key in others or (may_stay_above(found) and is_above(found, key)) for key in keys)
         return NodeShare(envelope.apart, held, len(others) // max(1, len(eligible(self.local.view, envelope))))
 
     def _may_have_data_of(self, found: Anchored, replica: int) -> bool:

@@ -181,7 +181,7 @@ def test_how_deep_an_append_must_be_is_the_clusters_to_say(table):
     assert leaf_is_appended(local, bound, final=True)
 
 
-@pytest.mark.parametrize("change", ["deleted", "fewer", "retired"])
+@pytest.mark.parametrize("change", ["deleted", "none", "retired"])
 def test_what_is_not_wanted_is_told_to_stop_by_the_coordinator_only(table, change):
     local = table.local(table.coordinator)
     leases = LeaseTable(local)
@@ -189,8 +189,8 @@ def test_what_is_not_wanted_is_told_to_stop_by_the_coordinator_only(table, chang
     renew = renew_of(table, bound)
     if change == "deleted":
         del table.view.objects[2, table.workload.id]
-    elif change == "fewer":
-        table.workload.replicas = 1
+    elif change == "none":
+        table.workload.replicas = 0
         table.view.add(*table.workload.rows())
     else:
         leases.retire(ReplicaKey(table.workload.id, 1, 2))

@@ -1,0 +1,79 @@
+"""Scaling down keeps the replicas that fare best, whatever their numbers."""
+
+from typing import Any
+
+import pytest
+
+from tests.unit.rollout.objects import NOW, condition, instance, running, workload
+from veil.placement import reasons
+from veil.rollout.instance import can_change_plan, seen
+from veil.rollout.plan import next_step
+from veil.rollout.state import RolloutStep
+from veil.rollout.status import workload_status
+from veil.types import Obj
+
+READY: Obj = {"phase": "Running", "ready": True, "node": "n1"}
+CRASHING: Obj = READY | {"ready": False}
+UNPLACED: Obj = {"phase": "Pending", "reason": reasons.NO_NODE_FITS}
+LEAVING: Obj = READY | {"reason": reasons.SCALED_DOWN}
+WORST_FIRST = [UNPLACED, {"phase": "Creating", "node": "n1"}, CRASHING, READY | {"restarts": 2}, READY]
+RECREATE: Obj = {"strategy": {"type": "Recreate"}}
+
+
+def step(replicas: int, there: dict[int, Obj], generation: int = 3, **spec: Any) -> RolloutStep:
+    web = workload(replicas, generation)
+    web["spec"] |= spec
+    return next_step(*seen(web, [instance(web, replica, **status) for replica, status in there.items()], 0.0))
+
+
+def removal(*replicas: int) -> RolloutStep:
+    return RolloutStep(remove=tuple(f"web-3-{replica}" for replica in replicas))
+
+
+@pytest.mark.parametrize("going", range(1, 6))
+def test_the_order_is_that_of_kubernetes(going: int) -> None:
+    assert step(5 - going, dict(enumerate(WORST_FIRST))) == removal(*reversed(range(going)))
+
+
+@pytest.mark.parametrize("spec", [{"ordered": True}, {"together": True}, {"everyNode": True}, {"parallelism": 2}], ids=str)
+def test_replicas_that_are_known_by_their_number_go_by_it(spec: Obj) -> None:
+    assert step(1, {0: READY | {"restarts": 2}, 1: READY}, **spec) == removal(1)
+
+
+def test_a_high_number_stays_and_scaling_up_fills_the_gaps() -> None:
+    assert not step(1, {2: READY})
+    assert step(2, {2: READY}) == RolloutStep(create=((3, 0),))
+    assert step(4, {2: READY}) == RolloutStep(create=((3, 0), (3, 1), (3, 3)))
+    web = workload(1)
+    status = workload_status(web, [running(web, 2)], NOW)
+    assert (status["updatedReplicas"], condition(status, "Progressing")) == (1, ("True", "Complete"))
+
+
+def test_a_paused_rollout_keeps_the_best_of_its_old_template() -> None:
+    assert step(1, {0: CRASHING, 1: READY}, 4, paused=True) == removal(0)
+    assert not step(1, {1: READY}, 4, paused=True)
+
+
+@pytest.mark.parametrize("spec", [{}, RECREATE, {"paused": True}, RECREATE | {"paused": True}], ids=str)
+def test_a_high_number_without_a_node_gives_way_to_one_that_can_be_placed(spec: Obj) -> None:
+    assert step(1, {1: UNPLACED}, **spec) == RolloutStep(create=((3, 0),), remove=("web-3-1",))
+
+
+def test_a_high_number_leaves_a_drained_node_once_its_successor_has_another() -> None:
+    assert step(1, {1: LEAVING}) == RolloutStep(create=((3, 0),))
+    assert not step(1, {0: UNPLACED, 1: LEAVING})
+    assert step(1, {0: CRASHING, 1: LEAVING}) == removal(1)
+
+
+def test_with_recreate_it_stops_before_its_successor_begins() -> None:
+    assert step(1, {1: LEAVING}, **RECREATE) == removal(1)
+    assert not step(1, {1: CRASHING | {"phase": "Terminating"}}, **RECREATE)
+    assert not step(1, {1: LEAVING}, paused=True, **RECREATE)
+
+
+@pytest.mark.parametrize("unheard", [{}, {"phase": "Pending", "reason": reasons.LISTENING}], ids=str)
+def test_a_new_coordinator_removes_no_replica_before_it_has_heard_of_it(unheard: Obj) -> None:
+    assert not step(2, {0: unheard, 1: unheard, 2: READY})
+    assert not step(2, {0: UNPLACED, 1: unheard, 2: READY})
+    assert step(2, {0: UNPLACED, 1: READY, 2: READY}) == removal(0)
+    assert can_change_plan(instance(workload(), 0, **unheard), instance(workload(), 0, **UNPLACED))

@@ -1,0 +1,21 @@
+"""Says which replicas may run on with a number that the workload's count no longer covers.
+
+Scaling down keeps the replicas that fare best (:mod:`veil.rollout.surplus`). Only numbers below the count are ever placed, so
+such a replica runs for as long as it keeps its node, and one with a lower number follows it.
+"""
+
+from veil.placement.rules.eligibility import Anchored
+from veil.placement.rules.groups import is_group
+from veil.types import ReplicaKey
+
+
+def is_above(found: Anchored, key: ReplicaKey) -> bool:
+    """True if the replica has the present template, and a number that cannot be placed."""
+    return key[:2] == (found.object_id, found.generation) and key.replica >= found.envelope.replicas
+
+
+def may_stay_above(found: Anchored) -> bool:
+    """True if the workload wants replicas, and any one of them is as good as another."""
+    envelope, steering = found.envelope, found.envelope.steering
+    by_number = steering.ordered or steering.every_node or steering.parallelism is not None or is_group(envelope)
+    return envelope.replicas > 0 and not by_number
