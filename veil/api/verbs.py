@@ -98,7 +98,7 @@ class Verbs:
         """One object as its author knows it."""
         shown = served(caller, kind, obj, self._store)
         is_ours = kind.anchored and kind.resource.group == GROUP and kind.stored != "GitSource"
-        return as_written(shown) if is_ours and not caller.controllers else shown
+        return as_written(shown) if (is_ours or kind.stored == "NetworkPolicy") and not caller.controllers else shown
 
     def select(self, caller: Caller, target: RequestTarget, query: Mapping[str, str]) -> list[Obj]:
         """Returns the objects of a collection that the query's selectors match. Raises InvalidInput."""

@@ -10,7 +10,9 @@ from typing import Any
 
 import msgspec
 
+from veil.api.kubernetes.defaults import with_defaults
 from veil.errors import VeilError
+from veil.manifest.schemas import API_VERSION
 from veil.manifest.validation.validate import validate_object
 from veil.manifest.values.container_resources import as_reserved, is_reserved_only
 from veil.objects.canonical import Admitted
@@ -22,7 +24,8 @@ LAST_APPLIED = "kubectl.kubernetes.io/last-applied-configuration"
 def as_written(obj: Obj) -> Obj:
     """Returns ``obj`` with its lists as they were last applied, and with the switches that were applied as off.
 
-    It must be of one of Veil's kinds, with all that this node may read of it.
+    It must be of one of Veil's kinds, or a NetworkPolicy, whose rules kubectl compares as a whole, too. It has all that this
+    node may read of it.
     """
     text = (obj["metadata"].get("annotations") or {}).get(LAST_APPLIED)
     if not text or not obj.get("spec"):
@@ -30,6 +33,8 @@ def as_written(obj: Obj) -> Obj:
     written, anchored = _read(text, obj["kind"])
     if written and obj["kind"] == "Workload" and is_reserved_only(obj):
         anchored = {**anchored, "template": as_reserved(anchored["template"])}
+    if written and obj["apiVersion"] != API_VERSION:
+        anchored = with_defaults({**obj, "spec": anchored})["spec"]
     return {**obj, "spec": _as_written(obj["spec"], anchored, written)} if written else obj
 
 
@@ -39,7 +44,7 @@ def _read(text: str, kind: str) -> tuple[Any, Any]:
     try:
         written = msgspec.json.decode(text)
         if written["kind"] == kind:
-            return written["spec"], Admitted.of(validate_object(written, kinds=(kind,))).spec
+            return written["spec"], Admitted.of(validate_object({**written, "apiVersion": API_VERSION}, kinds=(kind,))).spec
     except (msgspec.DecodeError, VeilError, KeyError, TypeError):
         pass
     return None, None
