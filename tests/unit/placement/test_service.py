@@ -221,17 +221,19 @@ async def test_scaling_keeps_the_bindings_that_are_there(cluster):
         assert sum(row.count for row in log_rows(cluster, workload)) == 3
 
 
-async def test_a_holder_of_a_replica_beyond_the_count_is_told_to_stop(cluster):
-    """By what the chain says alone: no Instance object is taken away."""
+async def test_a_holder_beyond_the_count_waits_for_the_controllers_choice_unless_none_is_wanted(cluster):
+    """No Instance object is taken away here."""
     async with cluster:
         workload = await cluster.apply("web", 2)
         await cluster.all_bound(workload)
         first, last = cluster.keys(workload)
         await cluster.scale(workload, 1)
         workload.wanted = 2
-        await cluster.until(lambda: cluster.holders(last) == [], 10.0)
         await asyncio.sleep(10.0)
-        assert (len(cluster.holders(first)), cluster.holders(last)) == (1, [])
+        assert (len(cluster.holders(first)), len(cluster.holders(last))) == (1, 1)
+        await cluster.scale(workload, 0)
+        workload.wanted = 2
+        await cluster.until(lambda: cluster.holders(first) == cluster.holders(last) == [], 10.0)
 
 
 async def test_without_a_quorum_it_says_so_and_goes_on_later(cluster):

@@ -101,7 +101,7 @@ messages:
     veil/node-info.4: "0.4.0"
     veil/cluster-policy.8: "0.4.0"
   contents:
-    veil/resources.2: "0.4.0"
+    veil/resources.2: "0.4.0" # since 0.8.0 with written and filler, which older nodes ignore
     veil/annex.1: "0.4.0"
     veil/body.1: "c170f79"
     veil/resources.1: "c170f79"

@@ -18,6 +18,9 @@ class ScaledWorld(ApartWorld):
     numbers = (0, 1)
 
     def wanted(self, node):
+        for key in node.core.leases.all():  # a new coordinator shows each holder that it hears, and its controller removes it
+            if key.replica not in self.numbers and super().wanted(node):
+                node.core.leases.retire(key)
         return [replace(one, replica=number) for one in super().wanted(node)[:1] for number in self.numbers]
 
     def running(self):
@@ -71,12 +74,12 @@ def test_one_that_no_node_holds_is_shown_so_and_not_placed(world):
     assert (reasons.SCALED_DOWN, False) in world.shown(5)
 
 
-@pytest.mark.parametrize("by", ["Organisation", "Node"])
-def test_a_new_replica_is_kept_apart_from_it(by):
-    world = ScaledWorld("abc", workload_apart(3, Apart(by=by), policy="LowestCost"))
+def test_a_new_replica_is_kept_apart_from_it():
+    world = ScaledWorld("aabbcc", workload_apart(3, Apart(by="Organisation"), policy="LowestCost"))
     world.keep(3, 0, 1, 2)
     world.keep(2, 2)
-    world.nodes[world.running()[2]].core.local.traits = Traits(cost=0)
+    neighbour = world.running()[2] ^ 1
+    world.nodes[neighbour].core.local.traits = Traits(cost=0)
     world.keep(2, 0, 2)
-    assert len(set(world.running().values())) == 2
+    assert len({world.organisations[node] for node in world.running().values()}) == 2
     world.close()

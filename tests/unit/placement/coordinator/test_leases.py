@@ -4,6 +4,7 @@ import random
 from dataclasses import replace
 
 import pytest
+from msgspec import structs
 
 from tests.unit.placement.simulator.doubles import DiceRandom
 from veil.errors import ConfigInvalid
@@ -17,7 +18,10 @@ from veil.placement.log.leaves import leaf_is_appended, proves
 from veil.placement.ports import WantedReplica
 from veil.placement.settings import DEV, LAN, PRESETS, PlacementSettings
 from veil.types import ReplicaKey
+from veil.wire.codec import encode
+from veil.wire.objects import read_envelope
 from veil.wire.placement.rounds import InstanceStatus, Leaf, Renew
+from veil.wire.steering import Steering
 
 
 def leaf_of(table, number=3, *, replica=0, salt=b"s"):
@@ -181,7 +185,7 @@ def test_how_deep_an_append_must_be_is_the_clusters_to_say(table):
     assert leaf_is_appended(local, bound, final=True)
 
 
-@pytest.mark.parametrize("change", ["deleted", "none", "retired"])
+@pytest.mark.parametrize("change", ["deleted", "none", "fewer in order", "retired"])
 def test_what_is_not_wanted_is_told_to_stop_by_the_coordinator_only(table, change):
     local = table.local(table.coordinator)
     leases = LeaseTable(local)
@@ -192,6 +196,10 @@ def test_what_is_not_wanted_is_told_to_stop_by_the_coordinator_only(table, chang
     elif change == "none":
         table.workload.replicas = 0
         table.view.add(*table.workload.rows())
+    elif change == "fewer in order":
+        row = table.workload.rows()[0]
+        ordered = structs.replace(read_envelope(row.envelope), replicas=1, steering=Steering(ordered=True))
+        table.view.add(replace(row, envelope=encode(ordered)))
     else:
         leases.retire(ReplicaKey(table.workload.id, 1, 2))
     assert leases.reply(renew, acting=False, informed=False).keep
