@@ -16,6 +16,11 @@ def a_pod_owner(kind: str, name: str = "db", **sizes: str) -> Obj:
     return {"apiVersion": API_VERSIONS[kind], "kind": kind, "metadata": {"name": name}, "spec": pod if kind == "Pod" else spec}
 
 
+def with_ending_claims(statefulset: Obj) -> Obj:
+    """The StatefulSet with the retention policy that deletes its claims with it."""
+    return {**statefulset, "spec": statefulset["spec"] | {"persistentVolumeClaimRetentionPolicy": {"whenDeleted": "Delete"}}}
+
+
 def a_claim(name: str = "files", size: str = "1Gi") -> Obj:
     spec = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
     return {"apiVersion": "v1", "kind": "PersistentVolumeClaim", "metadata": {"name": name}, "spec": spec}

@@ -38,7 +38,7 @@ SECTIONS = {
         "backup": ("objects.backup", "list a claim's copies, or make one now"),
         "restore": ("objects.restore", "replace a claim's data with a copy"),
         "undelete": ("objects.undelete", "take the data of a deleted claim back"),
-        "discard": ("objects.discard", "let a new claim start without a deleted one's data"),
+        "discard": ("objects.discard", "let a new claim start without the old data"),
         "convert": ("objects.convert", "turn a compose file into manifests"),
         "gitops": ("gitops", "follow Git repositories"),
     },

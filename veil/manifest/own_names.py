@@ -1,7 +1,8 @@
 """Finds annotations below ``veil.dev/`` that Veil does not know, or does not read where they stand. Pure.
 
 Users ask with them for a sandbox, for no network or for backups, so one without effect is an error. Veil's controllers write some
-objects again, which must keep working whatever was stored: :mod:`veil.manifest.lost_limits` compares these with the stored ones.
+objects again, which must keep working whatever was stored: :mod:`veil.manifest.validation.lost_limits` compares these with the
+stored ones.
 """
 
 from collections.abc import Iterator

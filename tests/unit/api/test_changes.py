@@ -133,6 +133,6 @@ async def test_annotations_that_stand_for_fields_take_effect(client: ApiClient, 
 
 
 async def test_a_claim_does_not_become_one_for_a_single_pod_under_its_programs(client: ApiClient) -> None:
-    made = await write(client, "create", CORE_CLAIMS, a_claim())
+    made = await write(client, "apply", CORE_CLAIMS, a_claim())
     with pytest.raises(ManifestInvalid, match="ReadWriteOncePod cannot be added or removed"):
         await client.patch(CORE_CLAIMS, made["metadata"]["name"], {"spec": {"accessModes": ["ReadWriteOncePod"]}}, "default")

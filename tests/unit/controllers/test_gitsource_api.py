@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
-from tests.doubles.manifests import a_claim, a_pod_owner
+from tests.doubles.manifests import a_claim, a_pod_owner, with_ending_claims
 from tests.unit.controllers.gitsource_doubles import MemoryGit
 from veil.client.kinds import CLAIMS, GITSOURCES, STATEFULSETS, WORKLOADS
 from veil.gitops.cluster import Cluster
@@ -196,8 +196,8 @@ async def test_the_marks_of_other_tools_keep_an_object(site: Site, part: str, na
     assert bool(await site.people.find(WORKLOADS, "marked", "default")) == stays
 
 
-async def test_a_workload_with_claims_goes_only_when_a_person_agrees(site: Site) -> None:
-    await site.sync(a_workload(), a_pod_owner("StatefulSet", data="1Gi"))
+async def test_a_workload_that_would_end_its_claims_goes_only_when_a_person_agrees(site: Site) -> None:
+    await site.sync(a_workload(), with_ending_claims(a_pod_owner("StatefulSet", data="1Gi")))
     commit = site.git.push(a_workload())
     ready = await site.ready()
     assert (ready["reason"], "its claims would end with it" in ready["message"]) == ("PruneNeedsConfirmation", True)
@@ -208,6 +208,6 @@ async def test_a_workload_with_claims_goes_only_when_a_person_agrees(site: Site)
 
 
 async def test_a_deleted_source_takes_no_data_along(site: Site) -> None:
-    await site.sync(a_workload(), a_pod_owner("StatefulSet", data="1Gi"), validate_object(a_claim()))
+    await site.sync(a_workload(), with_ending_claims(a_pod_owner("StatefulSet", data="1Gi")), validate_object(a_claim()))
     await site.syncer.remove_all(await site.controllers.get(GITSOURCES, "shop", "default"))
     assert [obj["metadata"]["name"] for obj in site.node.writer.deleted] == ["hello"]

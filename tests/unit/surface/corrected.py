@@ -5,6 +5,8 @@ from tests.unit.surface.entries import Entries, Name, Released
 CORRECTED: Entries = {
     # Ten days were too few for an operator to leave with the stake before an upgrade. Only new registries get the default.
     Name("commands", "veil cluster deploy", "--delay-s"): {"default": 14 * 24 * 3600},
+    # The claim of a StatefulSet's replica needs a long name, and Kubernetes allows dots. Every earlier name stays valid.
+    Name("schemas", "PersistentVolumeClaim.metadata", "name"): {"pattern": "^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$"},
 }
 
 

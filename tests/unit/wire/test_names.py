@@ -15,7 +15,7 @@ def test_names_are_those_of_the_schemas(kind: str) -> None:
     assert said["namespace"]["pattern"] == LABEL.replace(r"\Z", "$")
     assert said["name"]["pattern"] == (DOTTED if is_name_of(kind, "a.b") else LABEL).replace(r"\Z", "$")
     assert said["namespace"]["maxLength"] == NAME_MAX_CHARS
-    assert said["name"]["maxLength"] == (LONG_NAME_MAX_CHARS if is_name_of(kind, LONG) else NAME_MAX_CHARS)
+    assert [is_name_of(kind, "a" * (said["name"]["maxLength"] + more)) for more in (0, 1)] == [True, False]
     assert is_name_of(kind, "a-1")
     assert not any(is_name_of(kind, text) for text in WRONG)
 

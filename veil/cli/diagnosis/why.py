@@ -110,7 +110,7 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
         claim = client.get(CLAIMS, name, where)
         return [_diagnosis(CLAIMS.kind, claim, "Bound", condition_of(claim))]
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
-        hint = "name an instance, or a workload, service, ingress, pvc or gitsource as KIND/NAME; for others use `veil describe`"
+        hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
         return of_instance(instance)

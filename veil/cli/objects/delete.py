@@ -132,7 +132,7 @@ def _await_gone(client: "BlockingClient", one: "Doomed", uid: str, deadline: flo
             return
         if time.monotonic() > deadline:
             is_explained = resource.kind in (GITSOURCES.kind, CLAIMS.kind)
-            look = f"`veil why {resource.singular}/{name}`" if is_explained else f"`veil get {resource.plural}`"
+            look = f"`veil why {resource.kind.lower()}/{name}`" if is_explained else f"`veil get {resource.plural}`"
             raise DeadlineExceeded(
                 f"still there: {', '.join(left)}",
                 hint=f"the deletion continues: check with {look}, or wait longer with --timeout",

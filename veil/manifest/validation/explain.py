@@ -58,7 +58,9 @@ def _message(error: Any, typed: str = "") -> str:
     may_be_secret = part.get("x-veil-secret") and not isinstance(error.instance, bool | None)
     value = MASK if may_be_secret else typed if typed and not isinstance(error.instance, str) else shown(error.instance)
     messages: dict[str, Callable[[], str]] = {
-        "type": lambda: f"must be {_type_text(wanted)}, not {value}{_quotes(wanted, error.instance)}",
+        "type": lambda: (
+            part.get("x-veil-refused") or f"must be {_type_text(wanted)}, not {value}{_quotes(wanted, error.instance)}"
+        ),
         "enum": lambda: part.get("x-veil-refused") or f"unsupported value {value}: supported are {', '.join(map(str, wanted))}",
         "const": lambda: f'must be "{wanted}", not {value}',
         "minimum": lambda: f"must be at least {wanted}, not {value}",

@@ -362,7 +362,9 @@ async def test_what_a_workload_names_and_nobody_applied_is_said(veil: Veil, serv
     served.store.put(workload)
     served.store.put(waiting("hello-1-0", "ObjectMissing"))
     (said,) = json.loads((await veil("why", "wl/hello", "-o", "json")).out)
-    assert said["notes"] == ["there is no PersistentVolumeClaim files in namespace default"]
+    assert said["notes"] == [
+        "there is no PersistentVolumeClaim files in namespace default: if it was deleted, `veil undelete pvc/files` takes it back"
+    ]
 
 
 async def test_why_of_what_is_not_there_is_exit_code_1_and_of_a_node_that_is_away_2(veil: Veil, served: FakeNode) -> None:

@@ -13,7 +13,7 @@ import pytest
 import yaml
 
 from tests.doubles.api import FakeNode, a_gitsource, a_workload
-from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress
+from tests.doubles.manifests import a_claim, a_pod_owner, an_ingress, with_ending_claims
 from tests.unit.cli.invocation import Veil
 from veil.cli.objects.manifest_urls import Redirects
 from veil.client.kinds import WORKLOADS
@@ -86,10 +86,16 @@ async def test_every_kind_is_pruned_but_claims_and_namespaces(veil: Veil, served
     assert "is not pruned, because it holds data: `veil delete persistentvolumeclaim/old -n default`" in err
 
 
-async def test_workloads_with_claims_or_a_mark_are_not_pruned(veil: Veil, served: FakeNode, tmp_path: Path) -> None:
+async def test_workloads_that_would_end_their_claims_or_have_a_mark_are_not_pruned(
+    veil: Veil, served: FakeNode, tmp_path: Path
+) -> None:
     marked = a_workload("marked")
     marked["metadata"]["annotations"] = {"helm.sh/resource-policy": "keep"}
-    objects = [marked, a_pod_owner("StatefulSet", data="1Gi"), a_pod_owner("StatefulSet", "dataless")]
+    objects = [
+        marked,
+        with_ending_claims(a_pod_owner("StatefulSet", data="1Gi")),
+        a_pod_owner("StatefulSet", "keeping", data="1Gi"),
+    ]
     (tmp_path / "old.yaml").write_text(yaml.safe_dump_all(objects))
     await veil("apply", "-f", str(tmp_path / "old.yaml"))
     _, _, err = await veil("apply", "--prune", "--all", "-f", written(tmp_path / "web.yaml", "web"))

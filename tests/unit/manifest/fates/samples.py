@@ -123,11 +123,12 @@ BESIDE: dict[str, Obj] = {
 VALUES: dict[str, list[Any]] = {
     "ObjectMeta.labels": [{"app": "web", "b": "b"}],
     "ObjectMeta.finalizers": [["example.org/hold"]],
+    "StatefulSetPersistentVolumeClaimRetentionPolicy.whenDeleted": ["Delete"],
+    "StatefulSetPersistentVolumeClaimRetentionPolicy.whenScaled": ["Delete"],
     "DeploymentStrategy.type": ["Recreate"],
     "DaemonSetUpdateStrategy.type": ["OnDelete"],
     "StatefulSetUpdateStrategy.type": ["OnDelete"],
     "StatefulSetSpec.podManagementPolicy": ["Parallel"],
-    "StatefulSetPersistentVolumeClaimRetentionPolicy.whenDeleted": ["Delete"],
     "CronJobSpec.schedule": ["@hourly"],
     "CronJobSpec.timeZone": ["Europe/Paris"],
     "CronJobSpec.concurrencyPolicy": ["Forbid", "Replace"],

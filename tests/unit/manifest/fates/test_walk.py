@@ -12,17 +12,20 @@ import pytest
 from tests.unit.manifest.fates.samples import BESIDE, LEAST, OF_TYPE, ONE_OF, VALUES
 from veil.api.validation import admissible
 from veil.errors import ManifestInvalid
+from veil.manifest.claims import own_address, own_volumes
 from veil.manifest.fates.fields import FATES, Treatment, always
 from veil.manifest.fates.judging import WITHOUT_REASON
 from veil.manifest.fates.messages import MessageField, fields_of, short
 from veil.manifest.kubernetes.forms import FORMS, KubernetesForm
 from veil.manifest.parse import Path, path_text
+from veil.objects.claims.of_replicas import new_claim
+from veil.store.objects import ObjectStore
 from veil.types import Obj
+
+NO_OBJECTS = ObjectStore(None, reserve_rv=lambda count: 1)
 
 ROOT = FilePath(__file__).parents[4]
 
-WITHOUT_A_FATE: dict[str, str] = {}
-"""The walk expects these faults, and fails when one of them is gone."""
 
 GUARDS = (
     *("ObjectMeta.finalizers", "NamespaceSpec.finalizers", "PodSpec.hostUsers", "ContainerPort.hostIP"),
@@ -57,7 +60,9 @@ def outcome(form: KubernetesForm, obj: Obj, validation: Any = "Strict") -> Outco
         admitted, warnings = admissible(form.read(obj), None, validation, form=form)
     except ManifestInvalid as invalid:
         return Outcome([(error.path, error.message) for error in invalid.errors], (), {})
-    return Outcome([], warnings, {"labels": admitted.parts.labels, "spec": admitted.spec})
+    stored = {"metadata": {"namespace": "default", **form.read(obj)["metadata"], "uid": ""}, "spec": admitted.spec}
+    claims = [new_claim(stored, own_address(stored, volume, 0), NO_OBJECTS) for volume in own_volumes(stored)]
+    return Outcome([], warnings, {"labels": admitted.parts.labels, "spec": admitted.spec, "claims": claims})
 
 
 def least(form: KubernetesForm) -> Obj:
@@ -168,8 +173,6 @@ class Walk:
             fate, fault = "silent", "is only shown again"
         else:
             fate, fault = "honoured", "" if names & names_in_code() else "is stored, and no code reads it"
-        if value == ["ReadWriteOncePod"] and fate != "refused":
-            key, fault = f"{key} {value[0]}", "" if value[0] in names_in_code() else "guards data, and no code reads it"
         for one in (key, *(whole for whole in ("PodSpec.affinity", "Volume.csi") if whole.partition(".")[2] in path)):
             self.fates.setdefault(one, set()).add(fate)
         if fault:
@@ -198,16 +201,11 @@ def walked(form: KubernetesForm, seen: set[str] | None) -> Walk:
     return walk
 
 
-def unexpected(faults: dict[str, str]) -> dict[str, str]:
-    return {key: fault for key, fault in faults.items() if not fault.startswith(WITHOUT_A_FATE.get(key, "?"))}
-
-
 def test_every_field_has_a_fate() -> None:
     seen: set[str] = set()
     walks = [walked(form, seen) for form in FORMS]
     faults = {key: fault for walk in walks for key, fault in walk.faults.items()}
-    assert not unexpected(faults), "give each a line in veil/manifest/fates/fields.py, or a valid value in samples.py"
-    assert faults.keys() == WITHOUT_A_FATE.keys()
+    assert not faults, "give each a line in veil/manifest/fates/fields.py, or a valid value in samples.py"
     for key, fate in FATES.items():
         seen_as = {one for walk in walks for one in walk.fates.get(key, ())}
         wanted = {"warned", "so anyway", "honoured"} if fate.treatment is Treatment.IGNORED else {"refused", "so anyway"}
@@ -217,4 +215,4 @@ def test_every_field_has_a_fate() -> None:
 @pytest.mark.long
 @pytest.mark.parametrize("form", FORMS, ids=lambda form: f"{form.api_version} {form.kind}")
 def test_every_field_has_a_fate_at_every_place(form: KubernetesForm) -> None:
-    assert not unexpected(walked(form, None).faults)
+    assert not walked(form, None).faults

@@ -215,5 +215,7 @@ async def test_when_deleted_holds_as_the_statefulset_last_said_it(home: Home, wa
 
 @pytest.mark.parametrize("policy", [{"whenDeleted": "retain"}, {"whenDeleted": True}, {"whenDeletd": "Retain"}, "Retain"])
 async def test_a_retention_policy_is_never_guessed(home: Home, policy: object) -> None:
-    with pytest.raises(ManifestInvalid, match=r"persistentVolumeClaimRetentionPolicy|whenDeletd"):
+    with pytest.raises(
+        ManifestInvalid, match=r"persistentVolumeClaimRetentionPolicy.whenDeleted: must be Retain or Delete|whenDeletd"
+    ):
         await home.apply(statefulset(persistentVolumeClaimRetentionPolicy=policy))

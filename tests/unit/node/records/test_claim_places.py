@@ -163,6 +163,6 @@ async def test_labels_that_a_claim_cannot_have_are_named_and_keep_no_replica_wai
     written = statefulset()
     written["spec"]["volumeClaimTemplates"][0]["metadata"]["labels"] = {"a b": "c"} | {f"l{number}": "v" for number in range(15)}
     warnings = await home.apply(written)
-    assert [one.partition(" is ignored")[0].rpartition("labels")[2] for one in warnings] == [".a b", ".l14"]
+    assert [one.partition(" is ignored")[0].rpartition("labels")[2] for one in warnings] == ['["a b"]', ".l9"]
     assert len(home.get("data-db-0")["metadata"]["labels"]) == 16
     assert await home.start("db") is not None
