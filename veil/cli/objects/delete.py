@@ -85,7 +85,7 @@ def delete(
     with connection.client() as client:
         if files or kustomize:
             doomed = []
-            for given in reversed(given_objects(files, kustomize, recursive=recursive)):
+            for given in reversed(given_objects(files, kustomize, recursive=recursive, rules=False)):
                 metadata = in_namespace(given.obj, connection, namespace)["metadata"]
                 doomed.append((of_object(given.obj), metadata.get("namespace", ""), metadata["name"], given.written_as))
         else:

@@ -20,8 +20,8 @@ FILES_MAX = 1000
 STDIN = "-"
 
 
-def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[GivenObject]":
-    """Returns the valid objects of all manifests, namespaces first.
+def load_manifests(paths: Sequence[str], *, recursive: bool = False, rules: bool = True) -> "list[GivenObject]":
+    """Returns the valid objects of all manifests, namespaces first. Without ``rules`` only their schemas judge them.
 
     Raises ManifestInvalid with the errors of all files, ConfigInvalid for files that cannot be read.
     """
@@ -34,7 +34,7 @@ def load_manifests(paths: Sequence[str], *, recursive: bool = False) -> "list[Gi
     hint = ""
     for name, text in _texts(paths, recursive):
         try:
-            objects += read_given(text, name, kinds=ANCHORED_KINDS, left_out=print_warning)
+            objects += read_given(text, name, kinds=ANCHORED_KINDS, left_out=print_warning, rules=rules)
             for difference in read_otherwise(text, name):
                 print_warning(difference)
         except ManifestInvalid as invalid:
@@ -130,12 +130,12 @@ def manifest_options(command: Callable[..., Any]) -> Callable[..., Any]:
     return command
 
 
-def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: bool) -> "list[GivenObject]":
+def given_objects(files: Sequence[str], kustomize: str | None, *, recursive: bool, rules: bool = True) -> "list[GivenObject]":
     """Returns the valid objects, namespaces first. Raises what :func:`load_manifests` raises."""
     if kustomize is None:
         if not files:
             raise click.UsageError("Missing option '-f' / '--filename', or '-k' / '--kustomize'.")
-        return load_manifests(files, recursive=recursive)
+        return load_manifests(files, recursive=recursive, rules=rules)
     if files or recursive:
         raise click.UsageError("-k builds one directory: it takes neither -f nor -R.")
     from veil.errors import ConfigInvalid, NotFound

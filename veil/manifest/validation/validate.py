@@ -87,11 +87,17 @@ def read(
 
 
 def read_given(
-    text: str | bytes, file: str = "", *, kinds: Sequence[str] = KINDS, left_out: Callable[[str], None] | None = None
+    text: str | bytes,
+    file: str = "",
+    *,
+    kinds: Sequence[str] = KINDS,
+    left_out: Callable[[str], None] | None = None,
+    rules: bool = True,
 ) -> list[GivenObject]:
     """Returns the valid objects of a manifest. Raises ManifestInvalid with the errors of all its documents.
 
-    ``left_out`` hears of each object of a kind that is not needed here; without it they are errors.
+    ``left_out`` hears of each object of a kind that is not needed here; without it they are errors. Without ``rules`` only
+    the schemas judge: a file can then name an object that an earlier release stored, and that this one would refuse.
     """
     objects: list[GivenObject] = []
     errors: list[FieldError] = []
@@ -103,7 +109,7 @@ def read_given(
             left_out(str(located.error(("kind",), f"{kind} is left out: {NEEDLESS[kind]}")))
             continue
         try:
-            obj = validate(located, kinds=kinds)
+            obj = validate(located, kinds=kinds, rules=rules)
         except ManifestInvalid as invalid:
             errors += invalid.errors
             faulty.append(kind)
@@ -130,11 +136,11 @@ def _kind_of(located: Located) -> object:
     return located.value.get("kind") if isinstance(located.value, dict) else None
 
 
-def validate(located: Located, *, kinds: Sequence[str] = KINDS) -> Obj:
+def validate(located: Located, *, kinds: Sequence[str] = KINDS, rules: bool = True) -> Obj:
     """Returns the object, a copy without defaults. Raises ManifestInvalid with every error, in the order of the file."""
     kind = _kind_of(located)  # as the user wrote it
     located = in_our_form(replace(located, value=_without_nulls(located.value)))
-    errors = list(_errors(located, kinds))
+    errors = list(_errors(located, kinds, rules=rules))
     if errors:
         errors = sorted(dict.fromkeys(errors), key=lambda error: error.line)
         raise ManifestInvalid(errors[:ERRORS_MAX], hint=_hint([kind]))
@@ -179,7 +185,7 @@ def _fill(value: Any, part: Schema) -> None:
             _fill(value[name], below)
 
 
-def _errors(located: Located, kinds: Sequence[str]) -> Iterator[FieldError]:
+def _errors(located: Located, kinds: Sequence[str], *, rules: bool) -> Iterator[FieldError]:
     value = located.value
     if not isinstance(value, dict):
         yield located.error((), f"must be an object with apiVersion, kind and metadata, not {shown(value)}")
@@ -194,7 +200,7 @@ def _errors(located: Located, kinds: Sequence[str]) -> Iterator[FieldError]:
         path = tuple(error.absolute_path)
         if path not in (("apiVersion",), ("kind",)):
             yield from explain(located, path, error)
-    if not found:
+    if rules and not found:
         for path, message in broken_rules(value, in_file=bool(located.file)):
             yield located.error(path, message)
 

@@ -184,6 +184,8 @@ class ClaimWriter:
         made = [*claims, *filter(is_record, self._store.list(RECORD, namespace))]
         if len(made) == len(inside):
             await asyncio.gather(*(self.release(one) if is_terminating(one) else self._writer.delete(one) for one in made))
+            for name in (one["metadata"]["name"] for one in claims if place_of_claim(one)):
+                remark(f"the claim {name} ends with its namespace: its node holds the data for {HELD_S // 86400} days")
 
     # taking back
 

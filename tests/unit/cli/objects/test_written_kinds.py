@@ -80,3 +80,11 @@ async def test_a_node_that_cannot_read_the_template_finds_the_kind(
     metadata = {**live["metadata"], "annotations": {WITHHELD: "template"}}
     served.store.put({**live, "metadata": metadata, "spec": spec_without(frozenset({"template"}), live)})
     assert (await veil("delete", "-f", file)).out == "workload.veil.dev/db deleted\n"
+
+
+async def test_a_file_that_only_an_earlier_release_accepted_still_deletes_its_object(veil: Veil, tmp_path: Path) -> None:
+    await veil("apply", "-f", file_of(tmp_path, a_pod_owner("Deployment")))
+    earlier = a_pod_owner("Deployment")
+    earlier["metadata"]["annotations"] = {"veil.dev/netwrok": "none"}
+    assert (await veil("apply", "-f", file_of(tmp_path, earlier))).code
+    assert (await veil("delete", "-f", file_of(tmp_path, earlier))).out == "workload.veil.dev/db deleted\n"
