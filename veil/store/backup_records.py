@@ -72,6 +72,10 @@ class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
     """True if no copy has succeeded since the failure."""
     restore: RestoreOrder | None = None
 
+    @property
+    def is_restoring(self) -> bool:
+        return self.restore is not None and not self.restore.released
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class BackedClaim:
@@ -168,11 +172,16 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
     if rules == before and record is not None and not record.get("spec"):  # it is sealed to other nodes
         return None
     known = rules_in(record)
-    known = known if known is not None and known.uid == metadata["uid"] else None
+    known = known if known is not None and known.uid == _owner_uid(obj) else None
     if known is not None and rules in (before, known.rules):
         return None
     since_s = known.since_s if known else int(now_s)
-    return OwnerRules(kind=obj["kind"], name=metadata["name"], uid=metadata["uid"], since_s=since_s, rules=rules)
+    return OwnerRules(kind=obj["kind"], name=metadata["name"], uid=_owner_uid(obj), since_s=since_s, rules=rules)
+
+
+def _owner_uid(obj: Obj) -> str:
+    """A claim's rule belongs to its directory, so that `veil undelete` brings both back."""
+    return str(uuid.UUID(bytes=address_of(obj).uid) if obj["kind"] == CLAIM else obj["metadata"]["uid"])
 
 
 def backed_claims(store: ObjectStore, namespace: str = "") -> Iterator[BackedClaim]:
@@ -198,9 +207,13 @@ def records_for(claim: Obj, store: ObjectStore) -> Iterator[tuple[OwnerRules, st
     """
     namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
     own = rules_in(store.find(RECORD, namespace, rules_name(CLAIM, name)))
-    uids = (claim["metadata"].get("uid"), str(uuid.UUID(bytes=address_of(claim).uid)))
-    if own is not None and "" in own.rules and own.uid in uids:
+    if own is not None and "" in own.rules and own.uid in (claim["metadata"].get("uid"), _owner_uid(claim)):
         yield own, ""
+    yield from template_records(store, namespace, name)
+
+
+def template_records(store: ObjectStore, namespace: str, name: str) -> Iterator[tuple[OwnerRules, str]]:
+    """Yields the records of StatefulSets that have a rule for a claim of that name, and its key in them."""
     for address in (address_at(namespace, name, (bytes(16), chars)) for chars, sign in enumerate(name) if sign == "-"):
         theirs = rules_in(store.find(RECORD, namespace, rules_name("Workload", address.owner))) if address.volume else None
         if theirs is not None and address.volume in theirs.rules:

@@ -48,6 +48,7 @@ def test_a_copy_with_a_hook_is_restored_and_the_present_data_is_kept_aside(clust
     kept = [path.read_text() for node in cluster.members.values() for path in Path(node["directory"]).glob("claims/*/*/note")]
     assert sorted(kept) == ["monday\n", "tuesday\n"]
     cluster.veil("delete", "-f", str(manifest))
-    # The node would delete these ten minutes later, during a test that counts transactions.
+    assert cluster.get("pvc", "data-notes-0")["status"]["veilBackup"]["copies"] == 1, "the rule outlives the StatefulSet"
+    cluster.veil("delete", CLAIM)
     cluster.veil("delete", "configmap", rules_name("Workload", "notes"), state_name("data-notes-0"))
     eventually(lambda: containers() <= before, timeout_s=90, what="its container is gone")

@@ -1,7 +1,7 @@
 """Decides when a claim is copied, which copy a restore takes, and which claims move together. Pure."""
 
 import re
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from datetime import UTC, datetime
 
 from veil.errors import InvalidInput, NotFound
@@ -54,10 +54,11 @@ def _time_s(text: str) -> float:
         ) from None
 
 
-def bound_together(name: str, workloads: Iterable[Obj]) -> set[str]:
+def bound_together(name: str, workloads: Sequence[Obj]) -> set[str]:
     """Returns the PersistentVolumeClaims that have to be on one node with ``name``, because replicas have them together."""
-    groups = [set(claims_of(one, own.replica if (own := as_own(one, name)) else 0)) for one in workloads]
-    found = {name}
-    while more := set[str]().union(*(group for group in groups if group & found)) - found:
+    found, more = set[str](), {name}
+    while more:
         found |= more
+        groups = [claims_of(one, own.replica if (own := as_own(one, claim)) else 0) for one in workloads for claim in more]
+        more = set[str]().union(*(group for group in groups if more.intersection(group))) - found
     return found

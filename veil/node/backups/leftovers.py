@@ -7,7 +7,7 @@ from veil.manifest.claims import address_of
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import RESTORING, restoring_of
 from veil.objects.canonical import Admitted
-from veil.store.backup_records import RECORD, backed_claims, is_record, records_for, rules_in, state_in, state_of
+from veil.store.backup_records import RECORD, backed_claims, is_record, rules_in, state_in, state_of, template_records
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj
 from veil.wire.claims import ClaimAddress
@@ -30,7 +30,7 @@ class BackupLeftovers:
         acts: Callable[[str], bool],
         apply: Callable[[Admitted, Obj | None], Awaitable[Obj]],
         delete: Callable[[Obj], Awaitable[bool]],
-        held: Callable[[], Iterable[ClaimAddress]] = tuple,
+        held: Callable[[], Iterable[ClaimAddress]],
     ) -> None:
         self._held = held
         self._store = store
@@ -53,12 +53,11 @@ class BackupLeftovers:
 
     def _left(self) -> Iterator[Obj]:
         claims = self._store.list(CLAIM)
-        owners = [*claims, *self._store.list("Workload")]
-        uids = {one["metadata"].get("uid") for one in owners} | {str(UUID(bytes=one.uid)) for one in self._held()}
-        uids |= {str(UUID(bytes=address_of(one).uid)) for one in claims}
-        uids |= {record.uid for one in claims for record, _ in records_for(one, self._store)}
+        uids = {one["metadata"].get("uid") for one in (*claims, *self._store.list("Workload"))}
+        for directory in (*map(address_of, claims), *self._held()):
+            uids.add(str(UUID(bytes=directory.uid)))
+            uids |= {record.uid for record, _ in template_records(self._store, directory.namespace, directory.claim)}
         records = filter(is_record, self._store.list(RECORD))
         yield from (one for one in records if (said := rules_in(one) or state_in(one)) is not None and said.uid not in uids)
-        orders = [(claim.namespace, state_of(claim, self._store).restore) for claim in backed_claims(self._store)]
-        busy = {namespace for namespace, order in orders if order is not None and not order.released}
+        busy = {claim.namespace for claim in backed_claims(self._store) if state_of(claim, self._store).is_restoring}
         yield from (one for one in claims if restoring_of(one) and one["spec"] and one["metadata"]["namespace"] not in busy)

@@ -15,11 +15,13 @@ from functools import partial
 from msgspec.structs import replace
 
 from veil.errors import Conflict, DeadlineExceeded, MeshUnavailable, NotFound, VeilError
-from veil.manifest.claims import as_own, claims_of, place_of_claim
+from veil.manifest.claims import as_own, claims_of, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.manifest.steering import goes_by_claims
 from veil.node.backups.choice import bound_together, chosen_copy
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
+from veil.objects.claims.of_replicas import lacking_claims
 from veil.objects.claims.uses import begun_at, instances_using
 from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, state_of
 from veil.store.objects import ObjectStore
@@ -50,6 +52,8 @@ class Restores:
         self, claim: BackedClaim, at: str, copies_of: Callable[[BackedClaim], Awaitable[Sequence[ListedCopy]]]
     ) -> None:
         """Records the order. Raises NotFound, Conflict, InvalidInput, and changes nothing then."""
+        if is_terminating(claim.stored):
+            raise Conflict(f"{claim.name} is deleted", hint=f"take that back first: `veil undelete pvc/{claim.name}`")
         moves = self._errands.node_at(claim.place) is None
         others = self._companions(claim) if moves and claim.place else []
         bare = self._bare(claim) if moves and claim.place else []
@@ -91,16 +95,20 @@ class Restores:
 
     def _bare(self, claim: BackedClaim) -> list[BackedClaim]:
         """Returns the other claims of its StatefulSet's replica that have no copies. They move with it, without their data."""
+        there = [one for one in self._siblings(claim) if same_place(one.place, claim.place)]
+        return [one for one in there if not backed_claim(self._store, claim.namespace, one.name)]
+
+    def _siblings(self, claim: BackedClaim) -> list[BackedClaim]:
+        """Returns the other claims of its StatefulSet's replica, whatever their rules."""
         owners = ((one, as_own(one, claim.name)) for one in self._store.list("Workload", claim.namespace))
         names = [name for workload, own in owners if own is not None for name in claims_of(workload, own.replica)]
-        bare = [name for name in names if not backed_claim(self._store, claim.namespace, name)]
-        stored = (self._store.find(CLAIM, claim.namespace, name) for name in bare)
+        stored = (self._store.find(CLAIM, claim.namespace, name) for name in names if name != claim.name)
         return [dataclasses.replace(claim, stored=one) for one in stored if one is not None]
 
     async def carry_out(self, claim: BackedClaim, tell: Callable[[str], None]) -> None:
         """Goes on with the claim's order until it is released. Raises what keeps a record from the chain."""
         order = state_of(claim, self._store).restore
-        if order is None or order.released:
+        if order is None or order.released or self._awaits_claims(claim):
             return
         self._ledger.require_order(claim, order)
         if order.phase == "Restoring":
@@ -117,6 +125,11 @@ class Restores:
             await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=False, place=back)
         await self._record(claim, order, replace(order, released=True))
 
+    def _awaits_claims(self, claim: BackedClaim) -> bool:
+        """True while a StatefulSet that a release before 0.8.0 stored gets its claims: the order may name one that it lacks."""
+        owners = (one for one in self._store.list("Workload", claim.namespace) if as_own(one, claim.name))
+        return any(not goes_by_claims(one) and lacking_claims(one, self._store) for one in owners)
+
     async def _record(self, claim: BackedClaim, before: RestoreOrder, after: RestoreOrder) -> None:
         def advanced(state: BackupState) -> BackupState:
             self._ledger.require_order(claim, before)
@@ -125,9 +138,17 @@ class Restores:
         await self._ledger.change(claim, advanced)
 
     def _claims(self, claim: BackedClaim, order: RestoreOrder) -> list[BackedClaim]:
+        """Returns the claims that get a copy, and those of the replica that move along or are held along.
+
+        A home node before 0.8.0 holds a whole replica, and so all claims that it gets afterwards.
+        """
+
+        def goes_along(one: BackedClaim) -> bool:
+            is_on_lost_node = order.moves and bool(order.place) and same_place(one.place, order.place)
+            return (is_on_lost_node or one.is_held) and not state_of(one, self._store).is_restoring
+
         backed = [one for name in order.copies if (one := backed_claim(self._store, claim.namespace, name))]
-        bare = self._bare(claim) if order.moves and order.place else []
-        return backed + [one for one in bare if one.name not in order.copies]
+        return backed + [one for one in self._siblings(claim) if one.name not in order.copies and goes_along(one)]
 
     async def _restore(self, claim: BackedClaim, order: RestoreOrder, tell: Callable[[str], None]) -> RestoreOrder:
         tell("keeping programs from starting")
@@ -167,5 +188,5 @@ class Restores:
 
 
 def _require_idle(claim: BackedClaim, state: BackupState) -> None:
-    if claim.is_held or (state.restore is not None and not state.restore.released):
+    if claim.is_held or state.is_restoring:
         raise Conflict(f"{claim.name} is being restored", hint=f"`veil backup list pvc/{claim.name}` shows how far that is")

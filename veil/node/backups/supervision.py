@@ -99,7 +99,7 @@ class BackupSupervision:
 
     def _look(self, claim: BackedClaim) -> None:
         key, state = _key(claim), state_of(claim, self._store)
-        if state.restore is not None and not state.restore.released:
+        if state.is_restoring:
             if not _runs(self._restoring.get(key)):
                 self._restoring[key] = _follow(claim, lambda job: self._restores.carry_out(claim, job.tell))
         elif is_due(claim, state, self._clock.now_s()) and self._may_begin(key):

@@ -11,6 +11,7 @@ from tests.unit.node.world import SeededRandom
 from veil.api.backups import record_rules
 from veil.errors import MeshUnavailable, VeilError
 from veil.identity import Identity
+from veil.manifest.kubernetes.statefulsets import workload_of
 from veil.manifest.kubernetes.volume_claims import KIND, asked_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import places_of, restoring_of, steered_status
@@ -23,13 +24,16 @@ from veil.node.backups.restores import Restores
 from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSupervision
 from veil.node.backups.work import access_of
 from veil.objects.canonical import Admitted
+from veil.objects.claims.of_replicas import lacking_claims
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
+from veil.wire.claims import ClaimAddress
 from veil.wire.peers.backups import BackupOrder, BackupProgress, ListedCopy
 from veil.wire.policy import GROUPS_SINCE
 from veil.wire.steering import place_of
 
-HOME, OLD, NEW = (Identity.generate().peer_id for _ in range(3))
+OLD_IDENTITY = Identity.generate()
+HOME, OLD, NEW = Identity.generate().peer_id, OLD_IDENTITY.peer_id, Identity.generate().peer_id
 NAMES = {HOME: "home", OLD: "old", NEW: "new"}
 KEY = "the-key-of-the-whole-namespace"
 
@@ -51,6 +55,8 @@ class BackupHome:
         self.copies: dict[str, list[ListedCopy]] = {}
         self.orders: list[tuple[str, BackupOrder]] = []
         self.held_at_restore: list[tuple[int, ...]] = []
+        self.held: list[ClaimAddress] = []
+        """The directories of deleted claims that can come back."""
         self.writes = 0
         self.lasts_s: dict[str, float] = {}
         """How long jobs take, by their action."""
@@ -69,7 +75,9 @@ class BackupHome:
         )
         random.bytes(len(self.orders))
         ledger = BackupLedger(store, self.apply, is_newest=lambda obj: not self.lags)
-        tidy = BackupLeftovers(store, clock, acts=lambda name: True, apply=self.apply, delete=self.delete).sync
+        tidy = BackupLeftovers(
+            store, clock, acts=lambda name: True, apply=self.apply, delete=self.delete, held=lambda: self.held
+        ).sync
         standing = BackupStanding(
             acts=lambda name: True, place=place_of(HOME), least_version=lambda: self.least_version, tidy=tidy
         )
@@ -122,6 +130,24 @@ class BackupHome:
         new = self.put(KIND, name, asked_of("1Gi"), annotations={"veil.dev/backup": every} if every else {})
         self.bind(name, OLD)
         return await record_rules(new, None, self.store, cast(Any, self), self.clock.now_s())
+
+    async def statefulset(self, status: Obj, *, replicas: int = 1) -> Obj:
+        """Stores `db` as 0.7.0 does, without claims. Its volume `data` has a rule, and `cache` has none."""
+        notes = {"data": {"veil.dev/backup": "daily"}, "cache": {}}
+        claims = [{"metadata": {"name": name, "annotations": said}, "spec": asked_of("1Gi")} for name, said in notes.items()]
+        template = {"spec": {"containers": [{"name": "db", "image": "db"}]}}
+        spec = {"replicas": replicas, "template": template, "volumeClaimTemplates": claims}
+        db = workload_of({"metadata": {"name": "db"}, "spec": spec})
+        db = self.store.put(
+            {**self.put("Workload", "db", db["spec"], annotations=db["metadata"]["annotations"]), "status": status}
+        )
+        await record_rules(db, None, self.store, cast(Any, self), self.clock.now_s())
+        return db
+
+    async def adopt(self, db: Obj, count: int | None = None) -> None:
+        """Gives a StatefulSet the claims that it lacks, or the first of them."""
+        for claim in lacking_claims(db, self.store)[:count]:
+            await self.apply(Admitted.of(claim), None)
 
     def bind(self, name: str, peer: PeerId) -> None:
         live = self.store.get(KIND, "default", name)

@@ -15,6 +15,7 @@ from veil.errors import Conflict, DeadlineExceeded, Forbidden, VeilError
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.local_claims import LocalClaims
 from veil.node.backups.work import ClaimWork
+from veil.node.instances.claims import LocalNode
 from veil.node.instances.replicas import desired_instances
 from veil.types import ReplicaKey
 from veil.wire.claims import ClaimAddress
@@ -64,7 +65,7 @@ class DataNode:
         containers = [{"name": "web"}, {"name": "db", "volumeMounts": [{"name": "data"}]}]
         template = {"containers": containers, "volumes": [{"name": "data", "claim": {"size": "1Gi"}}]}
         bound = binding(template=encode(Body(spec={"template": template})))
-        self.desired = desired_instances([bound], self.world.projection, caught_up=True, here=HERE)
+        self.desired = desired_instances([bound], self.world.projection, caught_up=True, node=LocalNode(HERE))
         return self.desired[bound.key].has_claims
 
     async def open_exec(self, key: object, container: str, command: object, *, tty: bool) -> "DataNode":
@@ -108,7 +109,24 @@ async def test_nothing_starts_on_a_named_claim_during_its_restore() -> None:
         steering = Steering(places=(HERE,), restoring=restoring)
         envelope = Envelope(kind="PersistentVolumeClaim", namespace="default", name="files", uid=UID, steering=steering)
         world.anchor(KIND, object_id("default", "files"), encode_envelope(envelope))
-        assert desired_instances([bound], world.projection, caught_up=False, here=HERE)[bound.key].has_claims is (not restoring)
+        assert desired_instances([bound], world.projection, caught_up=False, node=LocalNode(HERE))[bound.key].has_claims is (
+            not restoring
+        )
+
+
+async def test_the_claim_says_where_its_directory_is_also_without_its_statefulset() -> None:
+    node, name = DataNode(), ORDER.name
+
+    def said(steering: Steering) -> list[bool]:
+        envelope = Envelope(kind=KIND, namespace="default", name=name, uid=bytes(16), steering=steering)
+        node.world.anchor(KIND, object_id("default", name), encode_envelope(envelope))
+        return [node.claims.is_here(ORDER.claim, held=held) for held in (False, True)]
+
+    adopted = Steering(places=(HERE,), origin=ORDER.claim.origin)
+    assert said(replace(adopted, places=(THERE,))) == [False, False], "its StatefulSet lags behind"
+    node.world.forget("Workload", HELLO)
+    assert [said(adopted), said(replace(adopted, restoring=(0,)))] == [[True, False], [False, True]]
+    assert said(replace(adopted, origin=None)) == [False, False], "a later claim of that name has another directory"
 
 
 @pytest.mark.parametrize(

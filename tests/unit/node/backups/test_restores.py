@@ -1,22 +1,19 @@
 """A restore holds programs back until the data is whole, and loses nothing if it fails."""
 
 import asyncio
-from typing import Any, cast
 
 import pytest
 from msgspec.structs import replace
 
 from tests.unit.node.backups.home import NEW, OLD, BackupHome
-from veil.api.backups import record_rules
 from veil.cli.diagnosis.copy_notes import copy_notes
 from veil.errors import Conflict, InvalidInput, NotFound, Refused
 from veil.identity import peer_id_text
-from veil.manifest.kubernetes.statefulsets import workload_of
-from veil.manifest.kubernetes.volume_claims import KIND, asked_of
-from veil.manifest.steering import places_of, restoring_of
-from veil.node.backups.choice import FIRST_COPY_AFTER_S, chosen_copy
+from veil.manifest.claims import terminating
+from veil.manifest.kubernetes.volume_claims import KIND
+from veil.node.backups.choice import FIRST_COPY_AFTER_S, bound_together, chosen_copy
 from veil.node.backups.restores import NODE_WAIT_S
-from veil.objects.volume_claims import keep, shown
+from veil.objects.claims.views import shown
 from veil.store.backup_records import RECORD, as_record, state_in, state_name
 from veil.types import Obj
 from veil.wire.peers.backups import ListedCopy
@@ -24,6 +21,7 @@ from veil.wire.steering import place_of
 
 pytestmark = pytest.mark.looptime
 AT_OLD, AT_NEW = ((place_of(OLD),), ()), ((place_of(NEW),), ())
+OF_REPLICA = ("data-db-0", "cache-db-0")
 
 
 async def copied(*names: str) -> BackupHome:
@@ -100,7 +98,7 @@ async def test_after_a_failure_the_claim_belongs_to_its_old_node_again(finds_a_n
     assert ("damaged" if finds_a_node else "no node accepted") in said["message"]
 
 
-@pytest.mark.parametrize("cause", ["no copy", "cache", "least version"])
+@pytest.mark.parametrize("cause", ["no copy", "cache", "is deleted", "least version"])
 async def test_a_restore_that_is_refused_changes_nothing(cause: str) -> None:
     home = await copied()
     home.dead.add(OLD)
@@ -109,6 +107,8 @@ async def test_a_restore_that_is_refused_changes_nothing(cause: str) -> None:
     elif cause == "cache":
         await home.claim("cache", every="")
         naming(home, "files", "cache")
+    elif cause == "is deleted":
+        home.store.put(terminating(home.store.get(KIND, "default", "files"), "2026-12-24T00:00:00Z"))
     else:
         home.least_version = (0, 5, 0)
     writes = home.writes
@@ -128,24 +128,48 @@ async def test_a_copy_is_chosen_by_time_day_or_id() -> None:
         chosen_copy("files", copies, "yesterday")
 
 
-async def test_a_statefulset_without_replicas_keeps_its_claim_and_gets_its_place_back() -> None:
+async def lost_replica(*, replicas: int = 1) -> BackupHome:
     home = BackupHome()
-    claims = [{"metadata": {"name": "data", "annotations": {"veil.dev/backup": "daily"}}, "spec": asked_of("1Gi")}]
-    spec = {"replicas": 0, "template": {"spec": {"containers": [{"name": "db", "image": "db"}]}}, "volumeClaimTemplates": claims}
-    db = workload_of({"metadata": {"name": "db"}, "spec": spec})
-    db = home.put("Workload", "db", db["spec"], annotations=db["metadata"]["annotations"])
-    await record_rules(home.store.put({**db, "status": {"data": [place_of(OLD)]}}), None, home.store, cast(Any, home), 0)
-    await home.run(20)
-    home.copies["data-db-0"] = [ListedCopy(id="1" * 8, at_s=1)]
+    await home.adopt(await home.statefulset({"data": [place_of(OLD)]}, replicas=replicas))
+    await home.skip(FIRST_COPY_AFTER_S)
     home.dead.add(OLD)
+    return home
+
+
+async def test_a_statefulset_without_replicas_keeps_its_claims_and_they_get_their_place_back() -> None:
+    home = await lost_replica(replicas=0)
     await home.backups.restore("default", "data-db-0", "")
     await home.run(20)
-    keep(home.store, home.store.get("Workload", "default", "db"))
-    waiting = [one["metadata"]["name"] for one in home.store.list(KIND)]
+    assert [home.steering(name) for name in OF_REPLICA] == [((), (0,))] * 2
     await home.skip(NODE_WAIT_S)
-    db = home.store.get("Workload", "default", "db")
-    assert (places_of(db), restoring_of(db)) == AT_OLD
-    assert waiting == ["data-db-0"]
+    assert [home.steering(name) for name in OF_REPLICA] == [AT_OLD] * 2
+
+
+async def test_a_replicas_claim_without_copies_leaves_the_lost_node_too() -> None:
+    home = await lost_replica()
+    await home.backups.restore("default", "data-db-0", "")
+    await home.run(20)
+    assert home.steering("cache-db-0") == ((), (0,))
+    for name in OF_REPLICA:
+        home.bind(name, NEW)
+    await home.run(20)
+    assert ([home.steering(name) for name in OF_REPLICA], home.done("restore")) == ([AT_NEW] * 2, ["new"])
+    assert "missing: cache-db-0 has no copies, and starts empty" in home.status("data-db-0")["restore"]["notes"]
+
+
+async def test_a_replicas_claim_on_a_node_that_lives_keeps_its_place() -> None:
+    home = await lost_replica()
+    home.bind("cache-db-0", NEW)
+    await home.backups.restore("default", "data-db-0", "")
+    await home.run(20)
+    await home.skip(NODE_WAIT_S)
+    assert (home.steering("cache-db-0"), home.status("data-db-0")["restore"]["notes"]) == (AT_NEW, [])
+
+
+async def test_a_claim_takes_along_all_claims_of_the_replica_that_it_is_tied_to() -> None:
+    home = BackupHome()
+    workloads = [await home.statefulset({}), naming(home, "files", "data-db-1")]
+    assert bound_together("files", workloads) == {"files", "data-db-1", "cache-db-1"}
 
 
 def finish_elsewhere(home: BackupHome) -> None:

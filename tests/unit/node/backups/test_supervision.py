@@ -13,7 +13,7 @@ from veil.errors import Conflict, ContainerFailed
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.node.backups.leftovers import LEFT_S
-from veil.objects.volume_claims import shown
+from veil.objects.claims.views import shown
 from veil.store.backup_records import backed_claims
 from veil.wire.codec import encode
 from veil.wire.presence import Presence
