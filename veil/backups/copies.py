@@ -8,6 +8,7 @@ import re
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime
+from typing import Protocol, TypeVar
 
 import msgspec
 
@@ -21,6 +22,9 @@ KEEP_MAX = 1000
 EARLIER_SERIES = 3
 """Of how many earlier claims of the same name the last copy is kept besides. A claim that was created again starts empty, and
 its copies must not push out the last one with the data."""
+
+EMPTIED_FACTOR = 10
+"""A claim counts as emptied while its copies have less than a tenth of the bytes of an earlier one."""
 
 CANNOT_RESTORE = "Veil cannot restore this copy into the claim"
 """So begins the note of a copy that a restore would refuse. Home nodes know it by these words: keep them."""
@@ -110,6 +114,27 @@ def chosen(copies: Sequence[StoredCopy], *, at_s: float | None = None, copy_id: 
     )
 
 
+class _Measured(Protocol):
+    @property
+    def size_bytes(self) -> int: ...
+
+
+C = TypeVar("C", bound=_Measured)
+
+
+def before_losses(copies: Sequence[C]) -> list[C]:
+    """Returns the copies after which the claim was emptied and has stayed so, of ``copies`` with the oldest first.
+
+    The newest comes first. Each is EMPTIED_FACTOR times as large as the one before it, so they are few.
+    """
+    found, later_bytes = [], copies[-1].size_bytes if copies else 0
+    for one in reversed(copies):
+        if one.size_bytes > EMPTIED_FACTOR * later_bytes:
+            found.append(one)
+        later_bytes = max(later_bytes, one.size_bytes)
+    return found
+
+
 def kept(copies: Sequence[StoredCopy], new: StoredCopy, keep: int) -> tuple[StoredCopy, ...]:
     """Returns the copies that stay, of ``copies`` with the oldest first. ``new`` stays whatever other clocks said."""
     others = [one for one in reversed(copies) if one != new]
@@ -117,5 +142,8 @@ def kept(copies: Sequence[StoredCopy], new: StoredCopy, keep: int) -> tuple[Stor
     for one in others:
         if one.series != new.series:
             last_of.setdefault(one.series, one)
-    staying = {new, *others[: keep - 1], *list(last_of.values())[:EARLIER_SERIES]}
+    lasts, ordered = [new, *list(last_of.values())[:EARLIER_SERIES]], [*reversed(others), new]
+    staying = {*lasts, *others[: keep - 1], *before_losses(ordered)}
+    for last in lasts:
+        staying.update(before_losses([one for one in ordered if one.series == last.series]))
     return tuple(one for one in copies if one in staying)

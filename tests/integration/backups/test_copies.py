@@ -72,6 +72,13 @@ async def test_so_many_are_kept_and_one_is_chosen(claim: CopiedClaim) -> None:
     assert [(one / "posts").read_text() for one in (claim.data, claim.home / "old")] == ["tuesday", "wednesday"]
 
 
+async def test_copies_of_an_emptied_claim_leave_the_last_one_with_data(claim: CopiedClaim) -> None:
+    full = await claim.copy(keep=1)
+    (claim.data / "posts").unlink()
+    empty = await claim.copy(keep=1)
+    assert (await claim.copies(), empty.copy.size_bytes) == ((full.copy, empty.copy), 0)
+
+
 async def test_restic_alone_restores_as_the_manual_says(claim: CopiedClaim) -> None:
     await claim.copy()
     manual = (Path(__file__).parents[3] / "docs" / "reference" / "backups.md").read_text()

@@ -1,6 +1,7 @@
 """Which snapshots are copies, which one is restored, and which stay."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -40,3 +41,22 @@ def test_the_newest_at_a_time_is_chosen() -> None:
 def test_what_stays(series: str, new: int, keep: int, staying: list[int]) -> None:
     all_ = copies(series)
     assert kept(all_, all_[new], keep) == tuple(all_[number] for number in staying)
+
+
+@pytest.mark.parametrize(
+    ("series", "sizes", "staying"),
+    [
+        ("aaaaaa", (900, 800, 0, 0, 0, 0), [1, 4, 5]),
+        ("aaaaaa", (900, 50, 0, 0, 0, 0), [0, 1, 4, 5]),
+        ("aaaaaa", (900, 0, 0, 90, 90, 90), [4, 5]),
+        ("aaabbb", (900, 0, 0, 500, 500, 500), [0, 2, 4, 5]),
+        ("abcdef", (900, 0, 0, 0, 0, 0), [0, 2, 3, 4, 5]),
+    ],
+    ids=["emptied", "in two steps", "filled again", "before it was deleted", "five empty claims followed"],
+)
+def test_the_last_copy_before_a_claim_was_emptied_stays(series: str, sizes: tuple[int, ...], staying: list[int]) -> None:
+    all_ = [replace(one, size_bytes=size) for one, size in zip(copies(series), sizes, strict=True)]
+    left: tuple[StoredCopy, ...] = ()
+    for new in all_:
+        left = kept([*left, new], new, 2)
+    assert left == tuple(all_[number] for number in staying)
