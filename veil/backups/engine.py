@@ -18,6 +18,7 @@ from veil.backups.folders import repository_folder
 from veil.backups.restoring import restore_copy, restore_obstacle
 from veil.backups.secret import ClaimRepository, FolderPlace
 from veil.backups.session import ResticSession
+from veil.backups.slots import NamespaceSlots
 from veil.config import BackupSettings
 from veil.errors import InvalidInput
 from veil.outbound.hosts import Hosts
@@ -41,14 +42,13 @@ class BackupEngine:
     """A node has one. ``home`` is a directory of its own, for what restic needs while it runs.
 
     All methods raise BackupFailed and may be cancelled. ``own`` says that the namespace is the operator's, whose server may be
-    in a private network.
+    in a private network. The caller limits how many copies and restores run at a time.
     """
 
     def __init__(self, settings: BackupSettings, home: Path) -> None:
         self._settings = settings
         self._home = home.absolute()
-        self._transfers = asyncio.Semaphore(settings.at_once)
-        self._lists = asyncio.Semaphore(LISTS_AT_ONCE)
+        self._lists = NamespaceSlots(LISTS_AT_ONCE)
         self._busy: WeakValueDictionary[str, asyncio.Lock] = WeakValueDictionary()
         self._identity = b""
 
@@ -80,7 +80,7 @@ class BackupEngine:
 
     async def copies(self, repository: ClaimRepository, *, own: bool = False) -> tuple[StoredCopy, ...]:
         """Returns the copies, the oldest first. There are none only if the server says so."""
-        async with self._lists, self._session(repository, LIST_TIMEOUT_S, own=own) as session:
+        async with self._lists.taken(repository.namespace), self._session(repository, LIST_TIMEOUT_S, own=own) as session:
             return await _copies(session)
 
     async def restore(
@@ -103,10 +103,8 @@ class BackupEngine:
             copy = chosen(await _copies(session), at_s=at_s, copy_id=copy_id)
             return await restore_copy(session, copy, directory, size_bytes=size_bytes, old=old, progress=progress or _unobserved)
 
-    @contextlib.asynccontextmanager
-    async def _turn(self, repository: ClaimRepository) -> AsyncIterator[None]:
-        async with self._busy.setdefault(f"{repository.namespace}/{repository.claim}", asyncio.Lock()), self._transfers:
-            yield
+    def _turn(self, repository: ClaimRepository) -> asyncio.Lock:
+        return self._busy.setdefault(f"{repository.namespace}/{repository.claim}", asyncio.Lock())
 
     @contextlib.asynccontextmanager
     async def _session(

@@ -69,7 +69,8 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
     )
     has_directories = not isinstance(base.runtime, KubernetesNamespace)
     engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
-    claim_work = ClaimWork(claims, engine, base.clock, owns=state.viewpoint.owns, has_directories=has_directories)
+    owns, at_once = state.viewpoint.owns, base.settings.backups.at_once
+    claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, at_once=at_once)
     return BackupJobs(state.view.access, base.clock, claim_work.carry_out)
 
 

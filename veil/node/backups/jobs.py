@@ -19,9 +19,6 @@ log = logging.getLogger(__name__)
 JOBS_S = 10.0
 """The time between two looks for abandoned jobs and old results."""
 
-JOBS_AT_ONCE = 2
-"""How many copies and restores a node runs at a time, and how many listings besides. Others wait."""
-
 NAMESPACE_JOBS_MAX = 32
 """How many jobs of one namespace may run or wait."""
 
@@ -40,7 +37,7 @@ class _Job:
     claim: ClaimAddress
     action: str
     asked_s: float
-    progress: BackupProgress = field(default_factory=lambda: BackupProgress(step="waiting for its turn"))
+    progress: BackupProgress = field(default_factory=lambda: BackupProgress(step="starting"))
     task: asyncio.Task[None] = field(init=False)
 
 
@@ -52,7 +49,6 @@ class BackupJobs:
         self._clock = clock
         self._carry_out = carry_out
         self._jobs: dict[tuple[str, bytes], _Job] = {}
-        self._writing, self._listing = asyncio.Semaphore(JOBS_AT_ONCE), asyncio.Semaphore(JOBS_AT_ONCE)
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
         """Starts the order's job unless it is known, and returns how it fares. Raises WireInvalid."""
@@ -100,8 +96,7 @@ class BackupJobs:
             for other in before:
                 other.task.cancel()
                 await asyncio.wait([other.task])
-            async with self._listing if order.action == "list" else self._writing:
-                job.progress = await self._carry_out(order, tell)
+            job.progress = await self._carry_out(order, tell)
         except VeilError as error:
             job.progress = _failure(sentence(error))
         except OSError as error:

@@ -24,8 +24,8 @@ from veil.wire.policy import GROUPS_SINCE, Release, version_text
 log = logging.getLogger(__name__)
 
 BACKUPS_S = 5.0
-COPIES_AT_ONCE = 4
-"""How many scheduled copies one home node follows at a time."""
+COPIES_AT_ONCE = 8
+"""How many scheduled copies of one namespace a home node orders from one node at a time."""
 
 LIST_WAIT_S = 15.0
 """How long a request waits for a repository's listing. A client gives up after 30 seconds."""
@@ -37,6 +37,7 @@ _Key = tuple[str, str]
 class _Followed:
     """Is a job that this node follows, or has followed last for a claim."""
 
+    claim: BackedClaim
     task: asyncio.Task[None] = field(init=False)
     step: str = "starting"
     error: str = ""
@@ -102,12 +103,14 @@ class BackupSupervision:
         if state.is_restoring:
             if not _runs(self._restoring.get(key)):
                 self._restoring[key] = _follow(claim, lambda job: self._restores.carry_out(claim, job.tell))
-        elif is_due(claim, state, self._clock.now_s()) and self._may_begin(key):
+        elif is_due(claim, state, self._clock.now_s()) and self._may_begin(claim):
             self._copying[key] = _follow(claim, lambda job: self._copy(claim, job))
 
-    def _may_begin(self, key: _Key) -> bool:
-        has_rested = self._clock.monotonic_s() >= self._not_before_s.get(key, 0.0)
-        return has_rested and not _runs(self._copying.get(key)) and sum(map(_runs, self._copying.values())) < COPIES_AT_ONCE
+    def _may_begin(self, claim: BackedClaim) -> bool:
+        if self._clock.monotonic_s() < self._not_before_s.get(_key(claim), 0.0) or _runs(self._copying.get(_key(claim))):
+            return False
+        running = (job.claim for job in self._copying.values() if _runs(job))
+        return sum((one.namespace, one.place) == (claim.namespace, claim.place) for one in running) < COPIES_AT_ONCE
 
     async def _copy(self, claim: BackedClaim, job: _Followed) -> None:
         began_s = int(self._clock.now_s())
@@ -192,7 +195,7 @@ class BackupSupervision:
 
 
 def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None, None]]) -> _Followed:
-    job = _Followed()
+    job = _Followed(claim)
 
     async def run() -> None:
         job.error = ""

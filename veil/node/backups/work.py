@@ -12,6 +12,7 @@ import msgspec
 from veil.backups.copies import StoredCopy
 from veil.backups.engine import BackupEngine
 from veil.backups.secret import ClaimRepository, claim_secret, parse_repository
+from veil.backups.slots import NamespaceSlots
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
 from veil.node.backups.local_claims import LocalClaims
 from veil.store.backup_records import BackedClaim
@@ -42,16 +43,27 @@ def access_of(secret: Obj, claim: BackedClaim) -> bytes:
 
 
 class ClaimWork:
-    """Does the jobs. ``has_directories`` is false for a Kubernetes cluster, whose volumes the node cannot read."""
+    """Does the jobs. ``has_directories`` is false for a Kubernetes cluster, whose volumes the node cannot read.
+
+    ``at_once`` copies and restores run at a time. A hook runs in its own container, and so needs no slot.
+    """
 
     def __init__(
-        self, claims: LocalClaims, engine: BackupEngine, clock: Clock, *, owns: Callable[[ObjectId], bool], has_directories: bool
+        self,
+        claims: LocalClaims,
+        engine: BackupEngine,
+        clock: Clock,
+        *,
+        owns: Callable[[ObjectId], bool],
+        has_directories: bool,
+        at_once: int,
     ) -> None:
         self._claims = claims
         self._engine = engine
         self._clock = clock
         self._owns = owns
         self._has_directories = has_directories
+        self._slots = NamespaceSlots(at_once)
 
     async def carry_out(self, order: BackupOrder, tell: Tell) -> BackupProgress:
         """Returns the result of a job that has succeeded. Raises VeilError, OSError."""
@@ -68,14 +80,19 @@ class ClaimWork:
         own = self._owns(object_id(order.claim.namespace, ""))
         if order.action == "list":
             return _result(await self._engine.copies(repository, own=own))
-        return await (self._copy if order.action == "copy" else self._restore)(order, repository, tell, own=own)
-
-    async def _copy(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupProgress:
-        await self._require(order, held=False)
-        if order.hook:
+        is_restore = order.action == "restore"
+        if is_restore:
+            await self._claims.require_accepted(order.claim)
+        await self._require(order, held=is_restore)
+        if order.hook and not is_restore:
             tell("running the hook")
             await self._claims.run_hook(order)
-            await self._require(order, held=False)
+        tell("waiting for its turn")
+        async with self._slots.taken(order.claim.namespace, urgent=is_restore):
+            await self._require(order, held=is_restore)
+            return await (self._restore if is_restore else self._copy)(order, repository, tell, own=own)
+
+    async def _copy(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupProgress:
         tell("copying")
         directory, progress = self._claims.directory(order.claim), partial(_tell_bytes, tell, "copying")
         copying = asyncio.ensure_future(
@@ -94,8 +111,6 @@ class ClaimWork:
         return _result(made.kept, [note for note in (made.obstacle, made.warning) if note])
 
     async def _restore(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupProgress:
-        await self._claims.require_accepted(order.claim)
-        await self._require(order, held=True)
         tell("stopping the programs that use the claim")
         await self._claims.stop_users(order.claim)
         tell("fetching the copy")

@@ -98,6 +98,10 @@ class BackupHome:
 
         return carry_out
 
+    async def close(self) -> None:
+        for part in (self.backups, *self._jobs.values()):
+            await part.close()
+
     def check(self, *asked: object) -> None:
         """Everything is allowed."""
 

@@ -54,7 +54,7 @@ class DataNode:
             phase=lambda key: phase,
             ending=tuple,
         )
-        self.work = ClaimWork(self.claims, me, LoopClock(), owns=lambda of: False, has_directories=has_directories)
+        self.work = ClaimWork(self.claims, me, LoopClock(), owns=lambda of: False, has_directories=has_directories, at_once=1)
         self.steer(HERE)
 
     def steer(self, place: str, restoring: tuple[int, ...] = ()) -> bool:
@@ -152,6 +152,16 @@ async def test_stale_data_is_not_copied_and_a_copy_stops_when_the_claim_moves() 
         with pytest.raises(Conflict, match="not on this node"):
             await asyncio.wait_for(node.work.carry_out(ORDER, print), 3600)
     assert node.events == ["hook in db", "closed", "copy", "stopped"]
+
+
+async def test_a_hook_that_hangs_holds_up_no_copy() -> None:
+    node = DataNode(code=None)
+    jobs = [asyncio.create_task(node.work.carry_out(order, print)) for order in (ORDER, *[replace(ORDER, hook=())] * 2)]
+    await asyncio.sleep(10)
+    assert node.events == ["hook in db", "copy"], "the second copy waits for the one slot"
+    for job in jobs:
+        job.cancel()
+    await asyncio.wait(jobs)
 
 
 async def test_a_restore_waits_until_the_agent_knows_that_it_has_to_start_nothing() -> None:

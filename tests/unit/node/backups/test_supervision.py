@@ -4,7 +4,7 @@ from typing import Any, cast
 
 import pytest
 
-from tests.unit.node.backups.home import KEY, OLD, BackupHome
+from tests.unit.node.backups.home import KEY, NEW, OLD, BackupHome
 from veil.api.backups import record_rules
 from veil.api.metrics.backups import backup_metrics
 from veil.backups.copies import CANNOT_RESTORE
@@ -13,6 +13,7 @@ from veil.errors import Conflict, ContainerFailed
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.backups.choice import FIRST_COPY_AFTER_S, RETRY_S
 from veil.node.backups.leftovers import LEFT_S
+from veil.node.backups.supervision import COPIES_AT_ONCE
 from veil.objects.claims.views import shown
 from veil.store.backup_records import backed_claims
 from veil.wire.codec import encode
@@ -58,6 +59,17 @@ async def test_a_node_that_was_off_catches_up_and_status_and_age_outlive_it() ->
     home.dead.clear()
     await home.skip(RETRY_S)
     assert (home.status()["copies"], figures(home)["veil_backup_failing"]) == (2, 0)
+
+
+async def test_slow_copies_on_one_node_hold_up_no_others() -> None:
+    home = BackupHome()
+    home.lasts_s["copy"] = 3600
+    for number in range(COPIES_AT_ONCE + 2):
+        await home.claim(f"files-{number}")
+    home.bind(f"files-{COPIES_AT_ONCE + 1}", NEW)
+    await home.skip(FIRST_COPY_AFTER_S)
+    assert sorted(home.done("copy")) == ["new", *["old"] * COPIES_AT_ONCE]
+    await home.close()
 
 
 async def test_the_same_failure_is_tried_again_and_written_once() -> None:
