@@ -40,7 +40,7 @@ async def record_rules(obj: Obj, live: Obj | None, store: ObjectStore, writer: O
         raise Conflict("a restore is running, and needs the annotation veil.dev/backup", hint="remove it when that has ended")
     namespace, name = obj["metadata"]["namespace"], rules_name(wanted.kind, wanted.name)
     before = store.find(RECORD, namespace, name)
-    if wanted.rules:
+    if wanted.rules or live is not None:  # without a record, another node would renew the rule from its annotations
         store.put(await writer.apply(Admitted.of(as_record(namespace, name, wanted)), before))
     elif before is not None:
         await writer.delete(before)

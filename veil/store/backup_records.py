@@ -29,7 +29,7 @@ _KEY = "record.json"
 
 
 class OwnerRules(Struct, frozen=True, kw_only=True, rename="camel"):
-    """Holds the rules of one claim or StatefulSet, by volume."""
+    """Holds the rules of one claim or StatefulSet, by volume. Without any, it says that the annotations were removed."""
 
     kind: str
     name: str
@@ -173,10 +173,16 @@ def rules_to_record(obj: Obj, live: Obj | None, store: ObjectStore, now_s: float
         return None
     known = rules_in(record)
     known = known if known is not None and known.uid == _owner_uid(obj) else None
-    if known is not None and rules in (before, known.rules):
+    if known is not None and (rules == known.rules or (rules == before and known.rules)):
         return None
-    since_s = known.since_s if known else int(now_s)
+    since_s = known.since_s if known and known.rules else int(now_s)
     return OwnerRules(kind=obj["kind"], name=metadata["name"], uid=_owner_uid(obj), since_s=since_s, rules=rules)
+
+
+def rules_to_renew(obj: Obj, store: ObjectStore, now_s: float) -> OwnerRules | None:
+    """Returns the rules of this node's annotations if their record is gone. One that says otherwise may be newer, and stays."""
+    is_gone = store.find(RECORD, obj["metadata"]["namespace"], rules_name(obj["kind"], obj["metadata"]["name"])) is None
+    return rules_to_record(obj, obj, store, now_s) if is_gone else None
 
 
 def _owner_uid(obj: Obj) -> str:

@@ -4,6 +4,8 @@ from collections.abc import Iterator
 
 from prometheus_client.core import GaugeMetricFamily, Metric
 
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.store.backup_conditions import backup_condition, has_stopped
 from veil.store.backup_records import backed_claims, state_of
 from veil.store.objects import ObjectStore
 
@@ -19,4 +21,8 @@ def backup_metrics(store: ObjectStore, now_s: float) -> Iterator[Metric]:
         age.add_metric(names, max(0.0, now_s - (state.copied_s or claim.since_s)))
         period.add_metric(names, claim.rule.period_s)
         failing.add_metric(names, state.failing or bool(claim.rule.problem))
-    yield from (age, period, failing)
+    stopped = GaugeMetricFamily("veil_backup_stopped", "1 if a claim asks for copies and gets none.", labels=labels)
+    for stored in store.list(CLAIM):
+        if condition := backup_condition(stored, store, now_s):
+            stopped.add_metric([stored["metadata"]["namespace"], stored["metadata"]["name"]], has_stopped(condition))
+    yield from (age, period, failing, stopped)

@@ -16,8 +16,8 @@ def condition_of(claim: Obj) -> Obj:
         return {"reason": CLAIM_ENDING, "lastTransitionTime": claim["metadata"]["deletionTimestamp"]}
     if status.get("phase") == "Bound":
         return {"reason": "ClaimBound", "message": f"its data is on {status.get('veilNode') or 'a node that has left'}"}
-    held: Obj = next(iter(status.get("conditions") or ()), {"reason": "ClaimUnused"})
-    return held
+    by_type: dict[str, Obj] = {one["type"]: one for one in status.get("conditions") or ()}
+    return by_type.get("DataHeld", {"reason": "ClaimUnused"})
 
 
 def claims_in(workload: Obj, claims: Iterable[Obj]) -> list[Obj]:

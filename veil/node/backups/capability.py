@@ -13,6 +13,7 @@ from veil.node.backups.jobs import JOBS_S, BackupJobs
 from veil.node.backups.ledger import BackupLedger
 from veil.node.backups.leftovers import BackupLeftovers
 from veil.node.backups.local_claims import LocalClaims
+from veil.node.backups.renewal import RENEWAL_S, renew_rules
 from veil.node.backups.restores import Restores
 from veil.node.backups.supervision import BACKUPS_S, BackupStanding, BackupSupervision
 from veil.node.backups.work import ClaimWork, access_of
@@ -39,10 +40,12 @@ class BackupCapability(Capability):
     def __init__(self, node: CoreParts) -> None:
         self._jobs = _make_jobs(node.base, node.state, node.work)
         self._supervision = _make_supervision(node.base, node.state, node.upkeep.writer, self._jobs)
+        self._renew = partial(renew_rules, node.state.store, node.base.clock, node.upkeep.writer.apply)
 
     def loops(self) -> list[Periodic]:
         return [
             Periodic("copies of claims", self._supervision.sync, BACKUPS_S, needs_chain=True),
+            Periodic("rules for copies", self._renew, RENEWAL_S, needs_chain=True),
             Periodic("jobs on claims", self._jobs.sync, JOBS_S),
         ]
 

@@ -8,11 +8,12 @@ from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import places_of, restoring_of
 from veil.manifest.values.quantity import parse_bytes
 from veil.objects.split import ObjectParts
+from veil.store.backup_conditions import backup_condition
 from veil.store.backup_records import backed_claim, backup_status, state_of
 from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import Obj, rfc3339
+from veil.types import Clock, Obj, SystemClock, rfc3339
 from veil.wire.steering import place_of, same_place
 
 DATA_HELD = "DataHeld"
@@ -61,7 +62,13 @@ def room_bytes(workload: ObjectParts, store: ObjectStore) -> int:
     return sum(parse_bytes(size_of(spec)) for spec in new) if workload.replicas == 1 else 0
 
 
-def shown(claim: Obj, store: ObjectStore) -> Obj:
+def held_condition(claim: Obj) -> Obj | None:
+    """Returns the condition DataHeld of a stored claim, if it has it."""
+    waits = not (place_of_claim(claim) or starts_empty(claim) or is_terminating(claim))
+    return (claim.get("status") or {}).get(_HELD) if waits else None
+
+
+def shown(claim: Obj, store: ObjectStore, clock: Clock | None = None) -> Obj:
     """Returns the claim as Kubernetes shows it.
 
     Its spec stays as it was written, so that a client that compares finds no difference.
@@ -71,8 +78,9 @@ def shown(claim: Obj, store: ObjectStore) -> Obj:
     if place and claim["spec"]:
         modes = claim["spec"].get("accessModes") or ["ReadWriteOnce"]
         status |= {"accessModes": modes, "capacity": {"storage": size_of(claim["spec"])}, "veilNode": node_name(place, store)}
-    if not (place or starts_empty(claim) or is_terminating(claim)) and (held := (claim.get("status") or {}).get(_HELD)):
-        status["conditions"] = [held]
+    now_s = (clock or SystemClock()).now_s()
+    if conditions := [one for one in (held_condition(claim), backup_condition(claim, store, now_s)) if one]:
+        status["conditions"] = conditions
     if backed := backed_claim(store, claim["metadata"]["namespace"], claim["metadata"]["name"]):
         status["veilBackup"] = backup_status(backed, state_of(backed, store))
     return {**claim, "status": status}

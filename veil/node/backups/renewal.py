@@ -1,0 +1,25 @@
+"""The node that has the annotations of a claim or StatefulSet writes their record again when that was deleted."""
+
+from collections.abc import Awaitable, Callable
+
+from veil.manifest.backups import backup_rules
+from veil.manifest.claims import is_terminating
+from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
+from veil.node.records.batch import look_at
+from veil.objects.canonical import Admitted
+from veil.store.backup_records import as_record, rules_name, rules_to_renew
+from veil.store.objects import ObjectStore
+from veil.types import Clock, Obj
+
+RENEWAL_S = 15.0
+
+
+async def renew_rules(store: ObjectStore, clock: Clock, apply: Callable[[Admitted, Obj | None], Awaitable[Obj]]) -> None:
+    """Looks once. ``apply`` is the writer's, which refuses a record that the chain has and the store does not show yet."""
+
+    async def renew(owner: Obj) -> None:
+        if (rules := rules_to_renew(owner, store, clock.now_s())) is not None:
+            await apply(Admitted.of(as_record(owner["metadata"]["namespace"], rules_name(rules.kind, rules.name), rules)), None)
+
+    owners = [one for kind in (CLAIM, "Workload") for one in store.list(kind) if backup_rules(one) and not is_terminating(one)]
+    await look_at(owners, renew, for_what="the rule for its copies")

@@ -1,0 +1,65 @@
+"""Says whether a claim's copies go on, as a condition of the claim. Nothing of it is stored, so it cannot be deleted."""
+
+from veil.manifest.backups import EVERY, backup_rules
+from veil.manifest.claims import as_own
+from veil.store.backup_records import RECORD, BackedClaim, backed_claim, rules_name, state_of
+from veil.store.objects import ObjectStore
+from veil.types import Obj, rfc3339
+
+BACKED_UP = "BackedUp"
+
+RULE_REMOVED = "RuleRemoved"
+"""The owner has ended the copies at another node, so this reason raises no alarm."""
+
+OVERDUE_PERIODS = 2
+"""Copies are overdue when the last one began so many periods ago."""
+
+
+def backup_condition(claim: Obj, store: ObjectStore, now_s: float) -> Obj | None:
+    """Returns None for a claim without a rule, and for one whose rule is sealed to other nodes."""
+    backed = backed_claim(store, claim["metadata"]["namespace"], claim["metadata"]["name"])
+    return _of_copies(backed, store, now_s) if backed is not None else _of_annotation(claim, store)
+
+
+def has_stopped(condition: Obj) -> bool:
+    """True if the claim gets no copies, though its owner wants them."""
+    return bool(condition["status"] == "False" and condition["reason"] != RULE_REMOVED)
+
+
+def _of_copies(claim: BackedClaim, store: ObjectStore, now_s: float) -> Obj:
+    state, rule = state_of(claim, store), claim.rule
+    last_s = state.copied_s or claim.since_s
+    if rule.problem:
+        return _condition("False", "RuleInvalid", rule.problem)
+    if store.find("Secret", claim.namespace, rule.secret) is None:
+        return _condition("False", "SecretMissing", f"there is no Secret {rule.secret}: create it, as it names the repository")
+    if state.failing:
+        return _condition("False", "CopyFailed", state.failure, state.failed_s)
+    if claim.place and now_s > (overdue_s := last_s + OVERDUE_PERIODS * rule.period_s):
+        message = f"no copy was recorded since {rfc3339(last_s)}: `veil backup now pvc/{claim.name}` makes one, or says why not"
+        return _condition("False", "CopyOverdue", message, overdue_s)
+    if not state.copied_s:
+        return _condition("Unknown", "NoCopyYet", "the first copy follows when the claim has a node", claim.since_s)
+    return _condition("True", "CopiesMade", f"the last copy began at {rfc3339(last_s)}", max(claim.since_s, state.failed_s))
+
+
+def _of_annotation(claim: Obj, store: ObjectStore) -> Obj | None:
+    """Returns why an annotation on this node has no effect."""
+    namespace, name = claim["metadata"]["namespace"], claim["metadata"]["name"]
+    workloads = store.list("Workload", namespace) if name[-1].isdigit() else ()
+    owners = [claim] if backup_rules(claim) else []
+    owners += [one for one in workloads if (own := as_own(one, name)) and own.volume in backup_rules(one)]
+    for owner in owners:
+        record = store.find(RECORD, namespace, record_name := rules_name(owner["kind"], owner["metadata"]["name"]))
+        if record is None:
+            message = f"the ConfigMap {record_name} with the rule is gone: this node writes it again, or its log says why not"
+            return _condition("False", "RuleMissing", message)
+        if record.get("spec"):
+            message = f"{EVERY} was removed at another node: remove it here too, and write it again if you want copies"
+            return _condition("False", RULE_REMOVED, message)
+    return None
+
+
+def _condition(status: str, reason: str, message: str, since_s: float = 0) -> Obj:
+    since = {"lastTransitionTime": rfc3339(since_s)} if since_s else {}
+    return {"type": BACKED_UP, "status": status, "reason": reason, "message": message, **since}
