@@ -21,6 +21,7 @@
     │   ├── ApplyFailed                some objects of a commit could not be written
     │   ├── RemovalFailed              some objects that are not in Git any more are still there
     │   ├── RemovalWaits               another source that may describe them cannot be read
+    │   ├── RestoreNeedsConfirmation   a restore would put an empty or a foreign copy over data
     │   └── PruneNeedsConfirmation     a commit would remove so much that a person has to agree
     ├── Unavailable           exit 2   a part is down: a retry can help
     │   ├── ChainUnavailable
@@ -173,6 +174,10 @@ class RemovalFailed(Refused):
 
 class RemovalWaits(Refused):
     """Another source may describe what is to be removed, and its newest commit cannot be read."""
+
+
+class RestoreNeedsConfirmation(Refused):
+    """A restore would put an empty or a foreign copy over data, so a person has to agree. Nothing was changed."""
 
 
 class PruneNeedsConfirmation(Refused):

@@ -108,6 +108,7 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "audit/1": (Content.PLACES, Content.TRANSCRIPTS),
     "autoscalers/1": (Content.SEALED,),
     "backup/1": (Content.COMMANDS,),
+    "backup/2": (Content.COMMANDS,),
     "exec-input/1": (Content.COMMANDS,),
     "exec-next/1": (Content.COMMANDS,),
     "exec-open/1": (Content.COMMANDS,),

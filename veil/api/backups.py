@@ -27,8 +27,15 @@ class BackupSource(Protocol):
         """Starts a copy. Raises Conflict."""
         ...
 
-    async def restore(self, namespace: str, name: str, at: str) -> Obj:
-        """Orders a restore of the copy that ``at`` names. Raises NotFound, Conflict, InvalidInput, and changes nothing then."""
+    async def restore(self, namespace: str, name: str, at: str, *, confirmed: bool = False) -> Obj:
+        """Orders a restore of the copy that ``at`` names.
+
+        Raises NotFound, Conflict, InvalidInput, or RestoreNeedsConfirmation unless it is ``confirmed``. Nothing is changed then.
+        """
+        ...
+
+    async def cancel_restore(self, namespace: str, name: str) -> Obj:
+        """Asks the running restore to stop. Its status says in the end whether it was ``cancelled``. Raises Conflict."""
         ...
 
 

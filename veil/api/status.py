@@ -32,6 +32,7 @@ _CODES: tuple[tuple[type[VeilError], int, str], ...] = (
     (errors.NotFound, 404, "NotFound"),
     (errors.AlreadyExists, 409, "AlreadyExists"),
     (errors.Conflict, 409, "Conflict"),
+    (errors.RestoreNeedsConfirmation, 409, ""),
     (errors.Forbidden, 403, "Forbidden"),
     (errors.DeadlineExceeded, 504, ""),
     (errors.Unavailable, 503, ""),

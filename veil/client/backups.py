@@ -17,6 +17,15 @@ def copy_now(namespace: str, name: str) -> Call:
     return Call(method="POST", path=CLAIMS.path(namespace, name, COPIES), body=b"{}")
 
 
-def restore(namespace: str, name: str, at: str = "") -> Call:
-    """Orders a restore of the newest copy, or of the one that ``at`` names: by a time, or by its ID."""
-    return Call(method="POST", path=CLAIMS.path(namespace, name, RESTORE), query={"at": at} if at else {}, body=b"{}")
+def restore(namespace: str, name: str, at: str = "", *, confirm: bool = False) -> Call:
+    """Orders a restore of the newest copy, or of the one that ``at`` names: by a time, or by its ID.
+
+    Without ``confirm``, the node answers RestoreNeedsConfirmation if that would put an empty or a foreign copy over data.
+    """
+    query = ({"at": at} if at else {}) | ({"confirm": "true"} if confirm else {})
+    return Call(method="POST", path=CLAIMS.path(namespace, name, RESTORE), query=query, body=b"{}")
+
+
+def cancel_restore(namespace: str, name: str) -> Call:
+    """Asks the running restore to stop. Once it has ended, ``status.restore.cancelled`` says whether it did so in time."""
+    return Call(method="DELETE", path=CLAIMS.path(namespace, name, RESTORE))

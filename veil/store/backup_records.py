@@ -55,6 +55,10 @@ class RestoreOrder(Struct, frozen=True, kw_only=True, rename="camel"):
     """True once programs may start again."""
     message: str = ""
     notes: tuple[str, ...] = ()
+    unwanted: bool = False
+    """True once the user has asked to cancel it."""
+    cancelled: bool = False
+    """True if it has Failed for that reason, and left the data as it was."""
 
 
 class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
@@ -64,6 +68,8 @@ class BackupState(Struct, frozen=True, kw_only=True, rename="camel"):
     uid: str
     """That of :attr:`BackedClaim.uid`: other data under that name has no part in this state."""
     copies: tuple[ListedCopy, ...] = ()
+    earlier: tuple[str, ...] | None = None
+    """The IDs of the copies that were made of an earlier claim of that name; None if the claim's node did not say."""
     copied_s: int = 0
     """When the last copy began, by the home node's clock. The schedule does not depend on the clock of the data's node."""
     failure: str = ""
@@ -240,4 +246,5 @@ def backup_status(claim: BackedClaim, state: BackupState) -> Obj:
         copies = {name: {"id": one.id, "time": rfc3339(one.at_s)} for name, one in order.copies.items()}
         phase = order.phase if order.released else "Restoring"
         status["restore"] = {"id": order.id, "phase": phase, "copies": copies, "message": order.message, "notes": [*order.notes]}
+        status["restore"]["cancelled"] = order.cancelled
     return status

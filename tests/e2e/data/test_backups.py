@@ -47,8 +47,17 @@ def test_a_copy_with_a_hook_is_restored_and_the_present_data_is_kept_aside(clust
     eventually(lambda: shell("cat /data/note /data/starts") == "monday\nmonday\n", timeout_s=90, what="a start on the copy")
     kept = [path.read_text() for node in cluster.members.values() for path in Path(node["directory"]).glob("claims/*/*/note")]
     assert sorted(kept) == ["monday\n", "tuesday\n"]
+
+    assert shell("rm /data/* && touch /data/note && echo done") == "done\n"
+    assert "this copy is empty" in cluster.veil("backup", "now", CLAIM).stderr
+    assert shell("echo friday > /data/note && echo done") == "done\n"
+    doubted = cluster.veil("restore", CLAIM, check=False)
+    assert (doubted.returncode, f"--at {report['items'][0]['id'][:8]}" in doubted.stderr) == (1, True), doubted.stderr
+    assert "too late" in cluster.veil("restore", CLAIM, "--cancel", check=False).stderr
+    assert shell("cat /data/note") == "friday\n"
+
     cluster.veil("delete", "-f", str(manifest))
-    assert cluster.get("pvc", "data-notes-0")["status"]["veilBackup"]["copies"] == 1, "the rule outlives the StatefulSet"
+    assert cluster.get("pvc", "data-notes-0")["status"]["veilBackup"]["copies"] == 2, "the rule outlives the StatefulSet"
     cluster.veil("delete", CLAIM)
     cluster.veil("delete", "configmap", rules_name("Workload", "notes"), state_name("data-notes-0"))
     eventually(lambda: containers() <= before, timeout_s=90, what="its container is gone")

@@ -17,7 +17,7 @@ from veil.wire.codec import Message, encode
 from veil.wire.merkle import leaf_hash
 from veil.wire.peers.audits import AuditQuestion
 from veil.wire.peers.autoscalers import AutoscalersQuestion
-from veil.wire.peers.backups import BackupOrder
+from veil.wire.peers.backups import BackupOrder, BackupStop
 from veil.wire.peers.down_marks import MarkDownQuestion
 from veil.wire.peers.execs import ExecInput, ExecNext, ExecOpen, PortOpen, RestartOne
 from veil.wire.peers.kept import KeptContents
@@ -59,6 +59,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "audit/1": [AuditQuestion(leaf=leaf_hash(bound(own, 2).leaf))],
         "autoscalers/1": [AutoscalersQuestion(namespace=SPACE)],
         "backup/1": [_an(BackupOrder, claim=_an(ClaimAddress, namespace="default"), action="list")],
+        "backup/2": [_an(BackupStop, claim=_an(ClaimAddress, namespace="default"))],
         "ceremony-post/1": [PostQuestion(name="hello", offset=0, size_bytes=1024)],
         "channel-certified/1": [_an(Attested)],
         "channel-heads/1": [HeadsQuestion()],

@@ -208,6 +208,8 @@ messages:
     veil/backup-order.1: "0.6.0"
     veil/listed-copy.1: "0.6.0"
     veil/backup-progress.1: "0.6.0"
+    veil/backup-progress.2: "0.8.0"
+    veil/backup-stop.1: "0.8.0"
     veil/source-events.1: "c6dbd84"
     veil/log-open.2: "72fd2df"
     veil/log-next.1: "377a21d"

@@ -1,4 +1,4 @@
-"""These routes list a claim's copies, make one now, and restore one."""
+"""These routes list a claim's copies, make one now, restore one, and cancel that."""
 
 from aiohttp import web
 
@@ -24,6 +24,7 @@ class BackupRoutes:
             router.add_get(f"{CLAIM_PATH}/{COPIES}", self._list)
             router.add_post(f"{CLAIM_PATH}/{COPIES}", self._copy)
             router.add_post(f"{CLAIM_PATH}/{RESTORE}", self._restore)
+            router.add_delete(f"{CLAIM_PATH}/{RESTORE}", self._cancel)
 
     def _asked(self, request: web.Request) -> tuple[BackupSource, str, str]:
         """Raises NotFound for a claim that the caller may not read."""
@@ -44,4 +45,10 @@ class BackupRoutes:
 
     async def _restore(self, request: web.Request) -> web.Response:
         source, namespace, name = self._asked(request)
-        return reply(await source.restore(namespace, name, request.query.get("at", "")))
+        if (confirm := request.query.get("confirm", "false")) not in ("true", "false"):
+            raise InvalidInput(f"confirm: {confirm!r} is neither true nor false", hint="write confirm=true, or leave it out")
+        return reply(await source.restore(namespace, name, request.query.get("at", ""), confirmed=confirm == "true"))
+
+    async def _cancel(self, request: web.Request) -> web.Response:
+        source, namespace, name = self._asked(request)
+        return reply(await source.cancel_restore(namespace, name))

@@ -16,6 +16,8 @@ from veil.printable import printable
 if TYPE_CHECKING:
     from veil.client.kinds import Obj
 
+_OF = {False: "this", True: "earlier", None: "unknown"}
+
 
 @click.group(cls=CommandGroup)
 def backup() -> None:
@@ -33,7 +35,10 @@ def backup() -> None:
 @namespace_option
 @click.pass_obj
 def list_copies(connection: NodeConnection, claim: str, output: str, namespace: str) -> None:
-    """List the copies of a claim, also if its node is gone."""
+    """List the copies of a claim, also if its node is gone.
+
+    A copy is of this claim, or of an earlier one with its name. It is nearly empty if an older one is ten times as large.
+    """
     from veil.client import backups
 
     with connection.client() as client:
@@ -41,10 +46,20 @@ def list_copies(connection: NodeConnection, claim: str, output: str, namespace: 
     if output != "text":
         click.echo(dump(report, output))
         return
-    rows = [(one["id"][:8], one["time"], f"{one['sizeBytes'] / 2**20:.1f} MiB") for one in report["items"]]
-    click.echo("\n".join(columns(("ID", "TIME", "SIZE"), rows)) if rows else f"There is no copy of {report['claim']}.")
+    rows = [(one["id"][:8], one["time"], _size(one), _OF[one.get("ofEarlierClaim")], _data(one)) for one in report["items"]]
+    click.echo(
+        "\n".join(columns(("ID", "TIME", "SIZE", "CLAIM", "DATA"), rows)) if rows else f"There is no copy of {report['claim']}."
+    )
     for text in _warnings(report):
         print_warning(text)
+
+
+def _size(copy: "Obj") -> str:
+    return f"{copy['sizeBytes'] / 2**20:.1f} MiB"
+
+
+def _data(copy: "Obj") -> str:
+    return "empty" if not copy["sizeBytes"] else "nearly empty" if copy.get("emptied") else "present"
 
 
 def _warnings(report: "Obj") -> Iterator[str]:
@@ -83,5 +98,7 @@ def now(connection: NodeConnection, claim: str, output: str, timeout: str, names
     for note in job["notes"]:
         print_warning(note)
     newest = report["items"][-1]
+    if newest.get("emptied"):
+        print_warning(f"this copy is {_data(newest)}, and an older one is not: see `veil backup list pvc/{name}`")
     said = printable(f"persistentvolumeclaim/{name} copied: {newest['id'][:8]} of {newest['time']}")
     click.echo(said if output == "text" else dump(report, output))

@@ -1,6 +1,9 @@
 """`veil restore`: replaces a claim's data with one of its copies, on another node if its own is gone."""
 
+import sys
 import time
+from collections.abc import Callable
+from typing import TYPE_CHECKING
 
 import click
 
@@ -8,7 +11,12 @@ from veil.cli.connection import NodeConnection, namespace_option
 from veil.cli.examples import examples
 from veil.cli.objects.backup_reports import POLL_S, claim_named, output_option, steps, timeout_option, until
 from veil.cli.output import dump, print_warning
+from veil.errors import ConfigInvalid, Conflict, Refused, RestoreNeedsConfirmation
 from veil.printable import printable
+
+if TYPE_CHECKING:
+    from veil.client.blocking import BlockingClient
+    from veil.client.kinds import Obj
 
 
 @click.command(
@@ -16,42 +24,105 @@ from veil.printable import printable
         {
             "bring the newest copy back": "veil restore pvc/files",
             "take the last copy of a day, for a StatefulSet's first replica": "veil restore pvc/data-db-0 --at 2026-12-24",
+            "stop a restore, and keep the present data": "veil restore pvc/files --cancel",
         }
     )
 )
 @click.argument("claim")
 @click.option("--at", default="", metavar="TIME", help="take the newest copy up to this time (UTC), or the copy with this ID")
+@click.option("--yes", is_flag=True, help="do not ask before an empty copy, or one of an earlier claim, replaces data")
+@click.option("--cancel", is_flag=True, help="stop the restore that is running, and keep the present data")
 @output_option
 @timeout_option
 @namespace_option
 @click.pass_obj
-def restore(connection: NodeConnection, claim: str, at: str, output: str, timeout: str, namespace: str) -> None:
+def restore(
+    connection: NodeConnection, claim: str, *, at: str, yes: bool, cancel: bool, output: str, timeout: str, namespace: str
+) -> None:
     """Replace the data of a PersistentVolumeClaim with a copy.
 
     If the claim's node is down, the claim gets another one. Otherwise the node restarts the programs that use it, and keeps the
     present data aside for seven days. No program starts on the copy before it is whole and checked.
     """
     from veil.client import backups
-    from veil.errors import Conflict, Refused
 
+    if cancel and (at or yes):
+        raise ConfigInvalid("--cancel stops the restore that is running, and takes neither --at nor --yes", hint="leave them out")
     where, name, check_time = connection.namespace(namespace), claim_named(claim), until(timeout, "the restore")
-    with connection.client() as client, steps() as tell:
-        report = client.send(backups.restore(where, name, at))
-        order = ordered = report["status"]["restore"]
-        while order["phase"] == "Restoring":
+    with connection.client() as client:
+        report = client.send(backups.cancel_restore(where, name)) if cancel else _ordered(client, where, name, at, yes=yes)
+        try:
+            report = _ended(client, report, check_time)
+        except KeyboardInterrupt:
+            going_on = "the restore is still being cancelled" if cancel else f"the restore goes on. {_how_to_cancel(where, name)}"
+            click.echo(f"interrupted: {going_on}", err=True)
+            raise
+    lines = _cancelled(report) if cancel else _restored(report)
+    click.echo("\n".join(map(printable, lines)) if output == "text" else dump(report, output))
+
+
+def _ordered(client: "BlockingClient", where: str, name: str, at: str, *, yes: bool) -> "Obj":
+    """Orders the restore, and asks the person at a terminal if the node has doubts."""
+    from veil.client import backups
+
+    try:
+        return client.send(backups.restore(where, name, at, confirm=yes))
+    except RestoreNeedsConfirmation as doubt:
+        if not _has_terminal():
+            raise
+        print_warning(f"{doubt.message} ({doubt.hint})")
+    except KeyboardInterrupt:
+        click.echo(f"interrupted: the node may have the order anyway. {_how_to_cancel(where, name)}", err=True)
+        raise
+    if not click.confirm("Restore it anyway?", err=True):
+        raise Refused(f"{name} was not restored", hint=f"`veil backup list pvc/{name}` shows the copies")
+    return _ordered(client, where, name, at, yes=True)
+
+
+def _has_terminal() -> bool:
+    return sys.stdin.isatty() and sys.stderr.isatty()
+
+
+def _how_to_cancel(where: str, name: str) -> str:
+    return f"To stop it: veil restore pvc/{name} --cancel" + ("" if where == "default" else f" -n {where}")
+
+
+def _ended(client: "BlockingClient", report: "Obj", check_time: Callable[[], None]) -> "Obj":
+    """Returns the report once its restore has ended."""
+    from veil.client import backups
+
+    where, name, followed = report["namespace"], report["claim"], report["status"]["restore"]["id"]
+    with steps() as tell:
+        while report["status"]["restore"]["phase"] == "Restoring":
             tell(report["restoreStep"] or "restoring")
             check_time()
             time.sleep(POLL_S)
             report = client.send(backups.report(where, name))
-            if (order := report["status"].get("restore") or {}).get("id") != ordered["id"]:
+            if (report["status"].get("restore") or {}).get("id") != followed:
                 raise Conflict(f"another restore of {name} has followed this one", hint=f"see `veil get pvc {name} -o yaml`")
+    return report
+
+
+def _restored(report: "Obj") -> list[str]:
+    """Returns what to print. Raises Refused unless the data was replaced."""
+    order = report["status"]["restore"]
     if order["phase"] != "Restored":
-        raise Refused(f"{name} was not restored: {order['message']}", hint="remove the cause, or take an older copy with --at")
+        hint = "run `veil restore` again" if order.get("cancelled") else "remove the cause, or take an older copy with --at"
+        raise Refused(f"{report['claim']} was not restored: {order['message']}", hint=hint)
     for note in order["notes"]:
         print_warning(note)
-    if output != "text":
-        click.echo(dump(report, output))
-        return
-    for one, copy in order["copies"].items():
-        click.echo(printable(f"persistentvolumeclaim/{one} restored from {copy['id'][:8]} of {copy['time']}: {order['message']}"))
-    click.echo("What was written after that time is not in it.")
+    said = "persistentvolumeclaim/{} restored from {} of {}: {}".format
+    lines = [said(name, copy["id"][:8], copy["time"], order["message"]) for name, copy in order["copies"].items()]
+    return [*lines, "What was written after that time is not in it."]
+
+
+def _cancelled(report: "Obj") -> list[str]:
+    """Returns what to print. Raises Refused unless the restore was stopped in time."""
+    name, order = report["claim"], report["status"]["restore"]
+    if order["phase"] == "Restored":
+        hint = "; ".join(order["notes"]) or f"`veil backup list pvc/{name}` shows other copies"
+        raise Refused(f"it was too late: the restore has replaced the data of {name}", hint=hint)
+    if not order["cancelled"]:
+        hint = "look at the claim's data: a restore can fail after it has replaced that"
+        raise Refused(f"the restore of {name} failed before it could be cancelled: {order['message']}", hint=hint)
+    return [f"persistentvolumeclaim/{name} keeps its data: the restore is cancelled, and its programs may start again"]

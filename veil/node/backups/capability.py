@@ -28,7 +28,7 @@ from veil.store.deleted_claims import deleted_claims
 from veil.types import Obj, ReplicaKey
 from veil.wire.claims import ClaimAddress
 from veil.wire.objects import KINDS, object_id
-from veil.wire.peers.backups import BACKUP
+from veil.wire.peers.backups import BACKUP, OLD_BACKUP
 from veil.wire.policy import least_version_in
 from veil.wire.presence import knows_backups
 from veil.wire.steering import place_of
@@ -50,7 +50,7 @@ class BackupCapability(Capability):
         ]
 
     def protocols(self) -> Mapping[str, Handler]:
-        return {BACKUP: self._jobs.serve}
+        return {BACKUP: self._jobs.serve, OLD_BACKUP: self._jobs.serve_old}
 
     def extend_api(self, sources: ApiSources) -> ApiSources:
         return replace(sources, backups=self._supervision)
@@ -74,7 +74,7 @@ def _make_jobs(base: Foundation, state: ClusterState, work: Execution) -> Backup
     engine = BackupEngine(base.settings.backups, base.settings.directory / "backups")
     owns, at_once = state.viewpoint.owns, base.settings.backups.at_once
     claim_work = ClaimWork(claims, engine, base.clock, owns=owns, has_directories=has_directories, at_once=at_once)
-    return BackupJobs(state.view.access, base.clock, claim_work.carry_out)
+    return BackupJobs(state.view.access, base.clock, claim_work.carry_out, has_replaced=claim_work.has_replaced)
 
 
 def _make_supervision(base: Foundation, state: ClusterState, writer: ChainWriter, jobs: BackupJobs) -> BackupSupervision:

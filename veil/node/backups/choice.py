@@ -2,9 +2,11 @@
 
 import re
 from collections.abc import Sequence
+from dataclasses import dataclass
 from datetime import UTC, datetime
 
-from veil.errors import InvalidInput, NotFound
+from veil.backups.copies import before_losses
+from veil.errors import InvalidInput, NotFound, RestoreNeedsConfirmation
 from veil.manifest.claims import as_own, claims_of
 from veil.store.backup_records import BackedClaim, BackupState
 from veil.types import Obj, rfc3339
@@ -24,6 +26,58 @@ def is_due(claim: BackedClaim, state: BackupState, now_s: float) -> bool:
     if not claim.place or claim.is_held or claim.rule.problem:
         return False
     return now_s >= (state.copied_s + claim.rule.period_s if state.copied_s else claim.since_s + FIRST_COPY_AFTER_S)
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class ClaimCopies:
+    """Holds a claim's copies, the oldest first, and what a restore would replace."""
+
+    name: str
+    copies: Sequence[ListedCopy]
+    earlier: Sequence[str] | None = None
+    """The IDs of those that were made of an earlier claim of that name; None if that is not known."""
+    has_files: bool = True
+    """False only if the claim is known to have none."""
+    is_waiting: bool = False
+    """True if it waits for the data of a deleted claim, which no command takes back after a restore."""
+    note: str = ""
+    """Why these are the recorded copies; empty if they are the repository's."""
+
+    def fuller_than(self, copy: ListedCopy) -> ListedCopy | None:
+        """Returns the last copy with the data, if ``copy`` was made after the claim was emptied."""
+        return next(iter(before_losses(self.copies[: self.copies.index(copy) + 1])), None)
+
+
+def copy_to_restore(known: ClaimCopies, at: str, *, confirmed: bool) -> ListedCopy:
+    """Returns the copy of :func:`chosen_copy`. Without ``at``, a claim that has no files gets the newest that is not empty.
+
+    Raises RestoreNeedsConfirmation for a doubtful one that is not ``confirmed``, and what that function raises.
+    """
+    filled = [one for one in known.copies if one.size_bytes] if not (at or known.has_files) else []
+    copy = chosen_copy(known.name, filled or known.copies, at)
+    if confirmed or not (doubt := _doubt(known, copy, is_named=bool(at))):
+        return copy
+    own = [one for one in known.copies if one.size_bytes and one.id not in (known.earlier or ()) and not known.fuller_than(one)]
+    better = known.fuller_than(copy) or (own[-1] if own else None)
+    other = f"`--at {better.id[:8]}` takes the copy of {_described(better)}; " if better else ""
+    raise RestoreNeedsConfirmation(
+        f"the copy {copy.id[:8]} of {known.name}, of {_described(copy)}, {doubt}, so nothing was changed",
+        hint=f"{other}`--yes` restores this one anyway",
+    )
+
+
+def _doubt(known: ClaimCopies, copy: ListedCopy, *, is_named: bool) -> str:
+    """Returns what speaks against a copy. Where nothing can be lost, only a choice that the user did not make is doubted."""
+    has_data, is_emptied = known.has_files or known.is_waiting, known.fuller_than(copy) is not None
+    if not copy.size_bytes and has_data:
+        return "is empty, and would take the place of data"
+    if is_emptied and (has_data or not is_named):
+        return "has less than a tenth of an older copy's data"
+    return "was made of an earlier claim, and this one has data" if known.has_files and copy.id in (known.earlier or ()) else ""
+
+
+def _described(copy: ListedCopy) -> str:
+    return f"{rfc3339(copy.at_s)} with {copy.size_bytes:,} bytes"
 
 
 def chosen_copy(name: str, copies: Sequence[ListedCopy], at: str) -> ListedCopy:

@@ -7,6 +7,8 @@ import asyncio
 from collections.abc import Awaitable, Callable
 from typing import Literal
 
+from msgspec.structs import asdict
+
 from veil.errors import Conflict, InvalidInput, MeshUnavailable, NotFound, Refused, Unavailable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.kubernetes.volume_claims import size_of
@@ -17,9 +19,9 @@ from veil.store.backup_records import BackedClaim
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId, Random
 from veil.wire.codec import decode, encode
-from veil.wire.peers.backups import BACKUP, BackupOrder, BackupProgress
+from veil.wire.peers.backups import BACKUP, OLD_BACKUP, BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.wire.policy import GROUPS_SINCE, release_of, version_text
-from veil.wire.presence import read_presence
+from veil.wire.presence import knows_claims, read_presence
 
 POLL_S = 0.5
 ASK_DEADLINE_S = 10.0
@@ -83,15 +85,23 @@ class Errands:
             copy=copy,
         )
 
-    async def run(self, place: str, order: BackupOrder, tell: Callable[[str], None] = lambda step: None) -> BackupProgress:
+    async def run(
+        self,
+        place: str,
+        order: BackupOrder,
+        tell: Callable[[str], None] = lambda step: None,
+        is_unwanted: Callable[[], bool] = lambda: False,
+    ) -> BackupAnswer:
         """Has the node at ``place`` carry the order out, and returns its last word. Raises Refused if the job failed.
 
+        Once ``is_unwanted``, the node is asked to stop. The answer then ``is_stopped``, or else the job has gone on to its end.
         Raises Conflict, MeshUnavailable if that node cannot be asked.
         """
-        silences, name = 0, self.name_at(place)
+        silences, name, may_stop = 0, self.name_at(place), self.can_stop(place)
         while True:
+            stops = may_stop and is_unwanted()
             try:
-                said = decode(await self._ask(self._able(place), encode(order)), BackupProgress)
+                said = await self._ask(place, BackupStop(id=order.id, claim=order.claim) if stops else order)
             except Unavailable as error:
                 silences += 1
                 if silences >= SILENCES_MAX or self.node_at(place) is None:
@@ -100,10 +110,18 @@ class Errands:
                 silences = 0
                 if said.error:
                     raise Refused(f"{name}: {said.error}")
-                if said.done:
+                if not said.done:
+                    tell(f"{name}: {said.step}")
+                elif stops and not said.is_stopped:
+                    may_stop = False
+                else:
                     return said
-                tell(f"{name}: {said.step}")
             await asyncio.sleep(POLL_S)
+
+    def can_stop(self, place: str) -> bool:
+        """True if the node at ``place`` is known to serve the protocol in which a restore can be stopped."""
+        member = member_at(self._mesh, place)
+        return member is not None and (member.peer == self._mesh.peer_id or knows_claims(member.metadata))
 
     def _able(self, place: str) -> PeerId:
         member = member_at(self._mesh, place)
@@ -115,7 +133,11 @@ class Errands:
             raise Conflict(f"{self._name_of(member.peer)} runs a release before {since}", hint="ask its operator to update it")
         return member.peer
 
-    async def _ask(self, peer: PeerId, payload: bytes) -> bytes:
+    async def _ask(self, place: str, asked: BackupOrder | BackupStop) -> BackupAnswer:
+        peer, payload = self._able(place), encode(asked)
         if peer == self._mesh.peer_id:
-            return await self._here(peer, payload)
-        return await self._mesh.request(peer, BACKUP, payload, deadline_s=ASK_DEADLINE_S)
+            return decode(await self._here(peer, payload), BackupAnswer)
+        if isinstance(asked, BackupStop) or self.can_stop(place):
+            return decode(await self._mesh.request(peer, BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupAnswer)
+        said = decode(await self._mesh.request(peer, OLD_BACKUP, payload, deadline_s=ASK_DEADLINE_S), BackupProgress)
+        return BackupAnswer(**asdict(said))

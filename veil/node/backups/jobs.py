@@ -4,15 +4,16 @@ import asyncio
 import logging
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
+from typing import Any
 
 from veil.access.access import Access
 from veil.errors import Conflict, LimitExceeded, VeilError
 from veil.node.backups.ledger import sentence
 from veil.types import Clock, PeerId
 from veil.wire.claims import ClaimAddress
-from veil.wire.codec import decode, encode
+from veil.wire.codec import decode, decode_one_of, encode
 from veil.wire.objects import object_id
-from veil.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupOrder, BackupProgress
+from veil.wire.peers.backups import BACKUP, TEXT_MAX_CHARS, BackupAnswer, BackupOrder, BackupStop
 
 log = logging.getLogger(__name__)
 
@@ -28,7 +29,7 @@ RESULT_KEPT_S = 120.0
 ABANDONED_S = 300.0
 """A job is stopped when no home node has asked about it for this long."""
 
-CarryOut = Callable[[BackupOrder, Callable[[str], None]], Awaitable[BackupProgress]]
+CarryOut = Callable[[BackupOrder, Callable[[str], None]], Awaitable[BackupAnswer]]
 """Does a job, and reports its steps to the second argument."""
 
 
@@ -37,29 +38,57 @@ class _Job:
     claim: ClaimAddress
     action: str
     asked_s: float
-    progress: BackupProgress = field(default_factory=lambda: BackupProgress(step="starting"))
+    progress: BackupAnswer = field(default_factory=lambda: BackupAnswer(step="starting"))
     task: asyncio.Task[None] = field(init=False)
 
 
 class BackupJobs:
-    """Serves the protocol. It keeps nothing on disk: an order brings the repository's password along."""
+    """Serves the protocol. It keeps nothing on disk: an order brings the repository's password along.
 
-    def __init__(self, access: Access, clock: Clock, carry_out: CarryOut) -> None:
+    ``has_replaced`` says whether the restore with an ID has replaced a claim's data, also after a restart.
+    """
+
+    def __init__(
+        self, access: Access, clock: Clock, carry_out: CarryOut, *, has_replaced: Callable[[ClaimAddress, bytes], bool]
+    ) -> None:
+        self._has_replaced = has_replaced
         self._access = access
         self._clock = clock
         self._carry_out = carry_out
         self._jobs: dict[tuple[str, bytes], _Job] = {}
 
     async def serve(self, sender: PeerId, payload: bytes) -> bytes:
-        """Starts the order's job unless it is known, and returns how it fares. Raises WireInvalid."""
-        order = decode(payload, BackupOrder)
+        """Starts an order's job unless it is known, or stops one, and returns how it fares. Raises WireInvalid."""
+        kinds: tuple[Any, Any] = BackupOrder, BackupStop
+        return encode(self._answer(sender, decode_one_of(payload, *kinds)))
+
+    async def serve_old(self, sender: PeerId, payload: bytes) -> bytes:
+        """Serves a home node before 0.8.0."""
+        return encode(self._answer(sender, decode(payload, BackupOrder)).in_old_form())
+
+    def _answer(self, sender: PeerId, asked: BackupOrder | BackupStop) -> BackupAnswer:
         try:
-            self._access.check(BACKUP, sender, object_id(order.claim.namespace, "")[:16])
-            job = self._jobs.get((order.claim.namespace, order.id)) or self._start(order)
+            self._access.check(BACKUP, sender, object_id(asked.claim.namespace, "")[:16])
+            if isinstance(asked, BackupStop):
+                return self._stop(asked)
+            job = self._jobs.get((asked.claim.namespace, asked.id)) or self._start(asked)
         except VeilError as error:
-            return encode(_failure(sentence(error)))
+            return _failure(sentence(error))
         job.asked_s = self._clock.monotonic_s()
-        return encode(job.progress)
+        return job.progress
+
+    def _stop(self, stop: BackupStop) -> BackupAnswer:
+        """A job may replace the data until it has ended. If it did so while it was being stopped, its order starts it again."""
+        job = self._jobs.get(key := (stop.claim.namespace, stop.id))
+        has_replaced, has_ended = self._has_replaced(stop.claim, stop.id), job is None or job.task.done()
+        if job is not None and job.task.cancelling():
+            if has_ended:
+                del self._jobs[key]
+        elif has_replaced:
+            return BackupAnswer(done=True)
+        elif job is not None:
+            job.task.cancel()
+        return BackupAnswer(done=has_ended, step="stopping", is_stopped=has_ended and not has_replaced)
 
     async def sync(self) -> None:
         """Forgets old results, and stops the jobs that no home node follows."""
@@ -90,7 +119,7 @@ class BackupJobs:
         """A restore first stops the jobs ``before`` it: the data is about to be replaced."""
 
         def tell(step: str) -> None:
-            job.progress = BackupProgress(step=step[:TEXT_MAX_CHARS])
+            job.progress = BackupAnswer(step=step[:TEXT_MAX_CHARS])
 
         try:
             for other in before:
@@ -106,5 +135,5 @@ class BackupJobs:
                 job.progress = _failure(f"the {order.action} was broken off")
 
 
-def _failure(why: str) -> BackupProgress:
-    return BackupProgress(done=True, error=why[:TEXT_MAX_CHARS])
+def _failure(why: str) -> BackupAnswer:
+    return BackupAnswer(done=True, error=why[:TEXT_MAX_CHARS])

@@ -4,30 +4,31 @@
 2. The claims are held: no program starts on them. If their node is gone they lose their place, and placement finds another.
 3. That node fetches and checks each copy, and only then exchanges the directories.
 4. The result is recorded, and then the claims are released. After a failure they get their old place back in the same write.
+
+To cancel, any home node marks the order. The restore then fails, unless the claim's node says that it has replaced the data.
 """
 
 import asyncio
 import dataclasses
 import logging
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable
 from functools import partial
 
 from msgspec.structs import replace
 
-from veil.errors import Conflict, DeadlineExceeded, MeshUnavailable, NotFound, VeilError
+from veil.errors import Conflict, DeadlineExceeded, MeshUnavailable, NotFound, RestoreNeedsConfirmation, VeilError
 from veil.manifest.claims import as_own, claims_of, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.steering import goes_by_claims
-from veil.node.backups.choice import bound_together, chosen_copy
+from veil.node.backups.choice import ClaimCopies, bound_together, copy_to_restore
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
 from veil.objects.claims.of_replicas import lacking_claims
 from veil.objects.claims.uses import begun_at, instances_using
-from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, state_of
+from veil.store.backup_records import BackedClaim, BackupState, RestoreOrder, backed_claim, backed_claims, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Random
 from veil.wire.codec import sha256
-from veil.wire.peers.backups import ListedCopy
 from veil.wire.steering import same_place
 
 log = logging.getLogger(__name__)
@@ -49,18 +50,24 @@ class Restores:
         self._random = random
 
     async def order(
-        self, claim: BackedClaim, at: str, copies_of: Callable[[BackedClaim], Awaitable[Sequence[ListedCopy]]]
+        self, claim: BackedClaim, at: str, copies_of: Callable[[BackedClaim], Awaitable[ClaimCopies]], *, confirmed: bool
     ) -> None:
-        """Records the order. Raises NotFound, Conflict, InvalidInput, and changes nothing then."""
+        """Records the order. Raises NotFound, Conflict, InvalidInput, RestoreNeedsConfirmation, and changes nothing then."""
         if is_terminating(claim.stored):
             raise Conflict(f"{claim.name} is deleted", hint=f"take that back first: `veil undelete pvc/{claim.name}`")
         moves = self._errands.node_at(claim.place) is None
         others = self._companions(claim) if moves and claim.place else []
         bare = self._bare(claim) if moves and claim.place else []
-        copies = {claim.name: chosen_copy(claim.name, await copies_of(claim), at)}
+        for one in (claim, *others):
+            _require_idle(one, state_of(one, self._store))
+        copies = {claim.name: copy_to_restore(await copies_of(claim), at, confirmed=confirmed)}
         for other in others:
             is_id = bool(at) and copies[claim.name].id.startswith(at)
-            copies[other.name] = chosen_copy(other.name, await copies_of(other), "" if is_id else at)
+            try:
+                copies[other.name] = copy_to_restore(await copies_of(other), "" if is_id else at, confirmed=confirmed)
+            except RestoreNeedsConfirmation as error:
+                hint = f"{other.name} moves with {claim.name}: `--at TIME` takes older copies of both; `--yes` restores these"
+                raise RestoreNeedsConfirmation(error.message, hint=hint) from None
         for one in (claim, *others):
             self._errands.order(one, "restore")
             _require_idle(one, state_of(one, self._store))
@@ -78,6 +85,37 @@ class Restores:
             return replace(state, restore=new)
 
         await self._ledger.change(claim, ordered)
+
+    async def cancel(self, claim: BackedClaim) -> None:
+        """Marks the claim's order as unwanted. Raises Conflict if it is known to be too late, and what the ledger raises."""
+
+        def unwanted(state: BackupState) -> BackupState:
+            assert state.restore is not None
+            is_open = state.restore.id == order.id and state.restore.phase == "Restoring"
+            return replace(state, restore=replace(state.restore, unwanted=True)) if is_open else state
+
+        order = self._open_order(claim)
+        if self._errands.node_at(claim.place) and not self._errands.can_stop(claim.place):
+            raise Conflict(
+                f"{self._errands.name_at(claim.place)} runs a release before 0.8.0, which cannot stop a restore, so it goes on",
+                hint="that node keeps the data of before for seven days",
+            )
+        await self._ledger.change(claim, unwanted)
+
+    def _open_order(self, claim: BackedClaim) -> RestoreOrder:
+        """Raises Conflict unless the claim has an order of its own that has no result yet."""
+        order, shows = state_of(claim, self._store).restore, f"`veil get pvc {claim.name} -o yaml` shows the last restore"
+        if order is not None and order.phase == "Restoring":
+            return order
+        for other in backed_claims(self._store, claim.namespace):
+            theirs = state_of(other, self._store).restore
+            if theirs is not None and theirs.phase == "Restoring" and claim.name in theirs.copies:
+                raise Conflict(
+                    f"{claim.name} is restored with {other.name}", hint=f"run `veil restore pvc/{other.name} --cancel`"
+                )
+        if order is not None and order.phase == "Restored":
+            raise Conflict(f"it is too late: the last restore of {claim.name} has replaced its data", hint=shows)
+        raise Conflict(f"{claim.name} is not being restored", hint=shows)
 
     def _companions(self, claim: BackedClaim) -> list[BackedClaim]:
         """Returns the other claims that have to leave the lost node with it. Raises Conflict if one of them has no copies."""
@@ -137,6 +175,10 @@ class Restores:
 
         await self._ledger.change(claim, advanced)
 
+    def _is_unwanted(self, claim: BackedClaim) -> bool:
+        order = state_of(claim, self._store).restore
+        return order is not None and order.unwanted
+
     def _claims(self, claim: BackedClaim, order: RestoreOrder) -> list[BackedClaim]:
         """Returns the claims that get a copy, and those of the replica that move along or are held along.
 
@@ -155,14 +197,19 @@ class Restores:
         for one in self._claims(claim, order):
             await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=True)
         place, notes = await self._place(claim, order, tell), list(order.notes)
+        cancelled = replace(order, phase="Failed", cancelled=True, message="it was cancelled, and the data is as it was")
+        if place is None:
+            return cancelled
         for one in (one for one in self._claims(claim, order) if one.name in order.copies):
             job = sha256(f"{order.id}/{one.name}".encode())[:16]
             errand = self._errands.order(one, "restore", copy=order.copies[one.name].id, id=job)
-            notes += (await self._errands.run(place, errand, tell)).notes
+            if (said := await self._errands.run(place, errand, tell, partial(self._is_unwanted, claim))).is_stopped:
+                return cancelled
+            notes += said.notes
         return replace(order, phase="Restored", message=f"its data is on {self._errands.name_at(place)}", notes=tuple(notes))
 
-    async def _place(self, claim: BackedClaim, order: RestoreOrder, tell: Callable[[str], None]) -> str:
-        """Waits until all claims of the order are on one node that is alive, and returns its place."""
+    async def _place(self, claim: BackedClaim, order: RestoreOrder, tell: Callable[[str], None]) -> str | None:
+        """Waits until all claims of the order are on one node that is alive, and returns its place; None if it is cancelled."""
         until_s = self._clock.monotonic_s() + NODE_WAIT_S
         while self._clock.monotonic_s() < until_s:
             claims = self._claims(claim, order)
@@ -175,6 +222,8 @@ class Restores:
                     raise MeshUnavailable(f"{self._errands.name_at(one.place)} went down", hint="run `veil restore` again")
                 if not self._runs_there(one):
                     await self._ledger.steer(one, check=partial(self._ledger.require_order, claim, order), held=True, place="")
+            if self._is_unwanted(claim):
+                return None
             tell("waiting for a node to accept a workload that uses the claim")
             await asyncio.sleep(LOOK_S)
         raise DeadlineExceeded(
@@ -189,4 +238,7 @@ class Restores:
 
 def _require_idle(claim: BackedClaim, state: BackupState) -> None:
     if claim.is_held or state.is_restoring:
-        raise Conflict(f"{claim.name} is being restored", hint=f"`veil backup list pvc/{claim.name}` shows how far that is")
+        raise Conflict(
+            f"{claim.name} is being restored",
+            hint=f"`veil backup list pvc/{claim.name}` shows how far that is, and `--cancel` ends it",
+        )

@@ -2,8 +2,9 @@
 
 import asyncio
 import logging
-from collections.abc import Awaitable, Callable, Coroutine, Sequence
+from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import dataclass, field
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -11,14 +12,15 @@ from veil.backups.copies import CANNOT_RESTORE
 from veil.errors import Conflict, NotFound, VeilError
 from veil.manifest.backups import EVERY
 from veil.manifest.schemas import API_VERSION
-from veil.node.backups.choice import RETRY_S, is_due
+from veil.node.backups.choice import RETRY_S, ClaimCopies, is_due
 from veil.node.backups.errands import Errands
 from veil.node.backups.ledger import BackupLedger, sentence
 from veil.node.backups.restores import Restores
+from veil.objects.claims.views import held_condition
 from veil.store.backup_records import BackedClaim, BackupState, backed_claim, backed_claims, backup_status, state_of
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, rfc3339
-from veil.wire.peers.backups import BackupProgress, ListedCopy
+from veil.wire.peers.backups import BackupAnswer
 from veil.wire.policy import GROUPS_SINCE, Release, version_text
 
 log = logging.getLogger(__name__)
@@ -142,26 +144,30 @@ class BackupSupervision:
         report_of_job = job and {"done": job.task.done(), "step": job.step, "error": job.error, "notes": [*job.notes]}
         return report | {
             "status": backup_status(claim, state),
-            "items": _shown(state.copies),
+            "items": _shown(ClaimCopies(name=name, copies=state.copies, earlier=state.earlier)),
             "notes": [],
             "copying": report_of_job,
             "restoreStep": restoring.error or restoring.step if restoring else "",
         }
 
     async def listed(self, namespace: str, name: str) -> Obj:
-        copies, notes = await self._copies(self._claim(namespace, name))
-        return self.report(namespace, name) | {"items": _shown(copies), "notes": notes}
+        known = await self._copies(self._claim(namespace, name))
+        return self.report(namespace, name) | {"items": _shown(known), "notes": [known.note] if known.note else []}
 
-    async def _copies(self, claim: BackedClaim) -> tuple[Sequence[ListedCopy], list[str]]:
+    async def _copies(self, claim: BackedClaim) -> ClaimCopies:
         """Asks the repository, through the claim's node or else from here. The record answers where that fails."""
         place = claim.place if self._errands.node_at(claim.place) else self._standing.place
+        known = partial(ClaimCopies, name=claim.name, is_waiting=held_condition(claim.stored) is not None)
         try:
-            return (await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)).copies, []
+            said = await asyncio.wait_for(self._errands.run(place, self._errands.order(claim, "list")), LIST_WAIT_S)
+            is_empty = not claim.place or (place == claim.place and said.is_empty)
+            return known(copies=said.copies, earlier=said.earlier, has_files=not is_empty)
         except VeilError as error:
             why = sentence(error)
         except TimeoutError:
             why = f"no answer within LIST_WAIT_S={LIST_WAIT_S:g} seconds"
-        return state_of(claim, self._store).copies, [f"the repository was not read, so these are the recorded copies: {why}"]
+        state, note = state_of(claim, self._store), f"the repository was not read, so these are the recorded copies: {why}"
+        return known(copies=state.copies, earlier=state.earlier, has_files=bool(claim.place), note=note)
 
     def copy_now(self, namespace: str, name: str) -> Obj:
         claim = self._claim(namespace, name)
@@ -174,7 +180,7 @@ class BackupSupervision:
         self._copying[_key(claim)] = _follow(claim, lambda job: self._copy(claim, job))
         return self.report(namespace, name)
 
-    async def restore(self, namespace: str, name: str, at: str) -> Obj:
+    async def restore(self, namespace: str, name: str, at: str, *, confirmed: bool = False) -> Obj:
         if self._standing.least_version() < GROUPS_SINCE:
             since = version_text(GROUPS_SINCE)
             raise Conflict(
@@ -182,15 +188,19 @@ class BackupSupervision:
                 hint=f"ask an administrator to run `veil policy set --least-version {since}` once all nodes are updated",
             )
 
-        async def copies_of(claim: BackedClaim) -> Sequence[ListedCopy]:
-            copies, notes = await self._copies(claim)
-            if notes and not copies:
-                raise NotFound(f"no copy of {claim.name} is known, so nothing was changed", hint=notes[0])
-            return copies
+        async def copies_of(claim: BackedClaim) -> ClaimCopies:
+            known = await self._copies(claim)
+            if known.note and not known.copies:
+                raise NotFound(f"no copy of {claim.name} is known, so nothing was changed", hint=known.note)
+            return known
 
-        await self._restores.order(self._claim(namespace, name), at, copies_of)
+        await self._restores.order(self._claim(namespace, name), at, copies_of, confirmed=confirmed)
         if self._standing.acts(namespace):
             self._look(self._claim(namespace, name))
+        return self.report(namespace, name)
+
+    async def cancel_restore(self, namespace: str, name: str) -> Obj:
+        await self._restores.cancel(self._claim(namespace, name))
         return self.report(namespace, name)
 
 
@@ -212,9 +222,9 @@ def _follow(claim: BackedClaim, work: Callable[[_Followed], Coroutine[None, None
     return job
 
 
-def _copied(state: BackupState, said: BackupProgress, at_s: int) -> BackupState:
+def _copied(state: BackupState, said: BackupAnswer, at_s: int) -> BackupState:
     """A copy that cannot be restored counts as a failure too: no user reads the notes of a scheduled copy."""
-    state = replace(state, copies=said.copies, copied_s=at_s)
+    state = replace(state, copies=said.copies, earlier=said.earlier, copied_s=at_s)
     obstacle = next((note for note in said.notes if note.startswith(CANNOT_RESTORE)), "")
     return _failed(state, obstacle, at_s) if obstacle else replace(state, failing=False)
 
@@ -232,5 +242,9 @@ def _key(claim: BackedClaim) -> _Key:
     return claim.namespace, claim.name
 
 
-def _shown(copies: Sequence[ListedCopy]) -> list[Obj]:
-    return [{"id": one.id, "time": rfc3339(one.at_s), "sizeBytes": one.size_bytes} for one in copies]
+def _shown(known: ClaimCopies) -> list[Obj]:
+    return [
+        {"id": one.id, "time": rfc3339(one.at_s), "sizeBytes": one.size_bytes, "emptied": known.fuller_than(one) is not None}
+        | ({} if known.earlier is None else {"ofEarlierClaim": one.id in known.earlier})
+        for one in known.copies
+    ]

@@ -5,7 +5,6 @@ import base64
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from pathlib import Path
 
 import msgspec
 
@@ -14,16 +13,18 @@ from veil.backups.engine import BackupEngine
 from veil.backups.secret import ClaimRepository, claim_secret, parse_repository
 from veil.backups.slots import NamespaceSlots
 from veil.errors import Forbidden, InvalidInput, LimitExceeded
+from veil.node.backups.directories import is_empty, note_restore, place_aside, was_replaced
 from veil.node.backups.local_claims import LocalClaims
 from veil.store.backup_records import BackedClaim
 from veil.types import Clock, Obj, ObjectId
+from veil.wire.claims import ClaimAddress
 from veil.wire.objects import object_id
 from veil.wire.peers.backups import (
     ACCESS_MAX_BYTES,
     COPIES_LISTED_MAX,
     TEXT_MAX_CHARS,
+    BackupAnswer,
     BackupOrder,
-    BackupProgress,
     ListedCopy,
 )
 
@@ -65,7 +66,7 @@ class ClaimWork:
         self._has_directories = has_directories
         self._slots = NamespaceSlots(at_once)
 
-    async def carry_out(self, order: BackupOrder, tell: Tell) -> BackupProgress:
+    async def carry_out(self, order: BackupOrder, tell: Tell) -> BackupAnswer:
         """Returns the result of a job that has succeeded. Raises VeilError, OSError."""
         if not self._has_directories:
             raise Forbidden(
@@ -79,7 +80,10 @@ class ClaimWork:
         repository = parse_repository(values, order.claim.namespace, order.name)
         own = self._owns(object_id(order.claim.namespace, ""))
         if order.action == "list":
-            return _result(await self._engine.copies(repository, own=own))
+            listed = _result(order, await self._engine.copies(repository, own=own))
+            return msgspec.structs.replace(
+                listed, is_empty=await asyncio.to_thread(is_empty, self._claims.directory(order.claim))
+            )
         is_restore = order.action == "restore"
         if is_restore:
             await self._claims.require_accepted(order.claim)
@@ -92,7 +96,11 @@ class ClaimWork:
             await self._require(order, held=is_restore)
             return await (self._restore if is_restore else self._copy)(order, repository, tell, own=own)
 
-    async def _copy(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupProgress:
+    def has_replaced(self, claim: ClaimAddress, job: bytes) -> bool:
+        """True if the restore with that ID has put its copy in place."""
+        return was_replaced(self._claims.directory(claim), job)
+
+    async def _copy(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupAnswer:
         tell("copying")
         directory, progress = self._claims.directory(order.claim), partial(_tell_bytes, tell, "copying")
         copying = asyncio.ensure_future(
@@ -108,14 +116,15 @@ class ClaimWork:
         )
         await self._claims.while_here(order.claim, copying, held=False)
         made = copying.result()
-        return _result(made.kept, [note for note in (made.obstacle, made.warning) if note])
+        return _result(order, made.kept, [note for note in (made.obstacle, made.warning) if note])
 
-    async def _restore(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupProgress:
+    async def _restore(self, order: BackupOrder, repository: ClaimRepository, tell: Tell, *, own: bool) -> BackupAnswer:
         tell("stopping the programs that use the claim")
         await self._claims.stop_users(order.claim)
         tell("fetching the copy")
         directory, progress = self._claims.directory(order.claim), partial(_tell_bytes, tell, "fetching the copy")
-        old = await asyncio.to_thread(_place_aside, directory, int(self._clock.now_s() * 1000))
+        await asyncio.to_thread(note_restore, directory, order.id)
+        old = await asyncio.to_thread(place_aside, directory, int(self._clock.now_s() * 1000))
         restoring = asyncio.ensure_future(
             self._engine.restore(
                 repository, directory, size_bytes=order.size_bytes, copy_id=order.copy, old=old, progress=progress, own=own
@@ -131,21 +140,12 @@ class ClaimWork:
         await self._claims.stop_users(order.claim)  # a container that was prepared meanwhile has the directory of before
         if old:
             notes.append(f"the node keeps the data of before for seven days in claims/{old.parent.name}/{old.name}")
-        return _result((), notes)
+        return _result(order, (), notes)
 
     async def _require(self, order: BackupOrder, *, held: bool) -> None:
         await self._claims.require_here(order.claim, held=held)
         if any("dataset" in volume for one in self._claims.users(order.claim) for volume in one.spec.get("volumes") or ()):
             raise Forbidden("a program with a dataset uses the claim, so its data neither leaves the node nor is replaced")
-
-
-def _place_aside(directory: Path, now_ms: int) -> Path | None:
-    """Returns where the present data is to go; None if there is none. The node takes it for that of a deleted claim. Blocks."""
-    if not directory.is_dir() or not any(directory.iterdir()):
-        return None
-    home = directory.parent.with_name(f"{directory.parent.name}.before-{now_ms}")
-    home.mkdir(mode=0o700, exist_ok=True)
-    return home / directory.name
 
 
 def _tell_bytes(tell: Tell, step: str, done_bytes: int, total_bytes: int) -> None:
@@ -154,8 +154,11 @@ def _tell_bytes(tell: Tell, step: str, done_bytes: int, total_bytes: int) -> Non
     tell("checking" if is_whole else f"{step}: {done_bytes * 10 // total_bytes * 10} % of {total_bytes / 2**20:.0f} MiB")
 
 
-def _result(copies: Sequence[StoredCopy], notes: Sequence[str] = ()) -> BackupProgress:
-    listed = [ListedCopy(id=one.id, at_s=max(0, int(one.time_s)), size_bytes=one.size_bytes) for one in copies]
-    return BackupProgress(
-        done=True, copies=tuple(listed[-COPIES_LISTED_MAX:]), notes=tuple(one[:TEXT_MAX_CHARS] for one in notes)
+def _result(order: BackupOrder, copies: Sequence[StoredCopy], notes: Sequence[str] = ()) -> BackupAnswer:
+    newest = copies[-COPIES_LISTED_MAX:]
+    return BackupAnswer(
+        done=True,
+        copies=tuple(ListedCopy(id=one.id, at_s=max(0, int(one.time_s)), size_bytes=one.size_bytes) for one in newest),
+        earlier=tuple(one.id for one in newest if one.series not in ("", order.claim.uid.hex())),
+        notes=tuple(one[:TEXT_MAX_CHARS] for one in notes),
     )

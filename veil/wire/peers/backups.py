@@ -8,7 +8,11 @@ from veil.wire.claims import ClaimAddress
 from veil.wire.codec import Message
 from veil.wire.scalars import Bytes16, UInt
 
-BACKUP = "backup/1"
+BACKUP = "backup/2"
+"""Answers a BackupOrder or a BackupStop with a BackupAnswer."""
+
+OLD_BACKUP = "backup/1"
+"""Answers a BackupOrder with a BackupProgress. Nodes before 0.8.0 know this one alone."""
 
 TEXT_MAX_CHARS = 1000
 COPIES_LISTED_MAX = 400
@@ -41,6 +45,13 @@ class BackupOrder(Message, frozen=True, tag="veil/backup-order.1"):
     """The copy to restore."""
 
 
+class BackupStop(Message, frozen=True, tag="veil/backup-stop.1"):
+    """Ends the restore with that ``id``, unless it has replaced the data. It is sent again until the answer is ``done``."""
+
+    id: Bytes16
+    claim: ClaimAddress
+
+
 class ListedCopy(Message, frozen=True, tag="veil/listed-copy.1"):
     id: _CopyId
     at_s: Annotated[int, Meta(ge=0, lt=2**36)]
@@ -56,3 +67,17 @@ class BackupProgress(Message, frozen=True, tag="veil/backup-progress.1"):
     copies: Annotated[tuple[ListedCopy, ...], Meta(max_length=COPIES_LISTED_MAX)] = ()
     """The repository's copies after a copy or a listing, the oldest first."""
     notes: Annotated[tuple[_Text, ...], Meta(max_length=32)] = ()
+
+
+class BackupAnswer(BackupProgress, frozen=True, tag="veil/backup-progress.2"):
+    """Adds what a home node has to know before it lets a restore replace data, and after it has cancelled one."""
+
+    earlier: Annotated[tuple[_CopyId, ...], Meta(max_length=COPIES_LISTED_MAX)] | None = None
+    """Those of the copies that were made of an earlier claim of that name; None if the node does not say."""
+    is_empty: bool = False
+    """After a listing: true if the node has no file of the claim."""
+    is_stopped: bool = False
+    """After a BackupStop: true if the restore has ended, and has not replaced the data."""
+
+    def in_old_form(self) -> BackupProgress:
+        return BackupProgress(self.done, self.step, self.error, self.copies, self.notes)

@@ -28,13 +28,16 @@ from veil.objects.claims.of_replicas import lacking_claims
 from veil.store.objects import ObjectStore
 from veil.types import Obj, PeerId
 from veil.wire.claims import ClaimAddress
-from veil.wire.peers.backups import BackupOrder, BackupProgress, ListedCopy
+from veil.wire.codec import encode
+from veil.wire.peers.backups import BACKUP, BackupAnswer, BackupOrder, ListedCopy
 from veil.wire.policy import GROUPS_SINCE
+from veil.wire.presence import Presence, knows_claims
 from veil.wire.steering import place_of
 
 OLD_IDENTITY = Identity.generate()
 HOME, OLD, NEW = Identity.generate().peer_id, OLD_IDENTITY.peer_id, Identity.generate().peer_id
 NAMES = {HOME: "home", OLD: "old", NEW: "new"}
+SIZE_BYTES = 1000
 KEY = "the-key-of-the-whole-namespace"
 
 
@@ -46,7 +49,14 @@ class BackupHome:
     def __init__(self) -> None:
         self.store, self.clock = ObjectStore(None, reserve_rv=lambda count: 1), LoopClock()
         self.dead: set[PeerId] = set()
-        self.presence = b""
+        self.runs("0.8.0")
+        self.sizes: dict[str, int] = {}
+        """The bytes in each claim, where they are not SIZE_BYTES."""
+        self.series: dict[str, bytes] = {}
+        """The uid of the directory that each copy was made of."""
+        self.replaced: set[bytes] = set()
+        """The restores that have replaced the data, which they do in the last half of their time."""
+        self.replaces_when_stopped = False
         self.least_version = GROUPS_SINCE
         self.faults: dict[str, VeilError] = {}
         """What jobs raise, by their action."""
@@ -62,7 +72,10 @@ class BackupHome:
         """How long jobs take, by their action."""
         self.lags = False
         """True if the chain has newer records than the store."""
-        self._jobs = {peer: BackupJobs(cast(Any, self), self.clock, self._worker(peer)) for peer in NAMES}
+        self._jobs = {
+            peer: BackupJobs(cast(Any, self), self.clock, self._worker(peer), has_replaced=lambda _, job: job in self.replaced)
+            for peer in NAMES
+        }
         self.restart()
         data = {"RESTIC_REPOSITORY": "/copies", "RESTIC_PASSWORD": KEY}
         self.put("Secret", "veil-backup", {"data": {key: base64.b64encode(text.encode()).decode() for key, text in data.items()}})
@@ -84,19 +97,31 @@ class BackupHome:
         self.backups = BackupSupervision(store, clock, standing, errands, ledger, Restores(store, errands, ledger, clock, random))
 
     def _worker(self, peer: PeerId) -> Any:
-        async def carry_out(order: BackupOrder, tell: Callable[[str], None]) -> BackupProgress:
+        async def carry_out(order: BackupOrder, tell: Callable[[str], None]) -> BackupAnswer:
             self.orders.append((NAMES[peer], order))
-            await asyncio.sleep(self.lasts_s.get(order.action, 1))
+            try:
+                await asyncio.sleep(half_s := self.lasts_s.get(order.action, 1) / 2)
+            finally:
+                self.replaced |= {order.id} if self.replaces_when_stopped else set()
+            self.replaced |= {order.id} if order.action == "restore" and "restore" not in self.faults else set()
+            await asyncio.sleep(half_s)
             if order.action in self.faults:
                 raise self.faults[order.action]
-            copies = self.copies.setdefault(order.name, [])
+            copies, size = self.copies.setdefault(order.name, []), self.sizes.get(order.name, SIZE_BYTES)
             if order.action == "copy":
-                copies.append(ListedCopy(id=f"{len(self.orders):08x}", at_s=int(self.clock.now_s())))
+                copies.append(ListedCopy(id=f"{len(self.series) + 1:08x}", at_s=int(self.clock.now_s()), size_bytes=size))
+                self.series[copies[-1].id] = order.claim.uid
             if order.action == "restore":
                 self.held_at_restore.append(self.steering(order.name)[1])
-            return BackupProgress(done=True, copies=tuple(copies), notes=self.notes)
+            earlier = tuple(one.id for one in copies if self.series.get(one.id, order.claim.uid) != order.claim.uid)
+            is_empty = not size or peer == HOME
+            return BackupAnswer(done=True, copies=tuple(copies), notes=self.notes, earlier=earlier, is_empty=is_empty)
 
         return carry_out
+
+    def runs(self, release: str) -> None:
+        """Sets the release of the other nodes."""
+        self.presence = encode(Presence(version=release, dialled="ByPeers"))
 
     async def close(self) -> None:
         for part in (self.backups, *self._jobs.values()):
@@ -112,7 +137,8 @@ class BackupHome:
     async def request(self, peer: PeerId, protocol: str, payload: bytes, *, deadline_s: float) -> bytes:
         if peer in self.dead:
             raise MeshUnavailable("no route")
-        return await self._jobs[peer].serve(HOME, payload)
+        assert (protocol == BACKUP) is knows_claims(self.presence)
+        return await (self._jobs[peer].serve if protocol == BACKUP else self._jobs[peer].serve_old)(HOME, payload)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         self.writes += 1

@@ -21,7 +21,7 @@ from veil.types import ReplicaKey
 from veil.wire.claims import ClaimAddress
 from veil.wire.codec import decode, encode
 from veil.wire.objects import Body, Envelope, encode_envelope, object_id
-from veil.wire.peers.backups import BackupOrder, BackupProgress
+from veil.wire.peers.backups import BackupAnswer, BackupOrder, BackupProgress, BackupStop
 from veil.wire.steering import Steering
 
 pytestmark = pytest.mark.looptime
@@ -171,9 +171,11 @@ async def test_a_restore_waits_until_the_agent_knows_that_it_has_to_start_nothin
 
 async def test_only_home_nodes_give_orders() -> None:
     node = DataNode()
-    jobs = BackupJobs(node.world.view.access, LoopClock(), node.work.carry_out)
-    said = decode(await jobs.serve(node.world.other.peer_id, encode(ORDER)), BackupProgress)
-    assert "are for home nodes" in said.error
+    jobs = BackupJobs(node.world.view.access, LoopClock(), node.work.carry_out, has_replaced=node.work.has_replaced)
+    stranger, stop = node.world.other.peer_id, BackupStop(id=ORDER.id, claim=ORDER.claim)
+    said = [decode(await jobs.serve_old(stranger, encode(ORDER)), BackupProgress)]
+    said += [decode(await jobs.serve(stranger, encode(asked)), BackupAnswer) for asked in (ORDER, stop)]
+    assert ["are for home nodes" in one.error for one in said] == [True] * 3
 
 
 async def test_a_node_that_has_accepted_no_data_of_the_namespace_restores_none() -> None:

@@ -17,7 +17,6 @@ from veil.node.backups.supervision import COPIES_AT_ONCE
 from veil.objects.claims.views import shown
 from veil.store.backup_records import backed_claims
 from veil.wire.codec import encode
-from veil.wire.presence import Presence
 
 pytestmark = pytest.mark.looptime
 DAY_S = 86400
@@ -104,7 +103,7 @@ async def test_what_prevents_copies_is_said(cause: str, words: str) -> None:
     home = BackupHome()
     if cause == "secret":
         home.store.delete("Secret", "default", "veil-backup")
-    home.presence = encode(Presence(version="0.5.0" if cause == "release" else "0.6.0", dialled="ByPeers"))
+    home.runs("0.5.0" if cause == "release" else "0.6.0")
     warnings = await home.claim(every="nightly" if cause == "annotation" else "daily")
     await home.skip(FIRST_COPY_AFTER_S)
     assert bool(warnings) is (cause != "release")
