@@ -46,7 +46,7 @@ def reasons(source: str) -> set[str]:
 
 
 CONDITIONS = {"Placed", "Available", "Progressing", "UnderReplicated", "DecryptionChecked", "KeysReady", "Active"}
-CONDITIONS |= {"Ready", "Reconciling", "Stalled", "Unknown", "Reachable", "EntranceOpen"}
+CONDITIONS |= {"Ready", "Reconciling", "Stalled", "Unknown", "Reachable", "EntranceOpen", "BackedUp"}
 
 
 def on_the_page() -> set[str]:
