@@ -80,10 +80,9 @@ def dump(value: Any, form: str) -> str:
         import json
 
         return printable_json(json.dumps(value, indent=2, ensure_ascii=False))
-    import yaml
+    from veil.manifest.values.yaml_text import as_yaml
 
-    written: str = yaml.safe_dump(value, sort_keys=False, allow_unicode=True)
-    return written.rstrip("\n")
+    return as_yaml(value).removesuffix("\n")
 
 
 def without_notes(obj: dict[str, Any]) -> dict[str, Any]:

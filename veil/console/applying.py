@@ -1,7 +1,6 @@
 """Manifests as text: checked here as `veil apply` does, and nothing is sent before all are valid; and objects to be changed."""
 
 import msgspec
-import yaml
 from aiohttp import web
 
 from veil.client.kinds import RESOURCES, of_object
@@ -11,19 +10,11 @@ from veil.console.upstream import FAILURES, Upstream
 from veil.errors import ManifestInvalid
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.manifest.validation.validate import read_given
+from veil.manifest.values.yaml_text import as_yaml
 from veil.types import Obj
 
 MANAGER = "veil"
 """As `veil apply`, so that a manifest can be applied by either."""
-
-
-class _Readable(yaml.SafeDumper):
-    """Texts of several lines are written as such."""
-
-
-_Readable.add_representer(
-    str, lambda dumper, text: dumper.represent_scalar("tag:yaml.org,2002:str", text, style="|" if "\n" in text else None)
-)
 
 
 async def respond(request: web.Request, node: Upstream, namespace: str) -> web.Response:
@@ -65,7 +56,7 @@ async def show(request: web.Request, node: Upstream) -> web.Response:
         return refusal(answer.status, obj["message"])
     metadata = {part: value for part in ("name", "namespace", "labels") if (value := obj["metadata"].get(part))}
     manifest = {"apiVersion": obj["apiVersion"], "kind": obj["kind"], "metadata": metadata, "spec": obj["spec"]}
-    return web.Response(text=yaml.dump(manifest, Dumper=_Readable, sort_keys=False, allow_unicode=True))
+    return web.Response(text=as_yaml(manifest))
 
 
 async def _apply(obj: Obj, written_as: str, node: Upstream, *, source: str, dry_run: bool) -> str:

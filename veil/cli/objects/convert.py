@@ -7,7 +7,6 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 import click
-import yaml
 
 from veil.cli.output import print_warning
 
@@ -111,25 +110,12 @@ def _content(path: Path) -> bytes:
 
 def printed(manifests: "list[Converted]") -> str:
     """Returns the manifests as one file, each below the remarks on it."""
+    from veil.manifest.values.yaml_text import as_yaml
+
     documents = []
     for obj, remarks, _ in manifests:
-        body: str = yaml.dump(obj, Dumper=_Readable, sort_keys=False, allow_unicode=True, width=120)
-        documents.append("".join(f"# {remark}\n" for remark in remarks) + body)
+        documents.append("".join(f"# {remark}\n" for remark in remarks) + as_yaml(obj, width=120))
     return "---\n".join(documents)
-
-
-class _Readable(yaml.SafeDumper):
-    """Writes YAML without aliases, and with files as they are."""
-
-    def ignore_aliases(self, data: object) -> bool:
-        return True
-
-
-def _text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
-    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style="|" if "\n" in text else None)
-
-
-_Readable.add_representer(str, _text)
 
 
 def _found(file: Path | None) -> Path:

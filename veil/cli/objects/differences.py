@@ -4,29 +4,14 @@ from collections.abc import Iterator
 from difflib import unified_diff
 from typing import Any
 
-import yaml
-
 from veil.manifest.validation.explain import MASK
+from veil.manifest.values.yaml_text import as_yaml
 from veil.types import Obj
 
 CONTEXT_LINES = 3
 
 _COMPARED = ("name", "namespace", "labels")
 """These fields of metadata are compared. The rest is each node's own."""
-
-
-class _Dumper(yaml.SafeDumper):
-    """Texts of several lines stand line by line, so that a change of one is a change of one."""
-
-    def ignore_aliases(self, data: Any) -> bool:
-        return True
-
-
-def _text(dumper: yaml.SafeDumper, text: str) -> yaml.ScalarNode:
-    return dumper.represent_scalar("tag:yaml.org,2002:str", text, style="|" if "\n" in text else None)
-
-
-_Dumper.add_representer(str, _text)
 
 
 def difference(before: Obj | None, after: Obj | None, name: str) -> list[str]:
@@ -56,8 +41,7 @@ def _copied(value: Any) -> Any:
 def _lines(obj: Obj) -> list[str]:
     if not obj:
         return []
-    text: str = yaml.dump(obj, Dumper=_Dumper, allow_unicode=True, width=10_000)
-    return text.rstrip("\n").split("\n")
+    return as_yaml(obj, sort_keys=True, width=10_000).rstrip("\n").split("\n")
 
 
 def _mark_credentials(before: Obj | None, after: Obj | None, old: Obj, new: Obj) -> bool:
