@@ -61,6 +61,14 @@ def _ours(spec: Obj) -> None:
         template["identity"] = OWN_NAME
         if ends(template):
             spec["parallelism"] = 1
+        elif _names_a_claim(template):
+            spec["strategy"] = {"type": "Recreate"}  # a Pod is one program: its successor must not open the same files beside it
+
+
+def _names_a_claim(template: Obj) -> bool:
+    """No schema has checked the template yet."""
+    volumes = template.get("volumes")
+    return isinstance(volumes, list) and any(isinstance(one, dict) and "persistentVolumeClaim" in one for one in volumes)
 
 
 def pod_of(workload: Obj) -> Obj:

@@ -88,3 +88,14 @@ def test_two_cannot_have_one_name() -> None:
     workload["spec"]["replicas"] = 2
     with pytest.raises(ManifestInvalid, match="cannot have one name"):
         validate_object(workload)
+
+
+@pytest.mark.parametrize(
+    ("volume", "strategy"), [({"persistentVolumeClaim": {"claimName": "files"}}, {"type": "Recreate"}), ({"emptyDir": {}}, None)]
+)
+def test_a_pod_on_a_claim_ends_before_its_successor_starts(volume: dict[str, Any], strategy: object) -> None:
+    written = yaml.safe_load(RUN)
+    written["spec"]["volumes"] = [{"name": "files", **volume}]
+    workload = validate_object(written)
+    assert workload["spec"].get("strategy") == strategy
+    assert workload_of(pod_of(workload))["spec"].get("strategy") == strategy
