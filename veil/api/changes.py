@@ -5,10 +5,12 @@ The table follows Kubernetes where a change would lose data. Other fields that a
 Secret's type, can change here without harm.
 """
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import NamedTuple
+from uuid import UUID
 
 from veil.errors import FieldError, Forbidden, ManifestInvalid
+from veil.manifest.claims import address_of
 from veil.manifest.kubernetes.volume_claims import is_for_one_pod, size_of
 from veil.manifest.parse import Path, path_text
 from veil.manifest.steering import has_data, keeps_claims
@@ -42,10 +44,14 @@ def _claims_stay(live: Obj, spec: Obj) -> Iterator[Broken]:
     """A replica finds its data by the name of its claim. A further claim is harmless."""
     if is_unchecked(live) and not has_data(spec):
         yield (*_VOLUMES, 0, "claim"), "its replicas would run without their data: keep their claims, or ask a home node"
-    way_out = f"keep that name, or first run `veil delete workload/{live['metadata']['name']}`, which keeps the claims"
     for name, (index, _) in _claims(live["spec"]).items():
         if name not in _claims(spec):
-            yield (*_VOLUMES, index, "claim"), f"the claim {name} cannot be renamed or removed, because it holds data: {way_out}"
+            yield (*_VOLUMES, index, "claim"), _stays(name, live)
+
+
+def _stays(volume: str, live: Obj) -> str:
+    way_out = f"keep that name, or first run `veil delete workload/{live['metadata']['name']}`, which keeps the claims"
+    return f"the claim {volume} cannot be renamed or removed, because it holds data: {way_out}"
 
 
 def _claims_only_grow(live: Obj, spec: Obj) -> Iterator[Broken]:
@@ -96,6 +102,13 @@ def check_change(live: Obj, spec: Obj, written_at: Callable[[Path], Path]) -> No
     broken = [one for rule in (*rules.immutable, *rules.growing) for one in rule(live, spec)]
     if broken:
         raise ManifestInvalid([FieldError(path_text(written_at(path)), message) for path, message in broken])
+
+
+def check_unread_claims(live: Obj, spec: Obj, claims: Iterable[Obj], written_at: Callable[[Path], Path]) -> None:
+    """Raises ManifestInvalid if ``spec`` lacks a volume for which ``live`` has made one of ``claims``. Every node reads those."""
+    uid = UUID(live["metadata"]["uid"]).bytes
+    if lost := sorted({address.volume for one in claims if (address := address_of(one)).uid == uid} - _claims(spec).keys()):
+        raise ManifestInvalid([FieldError(path_text(written_at((*_VOLUMES, 0, "claim"))), _stays(one, live)) for one in lost])
 
 
 def is_unchecked(live: Obj) -> bool:

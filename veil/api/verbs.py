@@ -14,11 +14,11 @@ from dataclasses import dataclass, replace
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
 from veil.api.backups import record_rules
-from veil.api.changes import check_change, is_unchecked
+from veil.api.changes import check_change, check_unread_claims, is_unchecked
 from veil.api.field_managers import apply as apply_fields
 from veil.api.field_managers import noted
 from veil.api.fields import check_fields
-from veil.api.kinds import AUTOSCALER, BARE_POD, KINDS, POD, Kind
+from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
@@ -335,7 +335,7 @@ class Verbs:
                     hint="pods of a Job have OnFailure or Never, all others Always",
                 )
             if live is not None:
-                warnings += _checked_change(kind, live, admitted, options)
+                warnings += _checked_change(kind, live, admitted, options, self._store)
         elif kind.anchored and live is not None:
             warnings += check_metadata(new, live, form=written_as(kind))
         if by_hand and live is not None:
@@ -460,12 +460,15 @@ def _object(kind: Kind, obj: Obj) -> Obj:
     return {**obj, "apiVersion": expected, "kind": name, "metadata": dict(obj.get("metadata") or {})}
 
 
-def _checked_change(kind: Kind, live: Obj, admitted: Admitted, options: Options) -> tuple[str, ...]:
+def _checked_change(kind: Kind, live: Obj, admitted: Admitted, options: Options, store: ObjectStore) -> tuple[str, ...]:
     """Returns a warning for what this node cannot compare. Raises what :func:`check_change` raises."""
     form = WORKLOAD_FORMS.get(options.written_as) or written_as(kind)
-    check_change(live, admitted.spec, form.written_at if form else as_is)
-    unchecked = "this node cannot read the stored claims: check on a home node that their names stay and their sizes only grow"
-    return (unchecked,) if is_unchecked(live) else ()
+    written_at = form.written_at if form else as_is
+    check_change(live, admitted.spec, written_at)
+    if not is_unchecked(live):
+        return ()
+    check_unread_claims(live, admitted.spec, store.list(CLAIM.stored, live["metadata"]["namespace"]), written_at)
+    return ("this node cannot read the stored claim templates: check with `veil get pvc` that names stay and sizes only grow",)
 
 
 def _require_kind(live: Obj | None, options: Options) -> None:

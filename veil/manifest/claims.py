@@ -13,7 +13,10 @@ from veil.types import Obj
 from veil.wire.claims import ClaimAddress, address_at, claim_name
 
 STARTS_EMPTY = "veil.dev/starts-empty"
-"""With this label set to "true", a new claim does not wait while a node holds the data of a deleted one of its name."""
+"""With this label set to "true", a new claim does not wait while a node holds the data of a deleted one of its name.
+
+`veil discard` sets it to the claim's uid instead, so that an export of that claim does not discard the data of its successors.
+"""
 
 PROTECTION = "kubernetes.io/pvc-protection"
 """A deleted claim has this finalizer until no program uses it."""
@@ -72,7 +75,7 @@ def terminating(claim: Obj, now: str) -> Obj:
 
 def starts_empty(claim: Obj) -> bool:
     """True if its author wants no data of an earlier claim."""
-    return (claim["metadata"].get("labels") or {}).get(STARTS_EMPTY) == "true"
+    return (claim["metadata"].get("labels") or {}).get(STARTS_EMPTY) in ("true", claim["metadata"].get("uid", "true"))
 
 
 def _uid(obj: Obj) -> bytes:

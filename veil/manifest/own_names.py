@@ -5,6 +5,7 @@ objects again, which must keep working whatever was stored: :mod:`veil.manifest.
 stored ones.
 """
 
+import re
 from collections.abc import Iterator
 from difflib import get_close_matches
 from typing import Any, NamedTuple
@@ -33,6 +34,8 @@ WRITTEN_BY_VEIL = {
     *(f"{PREFIX}{name}" for name in ("begun-anew", "ending-since", "runs-since")),
 }
 """Users read these annotations back and apply them again, so they are accepted anywhere."""
+
+_STARTS_EMPTY_VALUE = re.compile(r"true|false|[-0-9a-f]{36}")
 
 _WITH_PODS_BELOW = ("Workload", cronjobs.KIND, "Namespace", "GitSource")
 """On other kinds an annotation for pods is harmless: tools copy one set of annotations to all objects."""
@@ -69,7 +72,12 @@ def _faults(obj: Obj) -> Iterator[_Fault]:
                 if not name.lower().startswith(PREFIX) or name in WRITTEN_BY_VEIL:
                     continue
                 where = (*path, field, name)
-                if field == "labels":
+                if name == f"{PREFIX}starts-empty":
+                    if field != "labels":
+                        yield _Fault(where, "has no effect as an annotation: write it as a label")
+                    elif not _STARTS_EMPTY_VALUE.fullmatch(str(value)):
+                        yield _Fault(where, 'has no effect with this value: write "true"', is_harmless=True)
+                elif field == "labels":
                     if meant := _meant(name, alike=0.85):
                         yield _Fault(where, f"has no effect as a label: write {meant} as an annotation")
                 elif name not in _OF_USERS:

@@ -9,6 +9,8 @@ from veil.api.validation import admissible
 from veil.errors import ManifestInvalid
 from veil.gitops.annotations import FROM_GIT
 from veil.gitops.plan import KEPT_NOTES
+from veil.manifest import own_names
+from veil.manifest.claims import STARTS_EMPTY
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.manifest.kubernetes.forms import form_of
 from veil.manifest.kubernetes.volume_claims import asked_of
@@ -46,6 +48,7 @@ def database(annotations: Obj) -> Obj:
         (at(database({}), "spec template", DAILY), "belongs on a PersistentVolumeClaim"),
         (database({"veil.dev/bakup": "daily"}), r"volumeClaimTemplates\[0\].*did you mean veil.dev/backup\?"),
         (at(plain("PersistentVolumeClaim", spec=asked_of("1Gi")), "", {"veil.dev/backups": "daily"}), "did you mean"),
+        (database({STARTS_EMPTY: "true"}), "write it as a label"),
         (at(plain("ConfigMap"), "", DAILY), "belongs on a PersistentVolumeClaim"),
     ],
 )
@@ -87,3 +90,9 @@ def test_a_stored_workload_is_still_scaled_and_its_file_is_refused() -> None:
 def test_a_stored_cronjob_still_runs() -> None:
     stored = ours(at(manifest({}, "CronJob"), "spec jobTemplate spec template", NO_NETWORK))
     admissible(workload_for(stored, "web-1"), None, "Strict")
+
+
+@pytest.mark.parametrize(("value", "warnings"), [("yes", 1), ("true", 0), ("5864b1d3-10f0-47fb-9732-e95a457d94cf", 0)])
+def test_a_claim_that_would_not_start_empty_gets_a_warning(value: str, warnings: int) -> None:
+    claim = at(plain("PersistentVolumeClaim", spec=asked_of("1Gi")), "", {STARTS_EMPTY: value}, "labels")
+    assert len(list(own_names.remarks(validate_object(claim)))) == warnings

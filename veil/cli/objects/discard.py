@@ -16,18 +16,21 @@ from veil.cli.output import dump
 def discard(connection: NodeConnection, claim: str, output: str, namespace: str) -> None:
     """Let a new PersistentVolumeClaim start empty, without the data of a deleted one of its name.
 
-    This sets the label veil.dev/starts-empty=true, which a manifest can also have. Once a program starts on the new claim,
-    `veil undelete` cannot bring the old data back. Its node removes it seven days after the deletion.
+    This holds for the present claim alone. Once a program starts on it, `veil undelete` cannot bring the old data back.
+    Its node removes that data seven days after the deletion.
     """
     from veil.client.kinds import CLAIMS
     from veil.errors import Conflict
-    from veil.manifest.claims import STARTS_EMPTY, starts_empty
+    from veil.manifest.claims import STARTS_EMPTY, is_terminating, starts_empty
 
     where, name = connection.namespace(namespace), claim_named(claim)
     with connection.client() as client:
         live = client.get(CLAIMS, name, where)
+        if is_terminating(live):
+            hint = "stop the pods that use it, apply it again when it is gone, and discard the data then"
+            raise Conflict(f"the claim {name} is still being deleted", hint=hint)
         if live["status"]["phase"] == "Bound" and not starts_empty(live):
             raise Conflict(f"the claim {name} waits for nothing, and keeps its data", hint=f"`veil delete pvc/{name}` ends it")
-        changed = client.patch(CLAIMS, name, {"metadata": {"labels": {STARTS_EMPTY: "true"}}}, where)
+        changed = client.patch(CLAIMS, name, {"metadata": {"labels": {STARTS_EMPTY: live["metadata"]["uid"]}}}, where)
     said = f"persistentvolumeclaim/{name} starts without the data of an earlier claim"
     click.echo(said if output == "text" else dump(changed, output))

@@ -23,5 +23,6 @@ def undelete(connection: NodeConnection, claim: str, output: str, namespace: str
     where, name = connection.namespace(namespace), claim_named(claim)
     with connection.client() as client, progress(f"taking {name} back"):
         back = client.send(claims.undelete(where, name))
-    said = f"persistentvolumeclaim/{name} has its data again, on {back['status'].get('veilNode')}"
+    node = back["status"].get("veilNode")
+    said = f"persistentvolumeclaim/{name} has its data again" + (f", on {node}" if node else "")
     click.echo(said if output == "text" else dump(back, output))

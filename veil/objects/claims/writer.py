@@ -1,6 +1,7 @@
 """Guards data in every write and deletion that the API, or a home node on its own, hands to the chain's writer."""
 
 import asyncio
+from contextlib import suppress
 from dataclasses import replace
 from uuid import UUID
 
@@ -10,7 +11,7 @@ from veil.channel.remarks import remark
 from veil.errors import Conflict, Forbidden, NotFound, Unavailable
 from veil.homes.acting import ActingHome
 from veil.manifest.claims import address_of, as_own, is_terminating, own_volumes, place_of_claim
-from veil.manifest.kubernetes.volume_claims import KIND
+from veil.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import (
     BY_CLAIMS,
@@ -23,6 +24,7 @@ from veil.manifest.steering import (
     places_of,
     steering_of,
 )
+from veil.manifest.values.quantity import parse_bytes
 from veil.mesh.places import member_at
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
@@ -192,6 +194,8 @@ class ClaimWriter:
     async def undelete(self, namespace: str, name: str) -> Obj:
         """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
         live = self._store.find(KIND, namespace, name)
+        notes = live["metadata"].get("annotations") if live is not None else None
+        is_gone = live is None
         if live is not None and is_terminating(live):
             await self.release(live)
             self._store.delete(KIND, namespace, name)
@@ -209,7 +213,20 @@ class ClaimWriter:
         claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
         status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}
         await self.write({**claim, "status": status})
+        if claim is live:
+            await self._warn_if_smaller(claim, held)
+        elif is_gone and not _is_made(claim):
+            remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
+        elif notes:  # Helm knows its claims by them
+            back = self._store.get(KIND, namespace, name)
+            self._store.put({**back, "metadata": back["metadata"] | {"annotations": notes}})
         return self._store.get(KIND, namespace, name)
+
+    async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
+        with suppress(Forbidden):
+            size, before = size_of(claim["spec"]), size_of((await self._as_it_was(deleted, None))["spec"])
+            if parse_bytes(size) < parse_bytes(before):
+                remark(f"the deleted claim had {before}, and this one has {size}: raise its size, or its pods may be evicted")
 
     async def _as_it_was(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
         envelope = deleted.envelope

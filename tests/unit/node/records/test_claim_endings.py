@@ -5,10 +5,13 @@ from collections.abc import AsyncIterator
 import pytest
 
 from tests.doubles.chain.registry import FakeChain
-from tests.unit.node.records.home import YOU, Home, a_home, claim, deployment, statefulset
+from tests.unit.node.records.home import YOU, Home, a_home, claim, deployment, statefulset, target
 from tests.unit.objects.world import namespace, valid
 from veil.agent.status import WAITING_FOR_CLAIM
+from veil.api.changes import is_unchecked
 from veil.api.targets import Options, parse_target
+from veil.channel.remarks import remarks_heard
+from veil.client.requests import APPLY
 from veil.errors import Conflict, Forbidden, ManifestInvalid, NotFound, VeilError
 from veil.manifest.claims import STARTS_EMPTY
 from veil.manifest.kubernetes.volume_claims import KIND
@@ -135,6 +138,52 @@ async def test_discarded_data_does_not_return_under_the_same_statefulset(home: H
     assert len(set(map(str, seen))) == 3
     with pytest.raises(Conflict, match="has data of its own"):
         await home.writer.undelete("default", "data-db-0")
+
+
+async def test_an_export_of_a_discarding_claim_discards_nothing_more(home: Home) -> None:
+    await with_deleted_claim(home)
+    await home.apply(statefulset())
+    labels = {STARTS_EMPTY: home.get("data-db-0")["metadata"]["uid"]}
+    await home.patch(KIND, "data-db-0", {"metadata": {"labels": labels}})
+    assert await home.start("db") is not None
+    await home.delete("StatefulSet", "db")
+    await home.delete(KIND, "data-db-0")
+    exported = claim("data-db-0")
+    exported["metadata"]["labels"] = labels
+    assert "no program starts on this claim yet" in "".join(await home.apply(exported))
+
+
+async def test_a_claim_that_returns_keeps_its_annotations_or_says_what_it_lacks(home: Home) -> None:
+    async def undelete() -> str:
+        with remarks_heard() as heard:
+            await home.writer.undelete("default", "files")
+        await home.read()
+        return "".join(heard)
+
+    await home.apply(claim("files", "3Gi"), deployment("web", "files"))
+    await home.start("web")
+    await home.patch(KIND, "files", {"metadata": {"annotations": {"helm.sh/resource-policy": "keep"}}})
+    await home.delete(KIND, "files")
+    assert await undelete() == ""
+    assert home.get("files")["metadata"]["annotations"]["helm.sh/resource-policy"] == "keep"
+    await home.delete("Deployment", "web")
+    await home.delete(KIND, "files")
+    assert "--take-ownership" in await undelete()
+    await home.delete(KIND, "files")
+    await home.apply(claim("files", "1Gi"))
+    assert "had 3Gi, and this one has 1Gi" in await undelete()
+
+
+async def test_a_node_that_cannot_read_the_template_lets_no_claim_be_renamed(home: Home) -> None:
+    await home.apply(statefulset())
+    await home.start("db")
+    other = Home(home.world, home.world.nodes[2])
+    await other.read()
+    live, asked = other.store.get("Workload", "default", "db"), Options(manager="test", force=True, dry_run=True)
+    assert is_unchecked(live)
+    with pytest.raises(ManifestInvalid, match="the claim data cannot be renamed"):
+        await other.verbs.patch(YOU, target("StatefulSet", "db"), APPLY, statefulset(volumes=("other",)), asked)
+    assert (await other.verbs.patch(YOU, target("StatefulSet", "db"), APPLY, statefulset(), asked)).warnings
 
 
 async def test_after_seven_days_the_node_removes_the_data_and_nothing_waits(home: Home) -> None:
