@@ -43,7 +43,7 @@ from veil.objects.naming import named
 from veil.objects.outcomes import SILENCE_MAX_S, Sight, sent, unsent
 from veil.objects.sealing import EpochKeys, ForHomes, Sealed, seal_for_homes, seal_parts
 from veil.objects.split import ObjectParts
-from veil.rollout.finished import RUN_AGAIN, lasting_outcome
+from veil.rollout.finished import RUN_AGAIN, lasting_outcome, runs_again
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.store.rows import ObjectRow
@@ -163,6 +163,8 @@ class ChainWriter:
                     await self._namespaces.anchor(parts.name, spec, (live or {}).get("spec") or {})
         seen = await self._await_generation(what, wanted, generation, sealed if demanded else None)
         log.info("anchored %s, generation %d", what, generation)
+        if live is not None and parts.kind == "Workload" and runs_again(live, spec):
+            remark(f"Job {parts.name} had finished, and runs again because its pod template has changed")
         withheld = ["resources"] if sealed is None and "resources" in withheld_from(live) else []
         envelope = decode(data, Envelope).with_annex(decode(annex, Annex)) if annex else decode(data, Envelope)
         written = with_spec(

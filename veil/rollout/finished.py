@@ -44,10 +44,7 @@ def lasting_outcome(live: Obj, spec: Obj) -> WorkOutcome | None:
     """
     if not is_job(spec) or (outcome := outcome_of(live)) is None:
         return None
-    unread = withheld_from(live)
-    if "template" not in unread and (
-        not is_job(live["spec"]) or _pods(live["spec"]) != _pods(spec_without(unread, {"spec": spec}))
-    ):
+    if _has_other_pods(live, spec):
         return None
     if outcome.replicas < spec["replicas"] != spec["parallelism"]:
         raise Forbidden(
@@ -55,6 +52,18 @@ def lasting_outcome(live: Obj, spec: Obj) -> WorkOutcome | None:
             hint=f"{RUN_AGAIN}, or give the new work another name",
         )
     return outcome._replace(replicas=max(outcome.replicas, spec["replicas"]))
+
+
+def runs_again(live: Obj, spec: Obj) -> bool:
+    """True if ``spec`` starts another run of a finished Job."""
+    return is_job(spec) and outcome_of(live) is not None and _has_other_pods(live, spec)
+
+
+def _has_other_pods(live: Obj, spec: Obj) -> bool:
+    unread = withheld_from(live)
+    return "template" not in unread and (
+        not is_job(live["spec"]) or _pods(live["spec"]) != _pods(spec_without(unread, {"spec": spec}))
+    )
 
 
 def _pods(spec: Obj) -> Obj:

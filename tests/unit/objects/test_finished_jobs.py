@@ -111,7 +111,10 @@ async def test_more_completions_are_refused(world: World) -> None:
 
 
 async def test_other_pods_are_other_work(world: World) -> None:
-    after = await changed(world, await finished(world, a_job()), a_job("busybox:2"))
+    live = await finished(world, a_job())
+    with remarks_heard() as said:
+        after = await changed(world, live, a_job("busybox:2"))
+    assert said == ["Job hello had finished, and runs again because its pod template has changed"]
     assert plan(desired_of(after), []).create == ((3, 0),)
 
 
