@@ -109,12 +109,14 @@ def _diagnoses(client: "BlockingClient", target: str, where: str) -> list[Diagno
     if resource.kind == CLAIMS.kind and name:
         claim = client.get(CLAIMS, name, where)
         return [_diagnosis(CLAIMS.kind, claim, "Bound", condition_of(claim))]
+    if resource.kind in ("Deployment", "StatefulSet", "DaemonSet", "Job"):
+        resource = WORKLOADS
     if resource not in (INSTANCES, WORKLOADS, PODS) or not name:
         hint = "name an instance, workload/NAME, pvc/NAME, service/NAME, ingress/NAME or gitsource/NAME; or use `veil describe`"
         raise ConfigInvalid(f"`veil why` cannot explain {target!r}", hint=hint)
     if resource != WORKLOADS and (instance := client.find(INSTANCES, name, where)):
         return of_instance(instance)
-    workload = client.find(WORKLOADS, name, where) if resource == WORKLOADS or not slash else None
+    workload = client.find(WORKLOADS, name, where) if resource != INSTANCES or not slash else None  # a single Pod is one
     if workload is None:
         raise NotFound(
             f"there is no {'workload' if resource == WORKLOADS else 'instance'} {name} in namespace {where}",

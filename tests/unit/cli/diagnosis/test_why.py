@@ -200,6 +200,12 @@ async def test_why_a_service_leads_nowhere(served: FakeNode, veil: Veil) -> None
     assert "PortsOpen" not in out
 
 
+@pytest.mark.parametrize("kind", ["pod", "statefulset"])
+async def test_why_accepts_the_names_that_kubectl_shows(served: FakeNode, veil: Veil, kind: str) -> None:
+    served.store.put(a_workload() | {"status": {"conditions": [condition("Placed", "NoNodeFits")]}})
+    assert "NoNodeFits" in (await veil("why", f"{kind}/hello")).out
+
+
 def test_what_this_node_is_not_told_is_said_once() -> None:
     (finding,) = of_workload(withheld(), [])
     assert (finding.reason, finding.cause) == ("Withheld", Cause.WITHHELD)

@@ -115,7 +115,7 @@ RUNNING: dict[str, tuple[Cause, str, str]] = {
         Cause.CONTAINER,
         "It exceeded a disk limit, or was furthest above its request when its node ran short. The node stopped it and deleted "
         "its containers, logs and temporary volumes. The message says why.",
-        "Ask for more ephemeral-storage or a larger sizeLimit, write less, or keep data elsewhere. It restarts after a pause, "
+        "Raise the claim's size, the sizeLimit or ephemeral-storage, or write less. It restarts after a pause, "
         "unless its restartPolicy is Never.",
     ),
     "DiskPressure": (
