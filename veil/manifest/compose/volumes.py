@@ -103,8 +103,14 @@ def _volume(draft: ServiceDraft, mount: _Mount) -> None:
             f"{mount.source}: its data is at {device} ({kind}): mount that on a node, and name it in a volume nfs or hostPath"
         )
     else:
-        source = mount.source or f"{draft.name}{mount.target}"
+        source = _first_alias(draft, said) or mount.source or f"{draft.name}{mount.target}"
         _claim(draft, source, mount.target, read_only=mount.read_only, part=mount.part, storage_class=IMAGE_FILES)
+
+
+def _first_alias(draft: ServiceDraft, said: Obj) -> str:
+    """Returns the first volume with the same ``name``, if it has one: for Docker they are one volume."""
+    declared = (draft.project.document.get("volumes") or {}).items()
+    return next((key for key, one in declared if said.get("name") and (one or {}).get("name") == said["name"]), "")
 
 
 def _existing(draft: ServiceDraft, mount: _Mount, said: Obj) -> None:

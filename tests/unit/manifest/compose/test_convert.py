@@ -390,3 +390,8 @@ def test_an_external_volume_gets_no_new_claim(said: str, claim: str) -> None:
 def test_a_new_volume_does_not_stand_in_for_an_external_one() -> None:
     with pytest.raises(ManifestInvalid, match="would both be called db"):
         of("volumes: ['old:/a', 'db:/b']", top="volumes: {old: {external: true, name: db}, db: {external: false}}")
+
+
+def test_volumes_with_one_name_share_a_claim() -> None:
+    *claims, _ = of("volumes: ['one:/a', 'two:/b', 'own:/c']", top="volumes: {one: {name: both}, two: {name: both}, own: }")
+    assert [claim.manifest["metadata"]["name"] for claim in claims] == ["one", "own"]
