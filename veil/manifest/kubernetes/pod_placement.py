@@ -116,6 +116,8 @@ def unmet(kept: Obj, own: OwnPods) -> Iterator[tuple[Path, str]]:
 def selects(selector: Any, labels: Obj) -> bool:
     """True if a written selector still finds the pods: the template may have been changed since, as a Workload's."""
     matched = selector.get("matchLabels") if isinstance(selector, dict) else None
+    if matched is None and isinstance(selector, dict) and selector.get("matchExpressions"):
+        return OwnPods(labels).are_found_by(selector)
     return isinstance(matched, dict) and matched.items() <= labels.items()
 
 

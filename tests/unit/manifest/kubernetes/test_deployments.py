@@ -9,6 +9,7 @@ import pytest
 import yaml
 
 from tests.unit.docs.proofs import ROOT
+from tests.unit.manifest.kubernetes.charts import manifest
 from veil.errors import ManifestInvalid
 from veil.manifest.kubernetes.deployments import OWNER, deployment_of, replica_set, schema, workload_of
 from veil.manifest.kubernetes.forms import unheard
@@ -353,3 +354,10 @@ def test_a_replica_set_counts_the_pods_of_its_own_template(status: dict[str, Any
     assert (newest["spec"]["replicas"], newest["status"]["replicas"]) == (3, replicas)
     assert newest["status"].get("readyReplicas", 0) == ready
     assert (older["spec"]["replicas"], older["status"]["replicas"]) == (0, 0)
+
+
+@pytest.mark.parametrize(("value", "is_kept"), [("web", True), ("other", False)])
+def test_a_selector_of_expressions_reads_back_while_it_finds_the_pods(value: str, is_kept: bool) -> None:
+    selector = {"matchExpressions": [{"key": "app", "operator": "In", "values": [value]}]}
+    shown = deployment_of(workload_of(manifest({}, selector=selector)))
+    assert shown["spec"]["selector"] == (selector if is_kept else {"matchLabels": {"app": "web"}})
