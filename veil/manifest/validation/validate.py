@@ -43,6 +43,14 @@ _INSTEAD = {
     **dict.fromkeys(
         ("ServiceMonitor", "PodMonitor", "PrometheusRule"), "leave it out, and write the same into Prometheus' configuration"
     ),
+    **dict.fromkeys(
+        ("CiliumNetworkPolicy", "CiliumClusterwideNetworkPolicy", "GlobalNetworkPolicy", "AdminNetworkPolicy"),
+        "write a NetworkPolicy, or the traffic that it limits is allowed",
+    ),
+    **dict.fromkeys(
+        ("AuthorizationPolicy", "SecurityPolicy"), "check clients in the program, or the requests that it limits are answered"
+    ),
+    **dict.fromkeys(("VolumeSnapshot", "ReplicationSource"), "annotate the claim with veil.dev/backup"),
     "PriorityClass": "leave it out: pods have no priorities here",
     "LimitRange": "leave it out, and write the resources into each container",
     "ResourceQuota": "leave it out: each node's operator decides how much the node offers",

@@ -7,6 +7,7 @@ what makes no sense, such as a fraction of a byte.
 import json
 import re
 from fractions import Fraction
+from math import ceil
 
 from veil.errors import InvalidInput
 
@@ -27,9 +28,11 @@ def parse_cpu(value: str | float) -> int:
 
 def parse_bytes(value: str | float) -> int:
     """Returns the quantity in bytes. Raises InvalidInput."""
-    text = str(value)
-    hint = f", did you mean {text[:-1]}Mi?" if text.endswith("m") else ""
-    return _whole(_parse(value), value, f"is not a whole number of bytes{hint}")
+    text, amount = str(value), _parse(value)
+    unit = next((size for size in (2**20, 2**10) if amount >= 10 * size), 1)
+    rounded = format_bytes(ceil(amount / unit) * unit)
+    hint = f", did you mean {text[:-1]}Mi?" if text.endswith("m") else f": write {rounded}"
+    return _whole(amount, value, f"is not a whole number of bytes{hint}")
 
 
 def parse_count(value: str | float) -> int:

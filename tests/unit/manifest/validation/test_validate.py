@@ -541,6 +541,8 @@ def test_kinds_of_kubernetes_that_nobody_writes_here() -> None:
         ("v1", "ResourceQuota", "ResourceQuota is not supported: leave it out"),
         ("monitoring.coreos.com/v1", "ServiceMonitor", "ServiceMonitor is not supported: leave it out"),
         ("cert-manager.io/v1", "Certificate", "Certificate is not supported: leave it out, and annotate the Ingress"),
+        ("cilium.io/v2", "CiliumNetworkPolicy", "CiliumNetworkPolicy is not supported: write a NetworkPolicy"),
+        ("snapshot.storage.k8s.io/v1", "VolumeSnapshot", "VolumeSnapshot is not supported: annotate the claim"),
         ("keda.sh/v1alpha1", "ScaledJob", 'Veil has no kind "ScaledJob" in "keda.sh/v1alpha1": leave it out, or write one of'),
         ("apps/v1", "Deploymnet", 'Veil has no kind "Deploymnet" in "apps/v1", did you mean Deployment?'),
     ],

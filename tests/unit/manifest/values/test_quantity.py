@@ -68,6 +68,7 @@ def test_bytes(text: str | float, count: int) -> None:
         ("-1", "negative"),
         ("100m", "did you mean 100Mi"),
         ("1.5", "whole number of bytes"),
+        ("1.2Gi", "whole number of bytes: write 1229Mi"),
         ("8Ei", "too large"),
         ("1e99", "too large"),
         ("9" * 33, "33 characters"),
