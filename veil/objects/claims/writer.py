@@ -197,6 +197,8 @@ class ClaimWriter:
         notes = live["metadata"].get("annotations") if live is not None else None
         is_gone = live is None
         if live is not None and is_terminating(live):
+            if not live["spec"]:  # it could end the deletion, and not make the claim again
+                raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
             await self.release(live)
             self._store.delete(KIND, namespace, name)
             live = None

@@ -186,6 +186,18 @@ async def test_a_node_that_cannot_read_the_template_lets_no_claim_be_renamed(hom
     assert (await other.verbs.patch(YOU, target("StatefulSet", "db"), APPLY, statefulset(), asked)).warnings
 
 
+async def test_a_node_that_cannot_take_a_deletion_back_does_not_complete_it(home: Home) -> None:
+    await home.apply(statefulset())
+    await home.start("db")
+    await home.delete(KIND, "data-db-0")
+    other = Home(home.world, home.world.nodes[2])
+    await other.read()
+    blocks = len(home.world.ledger.blocks)
+    with pytest.raises(Forbidden, match="cannot read the claim"):
+        await other.writer.undelete("default", "data-db-0")
+    assert len(home.world.ledger.blocks) == blocks
+
+
 async def test_after_seven_days_the_node_removes_the_data_and_nothing_waits(home: Home) -> None:
     (before,) = await with_deleted_claim(home)
     await home.apply(statefulset())
