@@ -20,8 +20,9 @@ A Workload runs containers in a number of replicas. Veil chooses a node for each
 - [conditions.md](conditions.md) lists the conditions and reasons of its status. `veil why workload/NAME` explains them.
 - A change of `replicas` does not restart running replicas. A change of the template replaces them, as `strategy` says.
 - A Workload with `parallelism` and `template.backoffLimit` is a Job, as in Kubernetes. Its first failed replica stops the others.
-  Once it has finished, a change of its deadline, `backoffLimit`, policies, `parallelism` or `placement` runs nothing, and more
-  completions are refused. To run it again, change the rest of its template through a home node, or delete it and apply it again.
+  Once it has finished, a change of its deadline, `backoffLimit`, policies, `parallelism`, `placement` or labels runs nothing, and
+  more completions are refused. To run it again, change the rest of its template through a home node, or delete it and apply it
+  again.
 - Finished work does not run again when a claim, ConfigMap or Secret that it names is created later.
 - Every reader of the chain can read the fields marked "Public". The resources are always sealed.
 """

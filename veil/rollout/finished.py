@@ -13,7 +13,6 @@ from veil.manifest.kubernetes.jobs import OF_TEMPLATE, is_job
 from veil.manifest.values.container_resources import as_reserved
 from veil.manifest.withheld import spec_without, withheld_from
 from veil.rollout.instance import desired_of
-from veil.rollout.names import SUPPLIED
 from veil.rollout.work import ALL_SUCCEEDED
 from veil.types import Obj
 
@@ -67,8 +66,7 @@ def _has_other_pods(live: Obj, spec: Obj) -> bool:
 
 
 def _pods(spec: Obj) -> Obj:
-    """Returns the template as it runs: without the Job's own fields, and without what a home node has noted there."""
+    """Returns what the pods run, and when a user last asked to restart them. Charts change labels with every version."""
     template = {name: value for name, value in as_reserved(spec["template"]).items() if name not in OF_TEMPLATE}
-    metadata = template.get("metadata") or {}
-    notes = {name: value for name, value in (metadata.get("annotations") or {}).items() if name != SUPPLIED}
-    return template | {"metadata": metadata | {"annotations": notes}}
+    notes = (template.get("metadata") or {}).get("annotations") or {}
+    return template | {"metadata": {name: value for name, value in notes.items() if name.endswith("/restartedAt")}}

@@ -118,6 +118,20 @@ async def test_other_pods_are_other_work(world: World) -> None:
     assert plan(desired_of(after), []).create == ((3, 0),)
 
 
+@pytest.mark.parametrize(
+    ("metadata", "runs"),
+    [
+        ({"labels": {"chart": "v2"}}, 0),
+        ({"annotations": {"checksum": "1"}}, 0),
+        ({"annotations": {"veil.dev/restartedAt": "1"}}, 1),
+    ],
+)
+async def test_of_the_pods_metadata_only_a_restart_runs_it_again(world: World, metadata: Obj, runs: int) -> None:
+    live, new = await finished(world, a_job()), a_job()
+    new["spec"]["template"]["metadata"] = metadata
+    assert len(plan(desired_of(await changed(world, live, new)), []).create) == runs
+
+
 async def test_a_workload_that_is_no_job_runs_again_with_a_longer_deadline(world: World) -> None:
     live = await finished(world, a_job(backoffLimit=None), "DeadlineExceeded")
     after = await changed(world, live, a_job(backoffLimit=None, activeDeadlineSeconds=900))

@@ -231,6 +231,8 @@ def schema() -> Schema:
 def written_at(path: Path) -> Path:
     """Returns where a StatefulSet has what a Workload has at ``path``."""
     match path:
+        case ("spec", "template", "volumes", int(), "claim", "size"):
+            return ("spec", TEMPLATES, "spec", "resources", "requests", "storage")
         case ("spec", "template", "volumes", int(), "claim", *rest):
             return ("spec", TEMPLATES, *rest)
         case ("spec", "claimsEndWithWorkload" | "claimsEndWithReplica" as field):
