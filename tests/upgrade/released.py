@@ -5,17 +5,21 @@ It runs with the Python environment and the npm packages of this checkout. PYTHO
 """
 
 import os
+import shutil
 import subprocess
 import sys
-from collections.abc import Iterable
-from contextlib import suppress
+import tempfile
+from collections.abc import Iterable, Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
 import psutil
 import pytest
 
-from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster
+from tests.e2e.cluster.dev_cluster import PATIENCE_S, ROOT, Cluster, chosen_runtime
+from tests.e2e.cluster.machine import processes_of
+from tests.upgrade.user import UP_TIMEOUT_S
 
 RELEASES = {
     "0.1.0": "c9d81ba6c030556bd9fb2028119d0a26a6ed3f0e",
@@ -82,6 +86,22 @@ class ReleasedCluster(Cluster):
         subprocess.run(
             command, check=True, cwd=self.source, env={**os.environ, "PYTHONPATH": str(self.source)}, timeout=PATIENCE_S
         )
+
+
+@contextmanager
+def released_cluster(release: str) -> Iterator[ReleasedCluster]:
+    """A cluster of three nodes that the released version brings up; the present one takes it down."""
+    home = Path(tempfile.mkdtemp(prefix="veil-up-"))
+    cluster = ReleasedCluster(home / "c", chosen_runtime(), check_out(release, home))
+    try:
+        where = ("--dir", str(cluster.directory))
+        cluster.veil("dev", "up", "--nodes", "3", "--runtime", cluster.runtime, *where, timeout_s=UP_TIMEOUT_S)
+        yield cluster
+    finally:
+        done = Cluster(cluster.directory, cluster.runtime).veil("dev", "down", "--dir", str(cluster.directory), check=False)
+        left = processes_of(cluster.directory)
+        shutil.rmtree(home, ignore_errors=True)
+        assert (done.returncode, left) == (0, []), done.stderr
 
 
 def strangers(processes: Iterable[psutil.Process], tree: Path) -> list[str]:

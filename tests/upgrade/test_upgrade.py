@@ -11,11 +11,9 @@ clusters of the others come back with the present code on all nodes, and have to
 import json
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
-import tempfile
 import time
 from collections.abc import Iterator
 from dataclasses import dataclass
@@ -26,10 +24,10 @@ import psutil
 import pytest
 
 from tests.e2e.cluster.chain_state import freeze_chain
-from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster, chosen_runtime, eventually
-from tests.e2e.cluster.machine import Watched, cut_power, processes_of, running
+from tests.e2e.cluster.dev_cluster import LEASE_S, PATIENCE, ROOT, Cluster, eventually
+from tests.e2e.cluster.machine import Watched, cut_power, running
 from tests.e2e.cluster.rotation import committee_of_all, hold, key, own_status, switch_to
-from tests.upgrade.released import RELEASES, ReleasedCluster, check_out, each_of, strangers
+from tests.upgrade.released import RELEASES, ReleasedCluster, each_of, released_cluster, strangers
 from tests.upgrade.user import (
     APART,
     NODES,
@@ -56,18 +54,8 @@ OPENED_ONLY = [release for release in _ALL if release not in WHOLE_FLOW]
 
 @pytest.fixture
 def old(request: pytest.FixtureRequest) -> Iterator[ReleasedCluster]:
-    """A cluster that the released version brought up; the present one takes it down."""
-    home = Path(tempfile.mkdtemp(prefix="veil-up-"))
-    cluster = ReleasedCluster(home / "c", chosen_runtime(), check_out(request.param, home))
-    try:
-        where = ("--dir", str(cluster.directory))
-        cluster.veil("dev", "up", "--nodes", "3", "--runtime", cluster.runtime, *where, timeout_s=UP_TIMEOUT_S)
+    with released_cluster(request.param) as cluster:
         yield cluster
-    finally:
-        done = Cluster(cluster.directory, cluster.runtime).veil("dev", "down", "--dir", str(cluster.directory), check=False)
-        left = processes_of(cluster.directory)
-        shutil.rmtree(home, ignore_errors=True)
-        assert (done.returncode, left) == (0, []), done.stderr
 
 
 def fill(cluster: Cluster) -> None:
