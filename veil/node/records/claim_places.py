@@ -6,22 +6,24 @@ claims are, so two that have one at the same time cannot begin on different node
 
 from collections.abc import Callable, Iterable, Iterator
 
-from veil.manifest.claims import claims_of, is_terminating, own_volumes, place_of_claim
+from veil.manifest.claims import as_own, claims_of, is_terminating, own_volumes, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import (
     BY_CLAIMS,
+    ORIGIN,
     PLACES,
     RESTORING,
     common_place,
     goes_by_claims,
     has_data,
+    origin_text,
     places_of,
     restoring_of,
     same_places,
 )
 from veil.node.records.batch import look_at
 from veil.objects.claims.of_replicas import lacking_claims, outdated_claims, unclaimed
-from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of, places_for
+from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
 from veil.objects.claims.views import awaited
 from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import desired_of, observed_of
@@ -69,13 +71,20 @@ class ClaimPlaces:
         No claim gets a node that is down: it has no data there, and a restore may be taking its companions away from there.
         """
         new: dict[str, Obj] = {}
-        for stored, first in (group for workload in workloads for group in self._groups(workload)):
+        for workload, stored, first in ((one, *group) for one in workloads for group in self._groups(one)):
             claims = [new.get(one["metadata"]["uid"], one) for one in stored]
             place = common_place(map(place_of_claim, claims)) or first
             unbound = [one for one in claims if not place_of_claim(one)]
             if place not in ("", APART) and not self._is_down(place) and all(map(self._may_bind, unbound)):
-                new |= {one["metadata"]["uid"]: {**one, "status": {**one.get("status", {}), PLACES: [place]}} for one in unbound}
+                new |= {one["metadata"]["uid"]: self._bound_to(place, one, workload) for one in unbound}
         return list(new.values())
+
+    def _bound_to(self, place: str, claim: Obj, workload: Obj) -> Obj:
+        """A node before 0.8.0 has begun on the StatefulSet's own directory, so the claim has to name that one."""
+        status = {**claim.get("status", {}), PLACES: [place]}
+        if (own := as_own(workload, claim["metadata"]["name"])) and not self._writer.finds_claims(place):
+            status[ORIGIN] = origin_text(own.origin)
+        return {**claim, "status": status}
 
     def _may_bind(self, claim: Obj) -> bool:
         return bool(claim["spec"]) and not is_terminating(claim) and awaited(claim, self._projection) is None
@@ -98,7 +107,7 @@ class ClaimPlaces:
 
         Nodes before 0.8.0 learn of a restore from the StatefulSet, so it repeats which of its claims are being restored.
         """
-        places, change = places_for(workload, self._store, self._writer.finds_claims), dict[str, object]()
+        places, change = self._writer.places(workload), dict[str, object]()
         if places is not None and not same_places(places, places_of(workload)):
             change[PLACES] = list(places)
         if own_volumes(workload) and not unclaimed(workload, self._store):

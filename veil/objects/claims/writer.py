@@ -10,7 +10,7 @@ from msgspec import structs
 from veil.channel.remarks import remark
 from veil.errors import Conflict, Forbidden, NotFound, Unavailable
 from veil.homes.acting import ActingHome
-from veil.manifest.claims import address_of, as_own, is_terminating, own_volumes, place_of_claim
+from veil.manifest.claims import address_of, as_own, is_terminating, own_address, own_volumes, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import (
@@ -42,7 +42,7 @@ from veil.wire.forms import RAISE_LEAST_VERSION
 from veil.wire.objects import KINDS, object_id
 from veil.wire.policy import least_version_in, reads_extensible, version_text
 from veil.wire.presence import CLAIMS_SINCE, knows_claims
-from veil.wire.steering import APART
+from veil.wire.steering import APART, Places, place_of
 
 _SINCE = version_text(CLAIMS_SINCE)
 
@@ -100,11 +100,32 @@ class ClaimWriter:
             workload = {"metadata": metadata, "spec": wanted.spec, "status": {BY_CLAIMS: True}}
             by_claims = bool(own_volumes(workload)) and self._may_go_by_claims(workload)
             if live is None or own_volumes(workload):
-                places = places_for(workload, self._store, self.finds_claims) or ()
+                places = self.places(workload) or ()
                 steering = structs.replace(steering, places=steering_of(wanted.spec, places=places).places, by_claims=by_claims)
                 if by_claims and APART in places:
                     remark(f"a replica waits: its claims are on different nodes, or on one that is not known to run {_SINCE}")
         return Admitted(replace(parts, steering=steering), wanted.spec)
+
+    def places(self, workload: Obj) -> Places | None:
+        """Returns where each replica has to run for its claims; None while the claims say nothing.
+
+        A node before 0.8.0 waits for no held data. So while there may be one, no node gets a replica that has to wait.
+        """
+        places, waiting = places_for(workload, self._store, self.finds_claims), self._awaiting_data(workload)
+        if not waiting or all(self.finds_claims(place_of(peer)) for peer in self._projection.members()):
+            return places
+        found = dict(enumerate(places or ())) | dict.fromkeys(waiting, APART)
+        return tuple(found.get(replica, "") for replica in range(max(found) + 1))
+
+    def _awaiting_data(self, workload: Obj) -> set[int]:
+        """Returns the replicas of a StatefulSet that have to wait for the data of a deleted claim."""
+        namespace, waiting = workload["metadata"]["namespace"], set[int]()
+        for volume in own_volumes(workload) if goes_by_claims(workload) and self._projection.deleted() else ():
+            for replica in range(workload["spec"]["replicas"]):
+                name = own_address(workload, volume, replica).claim
+                claim = self._store.find(KIND, namespace, name) or {"metadata": {"namespace": namespace, "name": name}}
+                waiting |= {replica} if views.awaited(claim, self._projection) else set()
+        return waiting
 
     def _may_go_by_claims(self, workload: Obj) -> bool:
         """False in a cluster that is too old for it. Raises Conflict there if the workload would pass data by."""
