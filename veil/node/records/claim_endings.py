@@ -7,7 +7,7 @@ from veil.manifest.claims import is_terminating
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import DISCARDED, ENDS_WITH, origin_of
 from veil.node.records.batch import look_at
-from veil.objects.claims.uses import instances_using
+from veil.objects.claims.uses import instances_using_each
 from veil.objects.claims.writer import ClaimWriter
 from veil.rollout.instance import observed_of
 from veil.store.envelopes import envelope_of
@@ -33,23 +33,28 @@ class ClaimEndings:
     async def sync(self) -> None:
         """Looks once at all claims that are being deleted, or that a retention policy has marked."""
         ending = [one for one in self._store.list(KIND) if is_terminating(one) or (origin_of(one, ENDS_WITH) and one["spec"])]
-        await look_at([one for one in ending if self._acts(one["metadata"]["namespace"])], self._look, for_what="its end")
+        mine = [one for one in ending if self._acts(one["metadata"]["namespace"])]
+        users = dict(zip(map(id, mine), instances_using_each(mine, self._store), strict=True))
+        await look_at(mine, lambda claim: self._look(claim, users[id(claim)]), for_what="its end")
 
-    async def _look(self, claim: Obj) -> None:
+    async def _look(self, claim: Obj, users: list[Obj]) -> None:
         if is_terminating(claim):
-            if not any(map(_has_program, instances_using(claim, self._store))):
+            if not any(map(_has_program, users)):
                 await self._writer.release(claim)
             return
         namespace, name, origin = claim["metadata"]["namespace"], claim["metadata"]["name"], origin_of(claim, ENDS_WITH)
         assert origin is not None
-        match self._is_given_up(claim, address_at(namespace, name, origin)):
+        match self._is_given_up(address_at(namespace, name, origin), is_used=bool(users)):
             case True:
-                await self._writer.write({**claim, "status": {**claim["status"], DISCARDED: True}})
+                if not claim["status"].get(DISCARDED):
+                    await self._writer.write({**claim, "status": {**claim["status"], DISCARDED: True}})
                 await self._writer.delete(self._store.get(KIND, namespace, name))
+            case False if claim["status"].get(DISCARDED):
+                await self._writer.write({**claim, "status": {**claim["status"], DISCARDED: False}})
             case None:
                 await self._writer.write({**claim, "status": {**claim["status"], ENDS_WITH: "", DISCARDED: False}})
 
-    def _is_given_up(self, claim: Obj, owner: ClaimAddress) -> bool | None:
+    def _is_given_up(self, owner: ClaimAddress, *, is_used: bool) -> bool | None:
         """True if the policy of the StatefulSet deletes the claim now; None if that has ended, and left the claim.
 
         The chain decides, because the store may not show an object yet.
@@ -60,7 +65,7 @@ class ClaimEndings:
             last = envelope_of(deleted) if deleted is not None else None
             return True if last is not None and last.uid == owner.uid else None
         is_removed = present is not None and present.steering.claims_end_with_replica and owner.replica >= present.replicas
-        return is_removed and not any(instances_using(claim, self._store))
+        return is_removed and not is_used
 
 
 def _has_program(instance: Obj) -> bool:

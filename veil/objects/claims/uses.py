@@ -1,6 +1,7 @@
 """Says which workloads and Instances use a claim, and where a workload has to run for its claims."""
 
-from collections.abc import Callable, Iterator
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Sequence
 
 from veil.identity import parse_peer_id
 from veil.manifest.claims import address_of, as_own, claims_of, own_volumes, place_of_claim
@@ -26,11 +27,24 @@ def begun_at(instance: Obj) -> str:
     return place_of(parse_peer_id(peer)) if peer and observed_of(instance).phase in ("Creating", "Running") else ""
 
 
-def instances_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:
-    """Yields the Instances whose workloads give them the claim, in whatever phase."""
-    name = claim["metadata"]["name"]
-    for workload in workloads_using(claim, store):
-        yield from (one for one in instances_of(workload, store) if name in claims_of(workload, one["spec"]["replica"]))
+def instances_using(claim: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns the Instances whose workloads give them the claim, in whatever phase."""
+    return instances_using_each([claim], store)[0]
+
+
+def instances_using_each(claims: Sequence[Obj], store: ObjectStore) -> list[list[Obj]]:
+    """Returns :func:`instances_using` for each claim, by one pass over the Instances of their workloads."""
+    by_workload: dict[str, dict[str, list[Obj]]] = {}
+
+    def mounting(workload: Obj) -> dict[str, list[Obj]]:
+        if (key := f"{workload['metadata']['namespace']}/{workload['metadata']['name']}") not in by_workload:
+            by_workload[key] = defaultdict(list)
+            for instance in instances_of(workload, store):
+                for name in claims_of(workload, instance["spec"]["replica"]):
+                    by_workload[key][name].append(instance)
+        return by_workload[key]
+
+    return [[one for user in workloads_using(its, store) for one in mounting(user)[its["metadata"]["name"]]] for its in claims]
 
 
 def workloads_using(claim: Obj, store: ObjectStore) -> Iterator[Obj]:

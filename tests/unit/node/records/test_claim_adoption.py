@@ -7,10 +7,12 @@ import pytest
 
 from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
 from veil.errors import Conflict
+from veil.manifest.claims import STARTS_EMPTY, own_address
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import goes_by_claims
 from veil.types import Obj
 from veil.wire.policy import ANY_VERSION, GROUPS_SINCE
+from veil.wire.steering import APART
 
 pytestmark = pytest.mark.looptime
 
@@ -128,3 +130,45 @@ async def test_a_cluster_that_allows_nodes_before_0_4_keeps_the_data_and_names_t
         await home.apply(statefulset())
         assert before is not None
         assert await home.start("db") == before
+
+
+async def test_a_claim_that_was_made_beforehand_names_the_directory_that_an_older_node_has_used(home: Home) -> None:
+    home.runs_release(1, "0.7.0")
+    await home.apply(claim("data-db-0"), statefulset())
+    used = own_address(home.store.get("Workload", "default", "db"), "data", 0).path
+    await home.start("db")
+    home.runs_release(1, "0.8.0")
+    assert await home.start("db") == [used]
+
+
+async def test_no_older_node_gets_a_replica_that_has_to_wait_for_held_data(home: Home) -> None:
+    """It would start the replica at once, on an empty directory."""
+    await home.apply(statefulset())
+    await home.start("db")
+    await home.delete("StatefulSet", "db")
+    await home.delete(KIND, "data-db-0")
+    home.runs_release(2, "0.7.0")
+    await home.apply(statefulset())
+    assert home.data("Workload", "db") == [APART]
+    await home.sync()
+    assert home.data("Workload", "db") == [APART]
+    await home.patch(KIND, "data-db-0", {"metadata": {"labels": {STARTS_EMPTY: "true"}}})
+    await home.sync()
+    assert home.data("Workload", "db") == []
+
+
+async def test_a_policy_that_cannot_delete_yet_writes_once(home: Home) -> None:
+    """Each write costs gas, and wakes the loop that has made it."""
+    await home.apply(claim("data-db-2"), deployment("filler", "data-db-2"))
+    await home.start("filler", node=2)
+    await as_released(home)
+    live = home.store.get("Workload", "default", "db")
+    spec = live["spec"] | {"replicas": 3, "claimsEndWithReplica": True}
+    await home.writer.write({**live, "spec": spec, "status": {"data": [home.place(1)] * 3}})
+    await home.sync()
+    await home.patch("StatefulSet", "db", {"spec": {"replicas": 1}})
+    await home.sync()
+    assert home.store.get(KIND, "default", "data-db-1")["status"]["discarded"]
+    await home.patch("StatefulSet", "db", {"spec": {"replicas": 2}})
+    await home.sync()
+    assert "discarded" not in home.store.get(KIND, "default", "data-db-1")["status"]
