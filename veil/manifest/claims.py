@@ -7,8 +7,9 @@ names, as in Kubernetes, and outlive the workload.
 import uuid
 from collections.abc import Iterator
 
-from veil.manifest.kubernetes.volume_claims import named_claims
+from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import ORIGIN, origin_of, places_of
+from veil.manifest.values.quantity import parse_bytes
 from veil.types import Obj
 from veil.wire.claims import ClaimAddress, address_at, claim_name
 
@@ -26,6 +27,17 @@ def own_volumes(workload: Obj) -> dict[str, str | float]:
     """Returns the sizes of the claims that each replica has for itself, by volume."""
     volumes = ((workload.get("spec") or {}).get("template") or {}).get("volumes") or ()
     return {one["name"]: one["claim"]["size"] for one in volumes if "claim" in one}
+
+
+def require_readable(obj: Obj) -> None:
+    """Raises what reading a claim's size, or the claims of a workload, would raise. The chain accepts any spec from a tenant."""
+    if obj["kind"] == KIND and obj["spec"]:
+        parse_bytes(size_of(obj["spec"]))
+    elif obj["kind"] == "Workload":
+        for size in own_volumes(obj).values():
+            parse_bytes(size)
+        if not all(isinstance(name, str) for name in (*own_volumes(obj), *named_claims(obj["spec"].get("template") or {}))):
+            raise TypeError("the name of a volume or claim is no text")
 
 
 def claims_of(workload: Obj, replica: int) -> list[str]:

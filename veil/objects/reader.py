@@ -12,9 +12,10 @@ import logging
 from collections.abc import Container
 from typing import NamedTuple, TypeVar
 
-from veil.errors import MeshUnavailable, Unavailable, Untrusted, VeilError
+from veil.errors import InvalidInput, MeshUnavailable, Unavailable, Untrusted, VeilError
 from veil.gitops.finalizer import spared, terminating, with_finalizer
 from veil.identity import peer_id_text
+from veil.manifest.claims import require_readable
 from veil.manifest.kubernetes.volume_claims import KIND as CLAIM
 from veil.manifest.schemas import ANCHORED_KINDS
 from veil.mesh.ports import Member, Mesh
@@ -203,7 +204,8 @@ class ChainReader:
         live = self._store.find(envelope.kind, *_key(envelope))
         try:
             obj = assemble(row, envelope, parts.body, parts.resources, live, parts.template, parts.record)
-        except (KeyError, TypeError, ValueError, AttributeError) as error:
+            require_readable(obj)
+        except (KeyError, TypeError, ValueError, AttributeError, InvalidInput) as error:
             log.warning("%s %s is shown in part: its body is not a spec: %r", envelope.kind, envelope.name, error)
             obj = assemble(row, envelope, None, None, live, None)
         self._date(obj, live, row.kind, row.object_id)

@@ -97,7 +97,9 @@ def _envelope(projection: Projection, kind: int, namespace: str, name: str) -> E
 
 
 def _claim_volumes(template: Mapping[str, Any]) -> Iterator[tuple[str, Mapping[str, Any]]]:
-    return ((str(one["name"]), one["claim"]) for one in template.get("volumes") or () if "claim" in one)
+    """Passes over a malformed volume: the agent refuses that template, and has to hear of all others."""
+    volumes = template.get("volumes") or ()
+    return ((str(one["name"]), one["claim"]) for one in volumes if "name" in one and isinstance(one.get("claim"), dict))
 
 
 def kept_out(

@@ -26,3 +26,5 @@ async def _look(obj: Obj, look: Callable[[Obj], Awaitable[None]], for_what: str)
         log.debug("%s: cannot record %s, because the object has changed or is too large: %s", name, for_what, error.message)
     except VeilError as error:
         log.warning("%s: %s: %s: %s", name, for_what, error.reason, error.message)
+    except (KeyError, TypeError, ValueError, AttributeError) as error:  # the chain accepts any spec from a tenant
+        log.warning("%s: cannot record %s, because its spec is malformed: %r", name, for_what, error)
