@@ -7,9 +7,10 @@ from pathlib import Path
 
 import pytest
 
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, PATIENCE_S, Cluster, eventually
+from tests.slowness import SLOWDOWN
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(180 * SLOWDOWN)]
 
 STAYS = 'trap "exit 0" TERM; while :; do sleep 0.2; done'
 KINDS = f"""
@@ -92,7 +93,7 @@ def test_kubernetes_own_kinds_do_what_they_say(cluster: Cluster, tmp_path: Path)
     environment = {**os.environ, "HOME": str(tmp_path), "KUBECONFIG": str(cluster.directory / "kubeconfig")}
 
     def kubectl(*arguments: str) -> str:
-        done = subprocess.run(["kubectl", *arguments], capture_output=True, text=True, env=environment, timeout=90)
+        done = subprocess.run(["kubectl", *arguments], capture_output=True, text=True, env=environment, timeout=2 * PATIENCE_S)
         assert done.returncode == 0, (arguments, done.stdout, done.stderr)
         return done.stdout
 
@@ -103,33 +104,35 @@ def test_kubernetes_own_kinds_do_what_they_say(cluster: Cluster, tmp_path: Path)
 
     (tmp_path / "kinds.yaml").write_text(KINDS)
     cluster.veil("apply", "-f", str(tmp_path / "kinds.yaml"))
-    kubectl("wait", "job/sum", "--for=condition=complete", "--timeout=60s")
-    kubectl("wait", "job/broken", "--for=condition=failed", "--timeout=60s")
+    kubectl("wait", "job/sum", "--for=condition=complete", "--timeout", PATIENCE)
+    kubectl("wait", "job/broken", "--for=condition=failed", "--timeout", PATIENCE)
     assert "BackoffLimitExceeded" in cluster.veil("why", "workload/broken").stdout
 
-    kubectl("rollout", "status", "daemonset/agent", "--timeout=60s")
+    kubectl("rollout", "status", "daemonset/agent", "--timeout", PATIENCE)
     agents = [one["status"]["node"] for one in cluster.get("instances") if one["spec"]["workload"] == "agent"]
     assert sorted(agents) == ["node-1", "node-2", "node-3"]
 
-    kubectl("rollout", "status", "statefulset/db", "--timeout=60s")
+    kubectl("rollout", "status", "statefulset/db", "--timeout", PATIENCE)
     before = homes()
     kubectl("rollout", "restart", "statefulset/db")
-    kubectl("rollout", "status", "statefulset/db", "--timeout=60s")
+    kubectl("rollout", "status", "statefulset/db", "--timeout", PATIENCE)
     assert homes() == before
     for number in ("0", "1"):
         eventually(lambda: kubectl("logs", f"db-{number}") == f"db-{number}\n" * 2, what="what both generations wrote")  # noqa: B023
 
-    kubectl("rollout", "status", "deployment/web", "--timeout=60s")
+    kubectl("rollout", "status", "deployment/web", "--timeout", PATIENCE)
     (home,) = set(homes("web").values())
     kubectl("delete", "deployment", "web")
     cluster.veil("apply", "-f", str(tmp_path / "kinds.yaml"))
-    kubectl("rollout", "status", "deployment/web", "--timeout=60s")
+    kubectl("rollout", "status", "deployment/web", "--timeout", PATIENCE)
     assert set(homes("web").values()) == {home}
     eventually(lambda: kubectl("logs", "deployment/web").count("web-") >= 3, what="what the Deployment before wrote")
 
     kubectl("run", "tool", "--image=veil.dev/busybox:1", "--command", "--", "sleep", "1000")
-    kubectl("wait", "pod/tool", "--for=condition=Ready", "--timeout=60s")
+    kubectl("wait", "pod/tool", "--for=condition=Ready", "--timeout", PATIENCE)
     assert kubectl("exec", "tool", "--", "hostname") == "tool\n"
     kubectl("delete", "pod", "tool")
     kubectl("delete", "-f", str(tmp_path / "kinds.yaml"))
     eventually(lambda: not any(cluster.all_containers().values()), what="no container left")
+    assert kubectl("get", "pvc", "-l", "app=db", "-o", "name").split() == [f"persistentvolumeclaim/data-db-{n}" for n in "01"]
+    kubectl("delete", "pvc", "-l", "app=db")

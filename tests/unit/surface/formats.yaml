@@ -24,6 +24,7 @@ files:
   # SQLite: the ledgers of a state channel, and what the operator signed in it; migrated step by step
   - { name: channel-….db, version: 1, since: "e95d518" }
   # SQLite: what the chain says; another version's is rebuilt, and so is one that a node wrote while it was older than the least version
+  # 0.8.0 adds the table `deleted` in the same version: it begins empty, so that a node keeps what only this file has of objects
   - { name: store.db, version: 9, since: "0.4.0" }
   # the logs of the chain that a first sync has read so far; what cannot be read is asked for again
   - { name: unproven.jsonl, since: "6a52439" }
@@ -97,7 +98,7 @@ messages:
     veil/cluster-policy.5: "e95d518"
     veil/cluster-policy.6: "e1a25ae"
     veil/cluster-policy.7: "b194269"
-    veil/envelope.5: "0.4.0"
+    veil/envelope.5: "0.4.0" # since 0.8.0 its steering has by_claims, ends_claims, scales_claims, ends_with, discarded, size, !origin
     veil/node-info.4: "0.4.0"
     veil/cluster-policy.8: "0.4.0"
   contents:
