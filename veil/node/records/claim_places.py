@@ -93,14 +93,23 @@ class ClaimPlaces:
         """Yields the claims that have to share a node, and the node that is to run the first replica that has them."""
         instances = sorted(instances_of(workload, self._store), key=lambda one: int(one["spec"]["replica"]))
         if own_volumes(workload):
-            begun = {one["spec"]["replica"]: place for one in instances if (place := begun_at(one))}
+            begun = {one["spec"]["replica"]: one for one in instances if begun_at(one)}
             for replica, claims in claims_by_replica(workload, self._store).items():
-                yield claims, begun.get(replica, "")
+                if not all(map(place_of_claim, claims)):
+                    yield claims, self._new_place(begun[replica], workload) if replica in begun else ""
             return
         generation = desired_of(workload).generation
         places = (begun_at(one) for one in instances if observed_of(one).generation == generation)
         found = (self._store.find(KIND, workload["metadata"]["namespace"], name) for name in claims_of(workload, 0))
         yield [one for one in found if one is not None], next(filter(None, places), "")
+
+    def _new_place(self, instance: Obj, workload: Obj) -> str:
+        """Returns where a replica's new claims go; empty while its program still has the directory of a deleted one.
+
+        Its node stops that program when it sees a claim without a node.
+        """
+        place, runs = begun_at(instance), observed_of(instance).phase == "Running"
+        return "" if runs and goes_by_claims(workload) and self._writer.finds_claims(place) else place
 
     def _noted(self, workload: Obj) -> Obj | None:
         """Returns the workload with what its claims say; None if it has that.

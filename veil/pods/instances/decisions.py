@@ -14,6 +14,7 @@ from veil.errors import ImageUnavailable
 from veil.pods.instances.views import InstanceView, PodView
 from veil.runtime.images.reference import parse_reference
 from veil.types import ReplicaKey
+from veil.wire.claims import home_name
 
 GRACE_LEAST_S = 1
 """A deletion with no grace period at all removes the pod from the API before it has ended, so nobody would see it run."""
@@ -55,8 +56,14 @@ def next_step(
 
 
 def template_digest(desired: DesiredInstance) -> str:
-    """Returns a digest of the template alone: another release or setting of the node restarts no pod."""
-    return hashlib.sha256(msgspec.json.encode(dict(desired.spec), order="sorted")).hexdigest()[:32]
+    """Returns a digest of the template, and of the directories that a replica's own claims have in place of the workload's.
+
+    Another release or setting of the node restarts no pod.
+    """
+    home = f"{home_name(desired.key.object_id, desired.uid)}/"
+    own = [one["name"] for one in desired.spec.get("volumes") or () if "name" not in one.get("claim", {})]
+    paths = [found.path for name in own if (found := desired.claims.get(name)) and not found.path.startswith(home)]
+    return hashlib.sha256(msgspec.json.encode(dict(desired.spec), order="sorted") + "".join(paths).encode()).hexdigest()[:32]
 
 
 def image_refusal(plan: InstancePlan, policy: ImagePolicy) -> tuple[Refusal | None, bool]:

@@ -280,3 +280,18 @@ async def test_a_retention_policy_is_never_guessed(home: Home, policy: object) -
         ManifestInvalid, match=r"persistentVolumeClaimRetentionPolicy.whenDeleted: must be Retain or Delete|whenDeletd"
     ):
         await home.apply(statefulset(persistentVolumeClaimRetentionPolicy=policy))
+
+
+async def test_a_program_that_outlasted_its_claim_is_stopped_before_the_next_claim_is_bound(home: Home) -> None:
+    """Its node was away. It would run on with the deleted directory, and find an empty one at its next start."""
+    await home.apply(statefulset())
+    before = await home.start("db")
+    home.put("db", 0, 1, "Pending")
+    await home.delete(KIND, "data-db-0")
+    await home.sync()
+    await home.apply(statefulset(minReadySeconds=1))
+    await home.patch(KIND, "data-db-0", DISCARD)
+    home.put("db", 0, 1, "Running")
+    await home.sync()
+    assert not home.desired(home.binding("db"), 1).runs
+    assert await home.start("db") not in (None, before)

@@ -8,6 +8,7 @@ import pytest
 from tests.unit.pods.instances.seen import NOW_S, condition, controller, ended, failed_job, plan, pod, running, view
 from tests.unit.pods.objects.instances import container, instance_of, workload
 from veil.agent.machine.image_pulls import EveryImage, ImageRequest, Refusal
+from veil.agent.volumes.directories import ClaimDirectory
 from veil.pods.instances.decisions import ControllerStep as Step
 from veil.pods.instances.decisions import (
     holds_claims,
@@ -19,6 +20,7 @@ from veil.pods.instances.decisions import (
     was_never_tried,
 )
 from veil.types import Generation, ObjectId, ReplicaKey
+from veil.wire.claims import home_name
 
 WEB = instance_of(workload({}))
 RUNS, STOPPED, NOTHING = view(pod(running())), view(of=controller(spec={"replicas": 0})), view(of=None)
@@ -45,6 +47,14 @@ def test_another_template_replaces_the_controller_once_it_may_start() -> None:
     assert next_step(replace(WEB, starts=False), RUNS, "other") is Step.KEEP
     assert template_digest(WEB) == template_digest(replace(WEB, uid="", own=True, starts=False))
     assert template_digest(WEB) != template_digest(instance_of(workload({"containers": [container("other")]})))
+
+
+def test_another_directory_for_a_replicas_claim_replaces_the_controller() -> None:
+    stored = replace(WEB, spec={**WEB.spec, "volumes": [{"name": "data", "claim": {"size": "1Gi"}}]})
+    paths = (f"{home_name(stored.key.object_id, stored.uid)}/data-0", "one/data", "other/data")
+    adopted, *others = (template_digest(replace(stored, claims={"data": ClaimDirectory(path)})) for path in paths)
+    assert adopted == template_digest(stored), "the pods of a release before 0.8.0 go on"
+    assert len({adopted, *others}) == len(paths)
 
 
 def test_an_image_that_is_no_longer_allowed_runs_on_and_is_not_restarted() -> None:
