@@ -142,18 +142,20 @@ def directories(cluster: Cluster) -> set[Path]:
     return {path for path in cluster.directory.glob("nodes/*/claims/*/*") if path.is_dir()}
 
 
-def copies(cluster: Cluster) -> list[Obj]:
-    return list(json.loads(cluster.veil("backup", "list", "pvc/data-copied-0", "-o", "json").stdout)["items"])
+def copies(cluster: Cluster, verb: str) -> list[str]:
+    """Returns the IDs of those that have the marker: the daily rule may have made one before."""
+    listed = json.loads(cluster.veil("backup", verb, "pvc/data-copied-0", "-o", "json").stdout)["items"]
+    return [one["id"] for one in listed if one["sizeBytes"]]
 
 
-def fill(old: Cluster, owner: Owner) -> list[Obj]:
+def fill(old: Cluster, owner: Owner) -> str:
     """Stores all with 0.7.0, and returns the copy that it has made."""
     owner.kubectl("apply", "-f", "-", given=backup_secret("copies", old))
     owner.apply(*(statefulset("shrunk", "node-2", 2) if one["metadata"]["name"] == "shrunk" else one for one in STORED))
     owner.mark("used-0", "shrunk-0", "shrunk-1", "copied-0", "away-0", "deployment/web")
     eventually(lambda: len(owner.bound_claims()) == 6, timeout_s=60, what="0.7.0 has recorded where all data is")
     owner.apply(*STORED)
-    made: list[Obj] = json.loads(old.veil("backup", "now", "pvc/data-copied-0", "-o", "json").stdout)["items"]
+    made = copies(old, "now")[0]
     owner.shell("copied-0", "touch /data/after-the-copy")
     eventually(lambda: sum(map(len, running(old.directory).values())) == 5, timeout_s=60, what="shrunk-1 ends")
     return made
@@ -178,10 +180,10 @@ def the_home_node_is_killed_at_each_step(new: ReleasedCluster, gate: ChainGate) 
     new.veil("dev", "start", "node-1", "--dir", str(new.directory), timeout_s=UP_TIMEOUT_S)
 
 
-def all_is_adopted(new: Cluster, owner: Owner, made: list[Obj]) -> None:
+def all_is_adopted(new: Cluster, owner: Owner, made: str) -> None:
     owner.finds_markers("used-0", "shrunk-0", "copied-0", "deployment/web")
     assert owner.bound_claims() == {"web", *(f"data-{one}" for one in ("used-0", "shrunk-0", "shrunk-1", "copied-0", "away-0"))}
-    assert copies(new) == made
+    assert made in copies(new, "list")
 
     def templates() -> list[str]:
         return [one["metadata"]["annotations"]["veil.dev/template-generation"] for one in owner.get("workloads")["items"]]
@@ -237,9 +239,9 @@ def the_others_are_updated(new: Cluster, owner: Owner) -> None:
     assert programs.items() <= running(new.directory)["node-2"].items(), "a program was restarted"
 
 
-def the_copy_restores(new: Cluster, owner: Owner) -> None:
+def the_copy_restores(new: Cluster, owner: Owner, made: str) -> None:
     assert owner.shell("copied-0", "ls /data").split() == ["after-the-copy", "marker"]
-    assert "restored from" in new.veil("restore", "pvc/data-copied-0").stdout
+    assert "restored from" in new.veil("restore", "pvc/data-copied-0", "--at", made).stdout
     assert owner.shell("copied-0", "ls /data; cat /data/marker").split() == ["marker", "copied-0"]
 
 
@@ -257,4 +259,4 @@ def test_claims_keep_their_data_through_the_update(old: ReleasedCluster) -> None
     the_statefulsets_are_made_again(new, owner)
     the_others_are_updated(new, owner)
     assert directories(old) == data, "a replica was given another directory"
-    the_copy_restores(new, owner)
+    the_copy_restores(new, owner, made)

@@ -7,10 +7,11 @@ from pathlib import Path
 import pytest
 
 from tests.e2e.cluster.backups import NOTES, backup_secret
-from tests.e2e.cluster.dev_cluster import Cluster, eventually
+from tests.e2e.cluster.dev_cluster import PATIENCE, Cluster, eventually
+from tests.slowness import SLOWDOWN
 from veil.store.backup_records import rules_name, state_name
 
-pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300)]
+pytestmark = [pytest.mark.e2e, pytest.mark.timeout(300 * SLOWDOWN)]
 
 CLAIM = "pvc/data-notes-0"
 
@@ -28,7 +29,7 @@ def test_a_copy_with_a_hook_is_restored_and_the_present_data_is_kept_aside(clust
 
     before = containers()
     cluster.veil("apply", "-f", str(manifest))
-    cluster.veil("wait", "--for=condition=Available", "workload/notes", "--timeout=100s")
+    cluster.veil("wait", "--for=condition=Available", "workload/notes", "--timeout", PATIENCE)
     eventually(lambda: cluster.get("pvc", "data-notes-0")["status"]["phase"] == "Bound", timeout_s=90)
 
     failed = cluster.veil("backup", "now", CLAIM, check=False)
