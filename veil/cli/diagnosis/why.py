@@ -220,10 +220,9 @@ def _diagnosis(kind: str, obj: Obj, condition: str, entry: Obj) -> Diagnosis:
 
 def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
     """Adds public facts that narrow the cause down: labels that no node has, members that this node does not reach."""
-    from veil.cli.diagnosis.copy_notes import copy_notes
     from veil.cli.diagnosis.rule_notes import affinity_notes, apart_notes
     from veil.cli.diagnosis.site_notes import dataset_notes, site_notes
-    from veil.client.kinds import CLAIMS, INSTANCES, NODES
+    from veil.client.kinds import NODES
     from veil.wire.site_rules import refusals_in
 
     if refusals_in(diagnosis.message):
@@ -236,14 +235,8 @@ def _with_notes(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> D
     if diagnosis.reason == "NoPlaceApart":
         placement = _placement_of(client, where, diagnosis)
         return diagnosis._replace(notes=tuple(apart_notes(placement, client.list(NODES)["items"])))
-    if diagnosis.kind == "Instance" and diagnosis.reason == "DataStays":
-        one = client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}}
-        workload = _workload_of(client, where, diagnosis)
-        replica = one["spec"].get("replica", 0)
-        copies = copy_notes(workload, replica, client.list(CLAIMS, where)["items"])
-        return diagnosis._replace(notes=(*data_notes(workload, replica, client.list(NODES)["items"]), *copies))
-    if diagnosis.kind == "Instance" and diagnosis.reason == "WaitingForClaim":
-        return _for_claims(diagnosis, _workload_of(client, where, diagnosis), client.list(CLAIMS, where)["items"])
+    if diagnosis.kind == "Instance" and diagnosis.reason in ("DataStays", "WaitingForClaim"):
+        return _for_claims(client, where, diagnosis)
     if diagnosis.kind == "Instance" and diagnosis.reason == "ObjectMissing":
         return diagnosis._replace(notes=tuple(missing_notes(client, where, _workload_of(client, where, diagnosis))))
     if diagnosis.kind == "Instance" and diagnosis.cause is Cause.CONTAINER:
@@ -304,15 +297,21 @@ def _placement_of(client: "BlockingClient", where: str, diagnosis: Diagnosis) ->
     return {**placement, "nodeSelector": {**(placement.get("nodeSelector") or {}), **selecting(spec.get("template") or {})}}
 
 
-def _for_claims(diagnosis: Diagnosis, workload: Obj, claims: list[Obj]) -> Diagnosis:
-    """The node of a replica knows only that a claim is not there for it. The claim says whether its owner has to decide."""
+def _for_claims(client: "BlockingClient", where: str, diagnosis: Diagnosis) -> Diagnosis:
+    """A replica's status says only that its data is not there for it. Its claims say whether their owner has to decide."""
     from veil.cli.diagnosis.claim_notes import claims_in, condition_of, waiting_notes
+    from veil.cli.diagnosis.copy_notes import copy_notes
+    from veil.client.kinds import CLAIMS, INSTANCES, NODES
 
-    mine = claims_in(workload, claims)
-    held = [one["message"] for one in map(condition_of, mine) if one["reason"] == "DataHeld"]
-    if held:
+    workload = _workload_of(client, where, diagnosis)
+    claims = claims_in(workload, client.list(CLAIMS, where)["items"])
+    if held := [one["message"] for one in map(condition_of, claims) if one["reason"] == "DataHeld"]:
         return diagnosis._replace(reason="DataHeld", message="", notes=tuple(held))
-    return diagnosis._replace(notes=tuple(waiting_notes(mine)))
+    if diagnosis.reason == "WaitingForClaim":
+        return diagnosis._replace(notes=tuple(waiting_notes(claims)))
+    replica = (client.find(INSTANCES, diagnosis.subjects[0], where) or {"spec": {}})["spec"].get("replica", 0)
+    notes = data_notes(workload, replica, client.list(NODES)["items"])
+    return diagnosis._replace(notes=(*notes, *copy_notes(workload, replica, claims)))
 
 
 def _owner_of(client: "BlockingClient", where: str) -> str:
