@@ -5,6 +5,7 @@ goes by its claims. No file is touched, so a node that is away, or is killed bet
 """
 
 from collections.abc import Mapping
+from uuid import UUID
 
 from veil.manifest.claims import STARTS_EMPTY, address_of, is_terminating, own_address, own_volumes, place_of_claim
 from veil.manifest.kubernetes.statefulsets import claim_metadata, claim_spec
@@ -25,7 +26,7 @@ from veil.manifest.values.quantity import parse_bytes
 from veil.objects.claims.uses import begun_at, claims_by_replica, instances_of
 from veil.store.objects import ObjectStore
 from veil.types import LABEL_WORKLOAD, Obj
-from veil.wire.claims import ClaimAddress
+from veil.wire.claims import ClaimAddress, address_at
 from veil.wire.scalars import LABELS_MAX
 
 
@@ -77,6 +78,23 @@ def outdated_claims(workload: Obj, store: ObjectStore) -> list[Obj]:
             if (after := _with_policy(_grown(claim, workload, own), workload, own)) != claim:
                 wanted.append(after)
     return wanted
+
+
+def spared_claims(live: Obj, spec: Obj, store: ObjectStore) -> list[Obj]:
+    """Returns the claims that a StatefulSet's policy has to let go before it gets ``spec``, as they should be.
+
+    A new `whenScaled: Delete` would take those that an earlier scaling has left, because `whenDeleted` has marked them.
+    """
+    if live["spec"].get("claimsEndWithReplica") or not spec.get("claimsEndWithReplica"):
+        return []
+    namespace, uid = live["metadata"]["namespace"], UUID(live["metadata"]["uid"]).bytes
+    spared = []
+    for claim in store.list(KIND, namespace):
+        origin = None if is_terminating(claim) else origin_of(claim, ENDS_WITH)
+        owner = address_at(namespace, claim["metadata"]["name"], origin) if origin else None
+        if owner is not None and owner.uid == uid and owner.replica >= live["spec"]["replicas"]:
+            spared.append({**claim, "status": {**claim["status"], ENDS_WITH: ""}})
+    return spared
 
 
 def _directories(workload: Obj, store: ObjectStore) -> Mapping[ClaimAddress, str]:

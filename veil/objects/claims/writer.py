@@ -29,7 +29,7 @@ from veil.mesh.places import member_at
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
 from veil.objects.claims import views
-from veil.objects.claims.of_replicas import lacking_claims, unclaimed
+from veil.objects.claims.of_replicas import lacking_claims, spared_claims, unclaimed
 from veil.objects.claims.uses import begun_at, instances_using, places_for, workloads_using
 from veil.objects.contents import Contents
 from veil.objects.writer import ChainWriter
@@ -74,9 +74,11 @@ class ClaimWriter:
     def check(self, wanted: Admitted, live: Obj | None) -> None:
         """Raises what :meth:`apply` would raise before it sends anything."""
         self._writer.check(self._with_claims(wanted, live), live)
+        self._spared(wanted, live)
 
     async def apply(self, wanted: Admitted, live: Obj | None) -> Obj:
         """Anchors an object. A new workload goes where its claims are, and a new claim says if it waits for held data."""
+        await asyncio.gather(*map(self.write, self._spared(wanted, live)))
         written = await self._writer.apply(self._with_claims(wanted, live), live)
         if live is None and written["kind"] == KIND and (held := views.awaited(written, self._projection)):
             remark(f"no program starts on this claim yet: {views.ways_out(held)}")
@@ -89,6 +91,14 @@ class ClaimWriter:
         shown = self._store.find(*key)
         if shown is None or shown["metadata"].get("generation", 0) < written["metadata"]["generation"]:
             self._store.put(written)
+
+    def _spared(self, wanted: Admitted, live: Obj | None) -> list[Obj]:
+        """Raises Forbidden if this node cannot write one of them."""
+        spared = spared_claims(live, wanted.spec, self._store) if live and live["kind"] == "Workload" else []
+        if unread := [one["metadata"]["name"] for one in spared if not one["spec"]]:
+            hint = "ask one of the namespace's home nodes"
+            raise Forbidden(f"this node cannot keep the new retention policy from deleting the claim {unread[0]}", hint=hint)
+        return spared
 
     def _with_claims(self, wanted: Admitted, live: Obj | None) -> Admitted:
         parts, steering = wanted.parts, wanted.parts.steering

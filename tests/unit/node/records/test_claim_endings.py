@@ -17,7 +17,7 @@ from veil.manifest.claims import STARTS_EMPTY
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.instances.claims import kept_data
 from veil.store.deleted_claims import HELD_S, held_claim
-from veil.types import Address
+from veil.types import Address, Obj
 from veil.wire.objects import KINDS, object_id
 
 pytestmark = pytest.mark.looptime
@@ -256,6 +256,25 @@ async def test_when_scaled_deletes_only_the_claims_of_replicas_that_were_removed
     await home.delete("StatefulSet", "db")
     await home.sync()
     assert home.claims() == ["data-db-0", "data-db-1", "data-db-5"]
+
+
+async def test_a_new_when_scaled_spares_the_claims_that_an_earlier_scaling_has_left(home: Home) -> None:
+    def with_policy(replicas: int, when_scaled: str) -> Obj:
+        policy = {"whenDeleted": "Delete", "whenScaled": when_scaled}
+        return statefulset(replicas=replicas, persistentVolumeClaimRetentionPolicy=policy)
+
+    await home.apply(with_policy(2, "Retain"))
+    before = [await home.start("db", replica) for replica in range(2)]
+    await home.apply(with_policy(1, "Retain"))
+    home.end("db", 1)
+    other = Home(home.world, home.world.nodes[2])
+    await other.read()
+    with pytest.raises(Forbidden, match="data-db-1"):
+        await other.apply(with_policy(1, "Delete"))
+    await home.apply(with_policy(1, "Delete"))
+    await home.sync()
+    await home.apply(with_policy(2, "Delete"))
+    assert await home.start("db", 1) == before[1]
 
 
 @pytest.mark.parametrize("way", ["plain", "orphan", "changed"])
