@@ -352,7 +352,11 @@ class Verbs:
             merged = self._merged(await self._writer.apply(admitted, live), new, live)
             new = {**merged, "status": new["status"]} if record_of(new) != record_of(live or {}) else merged
         if kind.anchored:
+            key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
+            shown = self._store.find(*key)
             warnings += await record_rules(new, live, self._store, self._writer, self._clock.now_s())
+            if self._store.find(*key) != shown:  # the reader shows each generation once: an older one would stay for good
+                new = self._merged(new, new, live)
         if kind.anchored and _may_go(new):
             await self._writer.release(new)
         new = self._put(kind, new)

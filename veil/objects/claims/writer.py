@@ -46,6 +46,10 @@ from veil.wire.steering import APART, Places, place_of
 
 _SINCE = version_text(CLAIMS_SINCE)
 
+UNDELETE_TRIES = 20
+UNDELETE_AGAIN_S = 0.5
+"""After a conflict, this node needs a moment to read what the home node wrote."""
+
 
 class ClaimWriter:
     """Implements :class:`veil.api.ports.ObjectWriter` on top of ``writer``. Methods raise what that raises, and Conflict."""
@@ -225,18 +229,41 @@ class ClaimWriter:
     async def undelete(self, namespace: str, name: str) -> Obj:
         """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
         live = self._store.find(KIND, namespace, name)
-        notes = live["metadata"].get("annotations") if live is not None else None
-        is_gone = live is None
         if live is not None and is_terminating(live):
             if not live["spec"]:  # it could end the deletion, and not make the claim again
                 raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
             await self.release(live)
             self._store.delete(KIND, namespace, name)
-            live = None
+        is_written = await self._take_back(namespace, name)
+        back = self._store.get(KIND, namespace, name)
+        if live is None:
+            if is_written and not _is_made(back):
+                remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
+        elif notes := live["metadata"].get("annotations"):  # Helm knows its claims by them
+            self._store.put({**back, "metadata": back["metadata"] | {"annotations": notes}})
+        return self._store.get(KIND, namespace, name)
+
+    async def _take_back(self, namespace: str, name: str) -> bool:
+        """False if the claim has the data already."""
+        for tries_left in reversed(range(UNDELETE_TRIES)):
+            if (wanted := await self._with_held_data(namespace, name)) is None:
+                return False
+            try:
+                await self.write(wanted)
+                break
+            except Conflict:  # the home node has made the claim anew for its StatefulSet
+                if not tries_left:
+                    raise
+                await asyncio.sleep(UNDELETE_AGAIN_S)
+        return True
+
+    async def _with_held_data(self, namespace: str, name: str) -> Obj | None:
+        """Returns the claim of that name as it should be; None if it is so."""
+        live = self._store.find(KIND, namespace, name)
         held = held_claim(self._projection, namespace, name)
         if live is not None and place_of_claim(live):
             if held is not None and address_of(live) == held.address:
-                return live
+                return None
             raise Conflict(f"the claim {name} is not deleted, and has data of its own", hint="`veil restore` brings back a copy")
         if held is None:
             raise NotFound(
@@ -245,15 +272,9 @@ class ClaimWriter:
             )
         claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
         status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}
-        await self.write({**claim, "status": status})
         if claim is live:
             await self._warn_if_smaller(claim, held)
-        elif is_gone and not _is_made(claim):
-            remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
-        elif notes:  # Helm knows its claims by them
-            back = self._store.get(KIND, namespace, name)
-            self._store.put({**back, "metadata": back["metadata"] | {"annotations": notes}})
-        return self._store.get(KIND, namespace, name)
+        return {**claim, "status": status}
 
     async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
         with suppress(Forbidden):

@@ -16,6 +16,7 @@ from veil.errors import Conflict, Forbidden, ManifestInvalid, NotFound, VeilErro
 from veil.manifest.claims import STARTS_EMPTY
 from veil.manifest.kubernetes.volume_claims import KIND
 from veil.node.instances.claims import kept_data
+from veil.objects.canonical import Admitted
 from veil.store.deleted_claims import HELD_S, held_claim
 from veil.types import Address, Obj
 from veil.wire.objects import KINDS, object_id
@@ -314,3 +315,38 @@ async def test_a_program_that_outlasted_its_claim_is_stopped_before_the_next_cla
     await home.sync()
     assert not home.desired(home.binding("db"), 1).runs
     assert await home.start("db") not in (None, before)
+
+
+async def test_a_deletion_is_taken_back_although_the_home_node_makes_the_claim_anew(
+    home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await home.apply(statefulset())
+    before = await home.start("db")
+    await home.delete(KIND, "data-db-0")
+    write = home.writer.write
+
+    async def after_the_home_node(obj: Obj) -> None:
+        monkeypatch.undo()
+        await home.places.sync()
+        await write(obj)
+
+    monkeypatch.setattr(home.writer, "write", after_the_home_node)
+    await home.writer.undelete("default", "data-db-0")
+    assert await home.start("db") == before
+
+
+async def test_a_claim_shows_what_was_read_while_its_rule_for_copies_was_written(
+    home: Home, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    await with_deleted_claim(home)
+    apply = home.writer.apply
+
+    async def after_the_reader(wanted: Admitted, live: Obj | None) -> Obj:
+        await home.read()
+        return await apply(wanted, live)
+
+    monkeypatch.setattr(home.writer, "apply", after_the_reader)
+    await home.apply(claim("data-db-0") | {"metadata": {"name": "data-db-0", "annotations": {"veil.dev/backup": "daily"}}})
+    shown = home.get("data-db-0")
+    assert "DataHeld" in [one["type"] for one in shown["status"].get("conditions", ())]
+    assert shown["metadata"]["annotations"] == {"veil.dev/backup": "daily"}
