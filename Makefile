@@ -315,6 +315,11 @@ fire: setup ## nodes with data are lost, and PostgreSQL runs elsewhere on its la
 	@SUDO="$(SUDO)" packaging/install-debian tests/fire/debian.txt
 	@$(BIN)/python -m pytest -s tests/fire
 
+.PHONY: soak-steps
+soak-steps: setup .setup/clients .setup/kubernetes ## 200 ordinary steps at random lose no data, on Veil and on Kubernetes (a quarter of an hour; SEED= replays, LEGS=; root)
+	@$(FRESH) export LEGS=$${LEGS:-5} LEG_STEPS=10; \
+		$(PYTEST) -s tests/e2e/data/steps && $(PYTEST) -s tests/kubernetes/test_steps.py
+
 .PHONY: soak-storms
 soak-storms: setup ## the same with four organisations for an hour (MINUTES=, SEED= replays; root)
 	@$(FRESH) STORM_MINUTES=$${MINUTES:-60} nice $(PYTEST) -s tests/storms/test_storm.py

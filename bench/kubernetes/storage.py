@@ -13,15 +13,16 @@ VOLUMES = 12
 """Each serves one claim, once."""
 
 
-def add_storage(cluster: Kubernetes) -> None:
+def add_storage(cluster: Kubernetes, volumes: int = VOLUMES) -> None:
     """Makes the class STORAGE_CLASS and its volumes."""
     storage_class = {
         "apiVersion": "storage.k8s.io/v1",
         "kind": "StorageClass",
         "metadata": {"name": STORAGE_CLASS, "annotations": {"storageclass.kubernetes.io/is-default-class": "true"}},
         "provisioner": "kubernetes.io/no-provisioner",
+        "allowVolumeExpansion": True,
     }
-    items = [storage_class, *(_volume(cluster, f"{STORAGE_CLASS}-{number}") for number in range(VOLUMES))]
+    items = [storage_class, *(_volume(cluster, f"{STORAGE_CLASS}-{number}") for number in range(volumes))]
     file = cluster.directory / "storage.json"
     file.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": items}))
     cluster.kubectl("apply", f"--filename={file}")
