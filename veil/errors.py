@@ -127,6 +127,16 @@ class AlreadyExists(Refused):
 class Conflict(Refused):
     """Somebody changed it first: read again, then decide."""
 
+    is_overtaken: bool = False
+    """True if another write of the same object came first, so that the same change may succeed on top of it."""
+
+    @classmethod
+    def overtaken(cls, message: str, *, hint: str = "") -> "Conflict":
+        """Returns a conflict that :attr:`is_overtaken`."""
+        error = cls(message, hint=hint)
+        error.is_overtaken = True
+        return error
+
 
 class NotYet(Conflict):
     """The registry takes the same later: from ``at_s`` on, in Unix time."""

@@ -6,8 +6,9 @@ What it cannot make, the acting home node makes when the replica has a node (:mo
 import asyncio
 from collections.abc import Sequence
 
+from veil.api.overtaking import despite_others
 from veil.api.ports import ObjectWriter
-from veil.errors import Conflict, VeilError
+from veil.errors import VeilError
 from veil.manifest import backups
 from veil.manifest.claims import own_address, own_volumes
 from veil.manifest.kubernetes.statefulsets import claim_metadata
@@ -17,10 +18,6 @@ from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import new_claim
 from veil.store.objects import ObjectStore
 from veil.types import Obj
-
-TRIES_MAX = 8
-AGAIN_S = 0.5
-"""After a conflict, this node needs a moment to read what the home node wrote."""
 
 Slot = tuple[str, int]
 """A volume and a replica."""
@@ -45,19 +42,17 @@ async def _make(workload: Obj, slot: Slot, store: ObjectStore, writer: ObjectWri
     given = claim_metadata(workload, slot[0])["annotations"]
     annotations = {name: value for name, value in given.items() if name not in backups.ANNOTATIONS}  # the template's rule holds
     key = KIND, new["metadata"]["namespace"], new["metadata"]["name"]
-    for _ in range(TRIES_MAX):
+
+    async def write() -> Obj:
         live = store.find(*key)
-        claim = {**new, "status": live["status"]} if live is not None else new
-        try:
-            written = await writer.apply(Admitted.of(claim), live)
-        except Conflict:
-            await asyncio.sleep(AGAIN_S)
-            continue
-        except VeilError as error:
-            return error.message
-        shown = store.find(*key)
-        newest = shown if shown and shown["metadata"]["generation"] >= written["metadata"]["generation"] else written
-        notes = {**(newest["metadata"].get("annotations") or {}), **annotations}
-        store.put({**newest, "metadata": newest["metadata"] | ({"annotations": notes} if notes else {})})
-        return ""
-    return "other nodes kept changing it"
+        return await writer.apply(Admitted.of({**new, "status": live["status"]} if live is not None else new), live)
+
+    try:
+        written = await despite_others(write)
+    except VeilError as error:
+        return error.message
+    shown = store.find(*key)
+    newest = shown if shown and shown["metadata"]["generation"] >= written["metadata"]["generation"] else written
+    notes = {**(newest["metadata"].get("annotations") or {}), **annotations}
+    store.put({**newest, "metadata": newest["metadata"] | ({"annotations": notes} if notes else {})})
+    return ""

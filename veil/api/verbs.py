@@ -10,6 +10,7 @@ controller's annotation written meanwhile is not lost.
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import partial
 
 from veil.api import autoscaled, claims, orphans
 from veil.api.access import rights
@@ -22,6 +23,7 @@ from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
+from veil.api.overtaking import despite_others
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
@@ -177,6 +179,9 @@ class Verbs:
 
     async def update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
         """Replaces the object; with a status subresource only its status."""
+        return await despite_others(partial(self._update, caller, target, body, options))
+
+    async def _update(self, caller: Caller, target: RequestTarget, body: Obj, options: Options) -> Written:
         live = self._live(caller, target)
         if target.kind == BARE_POD and (instance := self.instance_of(target)) is not None:
             body = _without_node(body, served(caller, POD, instance, self._store))
@@ -184,6 +189,9 @@ class Verbs:
 
     async def patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
         """Changes the object by a patch of media type ``form``; a server-side apply creates it when it is missing."""
+        return await despite_others(partial(self._patch, caller, target, form, change, options))
+
+    async def _patch(self, caller: Caller, target: RequestTarget, form: str, change: object, options: Options) -> Written:
         kind = target.kind
         if form == APPLY:
             return await self._apply(caller, target, change, options)
@@ -234,6 +242,9 @@ class Verbs:
 
     async def delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         """Deletes the object, and returns it as it was. An object with finalizers stays until they are gone."""
+        return await despite_others(partial(self._delete, caller, target, options, preconditions))
+
+    async def _delete(self, caller: Caller, target: RequestTarget, options: Options, preconditions: Mapping[str, str]) -> Obj:
         kind, live = target.kind, self.deletable(caller, target, preconditions)
         if is_other_kind(live, options.written_as):
             raise NotFound(
@@ -354,7 +365,7 @@ class Verbs:
         if kind.anchored:
             key = (kind.stored, new["metadata"].get("namespace", ""), new["metadata"]["name"])
             shown = self._store.find(*key)
-            warnings += await record_rules(new, live, self._store, self._writer, self._clock.now_s())
+            warnings += await despite_others(partial(record_rules, new, live, self._store, self._writer, self._clock.now_s()))
             if self._store.find(*key) != shown:  # the reader shows each generation once: an older one would stay for good
                 new = self._merged(new, new, live)
         if kind.anchored and _may_go(new):

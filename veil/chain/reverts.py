@@ -168,6 +168,8 @@ def from_data(data: bytes, call: bytes = b"") -> VeilError:
         message = f"{field}: {message}"
     error = meaning.kind(message, hint=meaning.hint)
     error.field = field
+    if isinstance(error, Conflict):
+        error.is_overtaken = name == "StaleGeneration"
     if isinstance(error, NotYet):
         error.at_s = int(values[-1])
     return error

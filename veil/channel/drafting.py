@@ -187,7 +187,7 @@ def _is_next(row: Row, ledger: Ledger, block: int, view: View) -> bool:
 
 
 def _stale(change: ObjectChange, actual: int) -> Conflict:
-    return Conflict(
+    return Conflict.overtaken(
         f"object 0x{change.object_id.hex()} is at generation {actual}, not {change.expected} (0: it does not exist)",
         hint="another writer changed it first: read it again, then repeat your change",
     )

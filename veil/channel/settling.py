@@ -48,7 +48,7 @@ class Settling:
         """
         seen = self._projection.object(kind, object_id)
         if (seen.generation if seen else 0) != expected:
-            raise Conflict(
+            raise Conflict.overtaken(
                 f"object 0x{object_id.hex()} is at generation {seen.generation if seen else 0}, not {expected}",
                 hint="another writer changed it first: read it again, then repeat your change",
             )

@@ -306,7 +306,7 @@ class ChainWriter:
         what = f"{parts.kind} {_named(parts.namespace, parts.name)}"
         seen = live["metadata"].get("generation", 0) if live else 0
         if (row.generation if row else 0) != seen:
-            raise Conflict(
+            raise Conflict.overtaken(
                 f"{what} is at generation {row.generation if row else 0} on the chain, this node shows {seen}",
                 hint="another client changed it: try again in a moment",
             )

@@ -373,7 +373,7 @@ class Ledger:
 def require_generation(object_id: ObjectId, expected: int, actual: int) -> None:
     """Raises Conflict."""
     if expected != actual:
-        raise Conflict(
+        raise Conflict.overtaken(
             f"object {object_id.hex()} is at generation {actual}, not {expected}",
             hint="read it again, apply the change to what is there now",
         )

@@ -49,6 +49,9 @@ RELEASED = "read as the field of the present message"
 FREE = {
     "Annex.labels": COMPARED,
     "Annex.places": COMPARED,
+    "BackupAnswer.error": PEOPLE,
+    "BackupAnswer.notes": PEOPLE,
+    "BackupAnswer.step": PEOPLE,
     "BackupOrder.hook": "what an owner runs in a container",
     "BackupOrder.hook_container": COMPARED,
     "BackupProgress.error": PEOPLE,

@@ -194,7 +194,7 @@ def _is_out_of_gas(error: VeilError) -> bool:
 
 
 def _overtaken(wanted: Application, receipt: SentReceipt) -> Conflict:
-    return Conflict(
+    return Conflict.overtaken(
         f"object {wanted.object_id.hex()} was refused in transaction 0x{receipt.tx_hash.hex()}",
         hint="another transaction came first: read the current state, then try again",
     )

@@ -5,9 +5,8 @@ from uuid import UUID
 
 import pytest
 
-from tests.doubles.api import FakeNode, a_workload
+from tests.doubles.api import FakeNode, a_workload, an_instance
 from tests.doubles.manifests import a_claim
-from tests.unit.cli.diagnosis.test_why import waiting
 from tests.unit.cli.invocation import Veil
 from veil.manifest.schemas import API_VERSION
 from veil.types import Obj
@@ -16,7 +15,7 @@ HELD = {"held": {"type": "DataHeld", "status": "True", "reason": "DataHeld", "me
 
 
 def store_claim(served: FakeNode, status: Obj) -> None:
-    metadata = {"name": "data-hello-0", "namespace": "default", "uid": str(UUID(int=1)), "generation": 1}
+    metadata = {"name": "data-hello-0", "namespace": "default", "uid": str(UUID(int=1))}
     served.store.put({**a_claim(), "apiVersion": API_VERSION, "metadata": metadata, "status": status})
 
 
@@ -26,7 +25,7 @@ async def test_both_commands_are_named_until_the_owner_has_chosen(veil: Veil, se
     workload = a_workload(ordered=True)
     workload["spec"]["template"]["volumes"] = [{"name": "data", "claim": {"size": "1Gi"}}]
     served.store.put({**workload, "metadata": workload["metadata"] | {"uid": str(UUID(int=2))}})
-    served.store.put(waiting("hello-1-0", reason))
+    served.store.put(an_instance("hello-1-0", "Pending", conditions=[{"type": "Placed", "status": "False", "reason": reason}]))
     store_claim(served, HELD)
     said = (await veil("why", target)).out
     assert [one in said for one in ("`veil undelete pvc/", "`veil discard pvc/", "a node holds the data")] == [True] * 3

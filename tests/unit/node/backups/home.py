@@ -16,6 +16,7 @@ from veil.manifest.kubernetes.volume_claims import KIND, asked_of
 from veil.manifest.schemas import API_VERSION
 from veil.manifest.steering import places_of, restoring_of, steered_status
 from veil.mesh.ports import Member, PeerState
+from veil.node.backups.choice import FIRST_COPY_AFTER_S
 from veil.node.backups.errands import Errands
 from veil.node.backups.jobs import BackupJobs
 from veil.node.backups.ledger import BackupLedger
@@ -204,3 +205,19 @@ class BackupHome:
         """Lets time pass without a look, then looks for a while."""
         await asyncio.sleep(seconds)
         await self.run(20)
+
+
+AT_OLD, AT_NEW = ((place_of(OLD),), ()), ((place_of(NEW),), ())
+
+
+async def copied(*names: str) -> BackupHome:
+    home = BackupHome()
+    for name in names or ("files",):
+        await home.claim(name)
+    await home.skip(FIRST_COPY_AFTER_S)
+    return home
+
+
+def naming(home: BackupHome, *names: str) -> Obj:
+    volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names]
+    return home.put("Workload", "web", {"template": {"volumes": volumes}})

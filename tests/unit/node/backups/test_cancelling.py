@@ -5,8 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.unit.node.backups.home import NEW, OLD, BackupHome
-from tests.unit.node.backups.test_restores import AT_OLD, copied, naming
+from tests.unit.node.backups.home import AT_OLD, NEW, OLD, BackupHome, copied, naming
 from veil.errors import Conflict
 from veil.node.backups.directories import is_empty, note_restore, was_replaced
 

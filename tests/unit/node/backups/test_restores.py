@@ -5,7 +5,7 @@ import asyncio
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.node.backups.home import NEW, OLD, BackupHome
+from tests.unit.node.backups.home import AT_NEW, AT_OLD, NEW, OLD, BackupHome, copied, naming
 from veil.cli.diagnosis.copy_notes import copy_notes
 from veil.errors import Conflict, InvalidInput, NotFound, Refused
 from veil.identity import peer_id_text
@@ -15,26 +15,11 @@ from veil.node.backups.choice import FIRST_COPY_AFTER_S, bound_together, chosen_
 from veil.node.backups.restores import NODE_WAIT_S
 from veil.objects.claims.views import shown
 from veil.store.backup_records import RECORD, as_record, state_in, state_name
-from veil.types import Obj
 from veil.wire.peers.backups import ListedCopy
 from veil.wire.steering import place_of
 
 pytestmark = pytest.mark.looptime
-AT_OLD, AT_NEW = ((place_of(OLD),), ()), ((place_of(NEW),), ())
 OF_REPLICA = ("data-db-0", "cache-db-0")
-
-
-async def copied(*names: str) -> BackupHome:
-    home = BackupHome()
-    for name in names or ("files",):
-        await home.claim(name)
-    await home.skip(FIRST_COPY_AFTER_S)
-    return home
-
-
-def naming(home: BackupHome, *names: str) -> Obj:
-    volumes = [{"name": name, "persistentVolumeClaim": {"claimName": name}} for name in names]
-    return home.put("Workload", "web", {"template": {"volumes": volumes}})
 
 
 async def test_a_node_that_lives_keeps_the_claim() -> None:

@@ -2,12 +2,14 @@
 
 import asyncio
 from collections.abc import AsyncIterator
+from contextlib import nullcontext
 
 import pytest
 
 from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
 from veil.errors import Conflict
 from veil.manifest.kubernetes.volume_claims import KIND
+from veil.objects.canonical import Admitted
 from veil.types import Obj
 from veil.wire.steering import APART
 
@@ -166,3 +168,18 @@ async def test_labels_that_a_claim_cannot_have_are_named_and_keep_no_replica_wai
     assert [one.partition(" is ignored")[0].rpartition("labels")[2] for one in warnings] == ['["a b"]', ".l9"]
     assert len(home.get("data-db-0")["metadata"]["labels"]) == 16
     assert await home.start("db") is not None
+
+
+@pytest.mark.parametrize("names_version", [False, True])
+async def test_a_patch_that_the_home_node_overtakes_is_applied_on_top(home: Home, names_version: bool) -> None:
+    await home.apply(claim("files"))
+    before = home.store.get(KIND, "default", "files")
+    await home.node.writer.apply(Admitted.of({**before, "status": {"data": [home.place(1)]}}), before)
+    version = {"resourceVersion": before["metadata"]["resourceVersion"]} if names_version else {}
+    patching = asyncio.create_task(home.patch(KIND, "files", {"metadata": {"labels": {"a": "b"}, **version}}))
+    await asyncio.sleep(0.1)
+    await home.read()
+    with pytest.raises(Conflict, match="has been modified") if names_version else nullcontext():
+        await patching
+    after = home.get("files")
+    assert (after["status"]["phase"], "labels" in after["metadata"]) == ("Bound", not names_version)
