@@ -168,6 +168,7 @@ def starts_on_old_knowledge(node):
 
 def forgets_leases(node):
     node.core.coordinator.leases.get = lambda key: None
+    node.core.coordinator.leases.staying = lambda found: []
 
 
 def never_replaces(node):
