@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from veil.manifest.kubernetes.volume_claims import KIND, named_claims, size_of
 from veil.manifest.steering import ORIGIN, origin_of, places_of
 from veil.manifest.values.quantity import parse_bytes
-from veil.types import Obj
+from veil.types import LABEL_WORKLOAD, Obj
 from veil.wire.claims import ClaimAddress, address_at, claim_name
 
 STARTS_EMPTY = "veil.dev/starts-empty"
@@ -72,6 +72,11 @@ def address_of(claim: Obj) -> ClaimAddress:
 def place_of_claim(claim: Obj) -> str:
     """Returns where a claim's data is; empty for nowhere yet."""
     return next(iter(places_of(claim)), "")
+
+
+def is_made(claim: Obj) -> bool:
+    """True if Veil made the claim for a StatefulSet, and no user wrote it."""
+    return LABEL_WORKLOAD in (claim["metadata"].get("labels") or {})
 
 
 def is_terminating(claim: Obj) -> bool:

@@ -1,43 +1,38 @@
 """Guards data in every write and deletion that the API, or a home node on its own, hands to the chain's writer."""
 
 import asyncio
-from contextlib import suppress
 from dataclasses import replace
 from uuid import UUID
 
 from msgspec import structs
 
 from veil.channel.remarks import remark
-from veil.errors import Conflict, Forbidden, NotFound, Unavailable
+from veil.errors import Conflict, Forbidden
 from veil.homes.acting import ActingHome
-from veil.manifest.claims import address_of, as_own, is_terminating, own_address, own_volumes, place_of_claim
-from veil.manifest.kubernetes.volume_claims import KIND, size_of
-from veil.manifest.schemas import API_VERSION
+from veil.manifest.claims import address_of, as_own, is_made, is_terminating, own_address, own_volumes, place_of_claim
+from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import (
     BY_CLAIMS,
-    ORIGIN,
-    PLACES,
     goes_by_claims,
     has_data,
     keeps_claims,
-    origin_text,
     places_of,
     steering_of,
 )
-from veil.manifest.values.quantity import parse_bytes
 from veil.mesh.places import member_at
 from veil.mesh.ports import Mesh
 from veil.objects.canonical import Admitted
 from veil.objects.claims import views
 from veil.objects.claims.of_replicas import lacking_claims, spared_claims, unclaimed
+from veil.objects.claims.undeleting import Undeleting
 from veil.objects.claims.uses import begun_at, instances_using, places_for, workloads_using
 from veil.objects.contents import Contents
 from veil.objects.writer import ChainWriter
 from veil.store.backup_records import RECORD, is_record
-from veil.store.deleted_claims import HELD_S, DeletedClaim, deleted_claim, deleted_claims, held_claim
+from veil.store.deleted_claims import HELD_S, deleted_claim, deleted_claims
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
-from veil.types import LABEL_WORKLOAD, Obj
+from veil.types import Obj
 from veil.wire.forms import RAISE_LEAST_VERSION
 from veil.wire.objects import KINDS, object_id
 from veil.wire.policy import least_version_in, reads_extensible, version_text
@@ -45,10 +40,6 @@ from veil.wire.presence import CLAIMS_SINCE, knows_claims
 from veil.wire.steering import APART, Places, place_of
 
 _SINCE = version_text(CLAIMS_SINCE)
-
-UNDELETE_TRIES = 20
-UNDELETE_AGAIN_S = 0.5
-"""After a conflict, this node needs a moment to read what the home node wrote."""
 
 
 class ClaimWriter:
@@ -67,11 +58,11 @@ class ClaimWriter:
         self._writer = writer
         self._store = store
         self._projection = projection
-        self._contents = contents
         self._mesh = mesh
         self._acting = acting
         self.release = writer.release
         self.cordon = writer.cordon
+        self.undelete = Undeleting(store, projection, contents, write=self.write, release=self.release).undelete
 
     # writing
 
@@ -217,85 +208,9 @@ class ClaimWriter:
         """Deletes what Veil made in a namespace that has nothing else left: as in Kubernetes, claims end with their namespace."""
         where = object_id(namespace, "")[:16]
         inside = [row for row in self._projection.objects() if row.object_id[:16] == where and row.kind != KINDS["Namespace"]]
-        claims = [one for one in self._store.list(KIND, namespace) if is_terminating(one) or _is_made(one)]
+        claims = [one for one in self._store.list(KIND, namespace) if is_terminating(one) or is_made(one)]
         made = [*claims, *filter(is_record, self._store.list(RECORD, namespace))]
         if len(made) == len(inside):
             await asyncio.gather(*(self.release(one) if is_terminating(one) else self._writer.delete(one) for one in made))
             for name in (one["metadata"]["name"] for one in claims if place_of_claim(one)):
                 remark(f"the claim {name} ends with its namespace: its node holds the data for {HELD_S // 86400} days")
-
-    # taking back
-
-    async def undelete(self, namespace: str, name: str) -> Obj:
-        """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
-        live = self._store.find(KIND, namespace, name)
-        if live is not None and is_terminating(live):
-            if not live["spec"]:  # it could end the deletion, and not make the claim again
-                raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
-            await self.release(live)
-            self._store.delete(KIND, namespace, name)
-        is_written = await self._take_back(namespace, name)
-        back = self._store.get(KIND, namespace, name)
-        if live is None:
-            if is_written and not _is_made(back):
-                remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
-        elif notes := live["metadata"].get("annotations"):  # Helm knows its claims by them
-            self._store.put({**back, "metadata": back["metadata"] | {"annotations": notes}})
-        return self._store.get(KIND, namespace, name)
-
-    async def _take_back(self, namespace: str, name: str) -> bool:
-        """False if the claim has the data already."""
-        for tries_left in reversed(range(UNDELETE_TRIES)):
-            if (wanted := await self._with_held_data(namespace, name)) is None:
-                return False
-            try:
-                await self.write(wanted)
-                break
-            except Conflict:  # the home node has made the claim anew for its StatefulSet
-                if not tries_left:
-                    raise
-                await asyncio.sleep(UNDELETE_AGAIN_S)
-        return True
-
-    async def _with_held_data(self, namespace: str, name: str) -> Obj | None:
-        """Returns the claim of that name as it should be; None if it is so."""
-        live = self._store.find(KIND, namespace, name)
-        held = held_claim(self._projection, namespace, name)
-        if live is not None and place_of_claim(live):
-            if held is not None and address_of(live) == held.address:
-                return None
-            raise Conflict(f"the claim {name} is not deleted, and has data of its own", hint="`veil restore` brings back a copy")
-        if held is None:
-            raise NotFound(
-                f"no node holds data of a deleted claim {name} in namespace {namespace}",
-                hint=f"a node holds it for {HELD_S // 86400} days; to restore a copy, apply the claim and run `veil restore`",
-            )
-        claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
-        status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}
-        if claim is live:
-            await self._warn_if_smaller(claim, held)
-        return {**claim, "status": status}
-
-    async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
-        with suppress(Forbidden):
-            size, before = size_of(claim["spec"]), size_of((await self._as_it_was(deleted, None))["spec"])
-            if parse_bytes(size) < parse_bytes(before):
-                remark(f"the deleted claim had {before}, and this one has {size}: raise its size, or its pods may be evicted")
-
-    async def _as_it_was(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
-        envelope = deleted.envelope
-        try:
-            sealed = None if live is not None else await self._contents.template(envelope)
-        except Unavailable:
-            sealed = None
-        if sealed is None:
-            raise Forbidden(
-                f"this node cannot read the size of the claim {envelope.name}",
-                hint="ask one of the namespace's home nodes; if it cannot either, first apply the claim again",
-            )
-        metadata = {"name": envelope.name, "namespace": envelope.namespace, "labels": dict(envelope.labels)}
-        return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": sealed.spec["template"]}
-
-
-def _is_made(claim: Obj) -> bool:
-    return LABEL_WORKLOAD in (claim["metadata"].get("labels") or {})

@@ -323,14 +323,14 @@ async def test_a_deletion_is_taken_back_although_the_home_node_makes_the_claim_a
     await home.apply(statefulset())
     before = await home.start("db")
     await home.delete(KIND, "data-db-0")
-    write = home.writer.write
+    apply = home.writer.apply
 
-    async def after_the_home_node(obj: Obj) -> None:
+    async def after_the_home_node(wanted: Admitted, live: Obj | None) -> Obj:
         monkeypatch.undo()
         await home.places.sync()
-        await write(obj)
+        return await apply(wanted, live)
 
-    monkeypatch.setattr(home.writer, "write", after_the_home_node)
+    monkeypatch.setattr(home.writer, "apply", after_the_home_node)
     await home.writer.undelete("default", "data-db-0")
     assert await home.start("db") == before
 

@@ -1,0 +1,115 @@
+"""Gives a name the data of its last deleted claim back, by a claim that names the same directory."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from contextlib import suppress
+
+from veil.channel.remarks import remark
+from veil.errors import Conflict, Forbidden, NotFound, Unavailable
+from veil.manifest.claims import address_of, is_made, is_terminating, place_of_claim
+from veil.manifest.kubernetes.volume_claims import KIND, size_of
+from veil.manifest.schemas import API_VERSION
+from veil.manifest.steering import (
+    ORIGIN,
+    PLACES,
+    origin_text,
+)
+from veil.manifest.values.quantity import parse_bytes
+from veil.objects.contents import Contents
+from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
+from veil.store.objects import ObjectStore
+from veil.store.projection import Projection
+from veil.types import Obj
+
+UNDELETE_TRIES = 20
+UNDELETE_AGAIN_S = 0.5
+"""After a conflict, this node needs a moment to read what the home node wrote."""
+
+
+class Undeleting:
+    """Takes claims back. ``write`` anchors and stores a claim, and ``release`` ends a deletion that waits."""
+
+    def __init__(
+        self,
+        store: ObjectStore,
+        projection: Projection,
+        contents: Contents,
+        *,
+        write: Callable[[Obj], Awaitable[None]],
+        release: Callable[[Obj], Awaitable[None]],
+    ) -> None:
+        self._store = store
+        self._projection = projection
+        self._contents = contents
+        self._write = write
+        self._release = release
+
+    async def undelete(self, namespace: str, name: str) -> Obj:
+        """Gives a name the data of its last deleted claim, and returns the claim. Raises NotFound, Conflict, Forbidden."""
+        live = self._store.find(KIND, namespace, name)
+        if live is not None and is_terminating(live):
+            if not live["spec"]:  # it could end the deletion, and not make the claim again
+                raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
+            await self._release(live)
+            self._store.delete(KIND, namespace, name)
+        is_written = await self._take_back(namespace, name)
+        back = self._store.get(KIND, namespace, name)
+        if live is None:
+            if is_written and not is_made(back):
+                remark(f"the annotations of {name} do not return: apply its manifest again. Helm needs --take-ownership for that")
+        elif notes := live["metadata"].get("annotations"):  # Helm knows its claims by them
+            self._store.put({**back, "metadata": back["metadata"] | {"annotations": notes}})
+        return self._store.get(KIND, namespace, name)
+
+    async def _take_back(self, namespace: str, name: str) -> bool:
+        """False if the claim has the data already."""
+        for tries_left in reversed(range(UNDELETE_TRIES)):
+            if (wanted := await self._with_held_data(namespace, name)) is None:
+                return False
+            try:
+                await self._write(wanted)
+                break
+            except Conflict:  # the home node has made the claim anew for its StatefulSet
+                if not tries_left:
+                    raise
+                await asyncio.sleep(UNDELETE_AGAIN_S)
+        return True
+
+    async def _with_held_data(self, namespace: str, name: str) -> Obj | None:
+        """Returns the claim of that name as it should be; None if it is so."""
+        live = self._store.find(KIND, namespace, name)
+        held = held_claim(self._projection, namespace, name)
+        if live is not None and place_of_claim(live):
+            if held is not None and address_of(live) == held.address:
+                return None
+            raise Conflict(f"the claim {name} is not deleted, and has data of its own", hint="`veil restore` brings back a copy")
+        if held is None:
+            raise NotFound(
+                f"no node holds data of a deleted claim {name} in namespace {namespace}",
+                hint=f"a node holds it for {HELD_S // 86400} days; to restore a copy, apply the claim and run `veil restore`",
+            )
+        claim = live if live is not None and live["spec"] else await self._as_it_was(held, live)
+        status = {**(claim.get("status") or {}), ORIGIN: origin_text(held.address.origin), PLACES: [held.place]}
+        if claim is live:
+            await self._warn_if_smaller(claim, held)
+        return {**claim, "status": status}
+
+    async def _warn_if_smaller(self, claim: Obj, deleted: DeletedClaim) -> None:
+        with suppress(Forbidden):
+            size, before = size_of(claim["spec"]), size_of((await self._as_it_was(deleted, None))["spec"])
+            if parse_bytes(size) < parse_bytes(before):
+                remark(f"the deleted claim had {before}, and this one has {size}: raise its size, or its pods may be evicted")
+
+    async def _as_it_was(self, deleted: DeletedClaim, live: Obj | None) -> Obj:
+        envelope = deleted.envelope
+        try:
+            sealed = None if live is not None else await self._contents.template(envelope)
+        except Unavailable:
+            sealed = None
+        if sealed is None:
+            raise Forbidden(
+                f"this node cannot read the size of the claim {envelope.name}",
+                hint="ask one of the namespace's home nodes; if it cannot either, first apply the claim again",
+            )
+        metadata = {"name": envelope.name, "namespace": envelope.namespace, "labels": dict(envelope.labels)}
+        return {"apiVersion": API_VERSION, "kind": KIND, "metadata": metadata, "spec": sealed.spec["template"]}
