@@ -5,6 +5,7 @@ import json
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
+from uuid import uuid4
 
 import pytest
 import yaml
@@ -14,10 +15,12 @@ from tests.doubles.api import FakeNode, a_gitsource, a_node, a_workload, an_inst
 from tests.doubles.waiting import ENOUGH_S, calls, until
 from veil.errors import ChainUnavailable, ContainerFailed, Forbidden
 from veil.identity import Identity, peer_id_text
+from veil.manifest.claims import own_address
 from veil.manifest.kubernetes.cronjobs import workload_for
 from veil.node.instances.events import InstanceEvents
-from veil.objects import revisions, volume_claims
+from veil.objects import revisions
 from veil.objects.canonical import Admitted
+from veil.objects.claims.of_replicas import new_claim
 from veil.rollout.instance import new_instance
 from veil.types import SystemClock
 from veil.wire.steering import place_of
@@ -757,16 +760,17 @@ async def test_a_statefulset_is_a_workload_whose_replicas_have_numbers(served: F
     assert (await waiting).code == 0
     node, peer = a_node(), Identity.generate().peer_id
     served.store.put({**node, "status": {**node["status"], "peerID": peer_id_text(peer)}})
-    volume_claims.keep(served.store, served.store.put({**live, "status": {**counts, "data": [place_of(peer)]}}))
+    for replica, place in enumerate((place_of(peer), "")):
+        made = new_claim(live, own_address(live, "data", replica), served.store)
+        served.store.put({**made, "metadata": made["metadata"] | {"uid": str(uuid4())}, "status": {"data": [place]}})
     shown = [line.split() for line in (await kubectl("get", "pvc")).out.splitlines()]
     assert shown[0][:5] == ["NAME", "STATUS", "NODE", "CAPACITY", "STORAGECLASS"]
     assert shown[1][:5] == ["data-db-0", "Bound", node["metadata"]["name"], "10Gi", "local"]
     assert shown[2][:2] == ["data-db-1", "Pending"]
     described = (await kubectl("describe", "pvc", "data-db-0")).out
     assert "Used By:       db-1-0\n" in described, described
-    refused = await kubectl("delete", "pvc", "data-db-0")
-    assert "data-db-0 belongs to db" in refused.err, refused
     assert (await kubectl("delete", "sts", "db")).out == 'statefulset.apps "db" deleted\n'
+    assert (await kubectl("delete", "pvc", "data-db-0")).out == 'persistentvolumeclaim "data-db-0" deleted\n'
 
 
 async def test_a_claim_of_ones_own(served: FakeNode, kubectl: Run) -> None:
