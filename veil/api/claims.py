@@ -6,7 +6,6 @@ What it cannot make, the acting home node makes when the replica has a node (:mo
 import asyncio
 from collections.abc import Sequence
 
-from veil.api.overtaking import despite_others
 from veil.api.ports import ObjectWriter
 from veil.errors import VeilError
 from veil.manifest import backups
@@ -16,6 +15,7 @@ from veil.manifest.kubernetes.volume_claims import KIND
 from veil.manifest.steering import goes_by_claims
 from veil.objects.canonical import Admitted
 from veil.objects.claims.of_replicas import new_claim
+from veil.objects.overtaking import despite_others
 from veil.store.objects import ObjectStore
 from veil.types import Obj
 

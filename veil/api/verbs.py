@@ -23,7 +23,6 @@ from veil.api.kinds import AUTOSCALER, BARE_POD, CLAIM, KINDS, POD, Kind
 from veil.api.kubernetes import pod_names
 from veil.api.kubernetes.as_written import as_written
 from veil.api.kubernetes.views import also_about, identity_of, is_shown, served, stored, written_as
-from veil.api.overtaking import despite_others
 from veil.api.ports import Caller, ObjectWriter
 from veil.api.status import Rejected
 from veil.api.targets import Options, RequestTarget
@@ -45,6 +44,7 @@ from veil.manifest.values import patches
 from veil.manifest.values.selectors import Match, lasting, selector
 from veil.objects.assemble import with_own_annotations
 from veil.objects.canonical import Admitted
+from veil.objects.overtaking import despite_others
 from veil.store.objects import ObjectStore
 from veil.types import Clock, Obj, Random, rfc3339
 

@@ -7,7 +7,7 @@ goes by its claims. No file is touched, so a node that is away, or is killed bet
 from collections.abc import Mapping
 from uuid import UUID
 
-from veil.manifest.claims import STARTS_EMPTY, address_of, is_terminating, own_address, own_volumes, place_of_claim
+from veil.manifest.claims import STARTS_EMPTY, address_of, is_made, is_terminating, own_address, own_volumes, place_of_claim
 from veil.manifest.kubernetes.statefulsets import claim_metadata, claim_spec
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.manifest.schemas import API_VERSION
@@ -111,8 +111,7 @@ def _directories(workload: Obj, store: ObjectStore) -> Mapping[ClaimAddress, str
 def _grown(claim: Obj, workload: Obj, own: ClaimAddress) -> Obj:
     """A claim that its owner wrote keeps the size in that manifest."""
     size = own_volumes(workload)[own.volume]
-    is_made = (claim["metadata"].get("labels") or {}).get(LABEL_WORKLOAD) == own.owner
-    if not is_made or parse_bytes(size) <= parse_bytes(size_of(claim["spec"])):
+    if not is_made(claim) or parse_bytes(size) <= parse_bytes(size_of(claim["spec"])):
         return claim
     return {**claim, "spec": {**claim["spec"], "resources": {"requests": {"storage": size}}}}
 

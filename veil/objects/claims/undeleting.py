@@ -1,29 +1,22 @@
 """Gives a name the data of its last deleted claim back, by a claim that names the same directory."""
 
-import asyncio
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
+from functools import partial
 
 from veil.channel.remarks import remark
 from veil.errors import Conflict, Forbidden, NotFound, Unavailable
 from veil.manifest.claims import address_of, is_made, is_terminating, place_of_claim
 from veil.manifest.kubernetes.volume_claims import KIND, size_of
 from veil.manifest.schemas import API_VERSION
-from veil.manifest.steering import (
-    ORIGIN,
-    PLACES,
-    origin_text,
-)
+from veil.manifest.steering import ORIGIN, PLACES, origin_text
 from veil.manifest.values.quantity import parse_bytes
 from veil.objects.contents import Contents
+from veil.objects.overtaking import despite_others
 from veil.store.deleted_claims import HELD_S, DeletedClaim, held_claim
 from veil.store.objects import ObjectStore
 from veil.store.projection import Projection
 from veil.types import Obj
-
-UNDELETE_TRIES = 20
-UNDELETE_AGAIN_S = 0.5
-"""After a conflict, this node needs a moment to read what the home node wrote."""
 
 
 class Undeleting:
@@ -52,7 +45,7 @@ class Undeleting:
                 raise Forbidden(f"this node cannot read the claim {name}", hint="ask one of the namespace's home nodes")
             await self._release(live)
             self._store.delete(KIND, namespace, name)
-        is_written = await self._take_back(namespace, name)
+        is_written = await despite_others(partial(self._take_back, namespace, name))
         back = self._store.get(KIND, namespace, name)
         if live is None:
             if is_written and not is_made(back):
@@ -62,18 +55,10 @@ class Undeleting:
         return self._store.get(KIND, namespace, name)
 
     async def _take_back(self, namespace: str, name: str) -> bool:
-        """False if the claim has the data already."""
-        for tries_left in reversed(range(UNDELETE_TRIES)):
-            if (wanted := await self._with_held_data(namespace, name)) is None:
-                return False
-            try:
-                await self._write(wanted)
-                break
-            except Conflict:  # the home node has made the claim anew for its StatefulSet
-                if not tries_left:
-                    raise
-                await asyncio.sleep(UNDELETE_AGAIN_S)
-        return True
+        """False if the claim has the data already. The home node may make the claim for its StatefulSet meanwhile."""
+        if (wanted := await self._with_held_data(namespace, name)) is not None:
+            await self._write(wanted)
+        return wanted is not None
 
     async def _with_held_data(self, namespace: str, name: str) -> Obj | None:
         """Returns the claim of that name as it should be; None if it is so."""

@@ -9,8 +9,11 @@ import pytest
 from tests.unit.node.records.home import Home, a_home, claim, deployment, statefulset
 from veil.errors import Conflict
 from veil.manifest.kubernetes.volume_claims import KIND
+from veil.node.instances.claims import LocalNode
+from veil.node.instances.replicas import desired_instances
 from veil.objects.canonical import Admitted
 from veil.types import Obj
+from veil.wire.placement.rounds import InstanceStatus
 from veil.wire.steering import APART
 
 pytestmark = pytest.mark.looptime
@@ -183,3 +186,12 @@ async def test_a_patch_that_the_home_node_overtakes_is_applied_on_top(home: Home
         await patching
     after = home.get("files")
     assert (after["status"]["phase"], "labels" in after["metadata"]) == ("Bound", not names_version)
+
+
+async def test_a_node_starts_one_of_two_pods_on_a_claim_that_is_for_one(home: Home) -> None:
+    await home.apply(claim("files", accessModes=["ReadWriteOncePod"]), deployment("one", "files"), deployment("two", "files"))
+    await home.start("one")
+    first, second = home.binding("one"), home.binding("two")
+    node = LocalNode(home.place(1), said={first.key: InstanceStatus(phase="Running", observed_s=0)}.get)
+    desired = desired_instances([first, second], home.world.nodes[1].projection, caught_up=True, node=node)
+    assert (desired[first.key].has_claims, desired[second.key].has_claims) == (True, False)
