@@ -53,6 +53,9 @@ STRICT_SINCE: Release = (0, 3, 0)
 GROUPS_SINCE: Release = (0, 6, 0)
 """The first version that knows groups, trials, rules that keep replicas apart, and node affinities."""
 
+FIRST_HAND_SINCE: Release = (0, 8, 0)
+"""The first version whose nodes give a secret only on facts that they have seen themselves, and that knows organisations."""
+
 _SIGNERS = "!signers"
 
 
@@ -93,7 +96,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
         return to_checksum_address(self.channel) if self.has_channel else ""
 
 
-NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=GROUPS_SINCE)
+NEW_CLUSTER = ClusterPolicy(terms="hours", least_version=FIRST_HAND_SINCE)
 """The policy with which a registry begins."""
 
 

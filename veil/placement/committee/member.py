@@ -22,7 +22,8 @@ from veil.placement.committee.request import Request, RequestState, demand_vecto
 from veil.placement.effects import Effects, Evaluate, FetchContent, Keep, Send
 from veil.placement.local import Local
 from veil.placement.messages import COVER_ROUND, read_commits, read_opening, read_round
-from veil.placement.ports import AskedTable, SpentRounds
+from veil.placement.ports import AskedTable, EpochParts, SpentRounds
+from veil.placement.promises import candidate_limit
 from veil.placement.rules.draws import DECISIONS_COUNT_S, Places, places_of
 from veil.placement.rules.eligibility import anchored
 from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROUNDS_PER_CANDIDATE_MAX, TELEMETRY_PASSED_MAX
@@ -283,19 +284,19 @@ class CommitteeMember:
             earlier=self._earlier(entry.exclusions),
             search=self._searches.get(RoundId(entry.open.round)),
             decided=lambda: self._rounds.decided_since(ObjectId(entry.open.object_id), self.local.wall_s() - DECISIONS_COUNT_S),
-            used_up=frozenset(self._used_up(entry)),
+            used_up=frozenset(self._used_up(entry, parts)),
         )
 
-    def _used_up(self, entry: Request) -> Iterator[PeerId]:
+    def _used_up(self, entry: Request, parts: EpochParts) -> Iterator[PeerId]:
         """Yields the nodes left out because the epoch allows no more decisions about them, as far as this member's count agrees.
 
         Others may have decrypted more, or less: half the number is enough here.
         """
-        most = self.local.view.policy().decisions_per_candidate
+        most = candidate_limit(self.local.view.policy(), padded=parts.encryptor.pads_demands)
         for exclusion in entry.exclusions:
             peer = PeerId(exclusion.peer)
             spent = exclusion.reason == reasons.BUDGET_EXHAUSTED
-            if spent and 2 * self._rounds.decisions(Epoch(entry.open.epoch), peer) >= most:
+            if spent and most is not None and 2 * self._rounds.decisions(Epoch(entry.open.epoch), peer) >= most:
                 yield peer
 
     def _held(self, entry: Request) -> dict[PeerId, Digest]:
@@ -442,8 +443,8 @@ class CommitteeMember:
             return Objection(
                 reasons.HOURLY_LIMIT, "the namespace has used up its hourly limit of replicas on other organisations' nodes"
             )
-        most = self.local.view.policy().decisions_per_candidate
-        over = tuple(peer for peer in entry.commits if self._rounds.decisions(epoch, peer) >= most)
+        most = candidate_limit(self.local.view.policy(), padded=case.parts.encryptor.pads_demands)
+        over = tuple(peer for peer in entry.commits if most is not None and self._rounds.decisions(epoch, peer) >= most)
         return (
             Objection(reasons.BUDGET_EXHAUSTED, "some candidates have used up their decisions in this epoch", peers=over)
             if over
