@@ -95,10 +95,12 @@ REQUESTS: Mapping[str, Collection[Content]] = {
     "channel-ledger/1": (Content.PUBLISHED,),
     "channel-receipt/1": (Content.PUBLISHED,),
     # placement, whose roles judge each message by what is signed (:mod:`veil.placement.core`)
+    "holders/1": TAKEN,
     "holdings/1": (Content.PLACES,),
     "pads/1": (Content.PUBLIC,),
     "pending/1": TAKEN,
     "pending/2": TAKEN,
+    "probe/1": TAKEN,
     "renew/1": TAKEN,
     "renewals/1": TAKEN,
     "renewals/2": TAKEN,

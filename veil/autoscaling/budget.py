@@ -1,6 +1,6 @@
-"""Keeps a namespace's autoscalers within a share of its hourly limit.
+"""Keeps a namespace's autoscalers within a share of its owner's hourly limit.
 
-The committee counts what a namespace asks of other organisations' nodes (:mod:`veil.store.journal.asked`), and tells no home node
+The committee counts what an organisation asks of others' nodes (:mod:`veil.store.journal.asked`), and tells no home node
 its count. So the autoscalers count their own part, and leave the rest of the limit to rollouts and repairs.
 Every added replica counts, also one that ran an hour ago: the committee takes that from the allowance for repairs.
 """

@@ -61,7 +61,7 @@ _WAITING = ScalingVerdict(True, "ReplicasWait", "no replica is added while one h
 _HOURLY = ScalingVerdict(
     True,
     "HourlyLimit",
-    "the namespace's hourly limit allows autoscalers no more replicas now, and grows with time: "
+    "the hourly limit allows the namespace's autoscalers no more replicas now, and grows with time: "
     "an administrator can raise it with `veil policy set --replicas-per-hour`",
 )
 

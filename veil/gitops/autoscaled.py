@@ -1,6 +1,6 @@
 """A sync leaves the number of a workload's replicas to its autoscaler. Pure.
 
-To set it back at every interval would stop busy replicas, and spend the namespace's hourly allowance on starting them again. So
+To set it back at every interval would stop busy replicas, and spend the owner's hourly allowance on starting them again. So
 a commit's ``replicas`` counts only for a new workload, and for a change to or from 0, which pauses the autoscaler.
 """
 

@@ -12,16 +12,20 @@ from functools import lru_cache
 from veil.errors import SignatureInvalid, StorageUnavailable, WireInvalid
 from veil.fhe.pads.batch import Made
 from veil.placement.committee.content_keys import KeyKeeper
+from veil.placement.committee.holders import KnownHolders
 from veil.placement.committee.member import CommitteeMember
 from veil.placement.committee.pads import HeldPads, PadStore
+from veil.placement.committee.relays import Relays
 from veil.placement.coordinator.coordinator import Coordinator
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
+from veil.placement.coordinator.waiting.room import RoomNews
 from veil.placement.effects import PENDING, Effects, ReplicaGone, Show
 from veil.placement.local import Local
 from veil.placement.log.leaves import PROOFS_REMEMBERED, key_of
 from veil.placement.messages import COVER_ROUND, open_any, open_passed
 from veil.placement.ports import CapacityPort, PlacementJournal, ReportPort
+from veil.placement.probes import Probes
 from veil.placement.reasons import STOPPED
 from veil.placement.rules.ranking import shard_of
 from veil.placement.trials import TrialAnswers
@@ -32,9 +36,9 @@ from veil.placement.winner.pads import OwnPads
 from veil.placement.winner.renewals import RenewalSchedule
 from veil.types import ClusterId, Digest, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import Message, decode
-from veil.wire.placement import groups, marks, rounds
+from veil.wire.placement import groups, holders, marks, rounds, silence, waiting
 from veil.wire.placement.holdings import HoldingsAnswer
-from veil.wire.placement.rounds import PendingReason, Renew, RenewReply
+from veil.wire.placement.rounds import InstanceStatus, PendingReason, Renew, RenewReply
 from veil.wire.signed import Signed, open_signed
 
 log = logging.getLogger(__name__)
@@ -44,6 +48,11 @@ log = logging.getLogger(__name__)
 def _renewal_in(signed: Signed, cluster: ClusterId, sender: PeerId) -> Renew:
     """Verifies a renewal once: most renewals say the same again."""
     return open_signed(signed, cluster, Renew, by=sender)
+
+
+def _has_ended(status: InstanceStatus) -> bool:
+    """True if the replica takes no room on its node."""
+    return status.reason == STOPPED or status.phase in ("Succeeded", "Failed")
 
 
 class Core:
@@ -60,14 +69,21 @@ class Core:
     ) -> None:
         self.local = local
         self._reports = reports
+        self.probes = Probes(local)
+        local.probes_confirm = self.probes.confirm
         self.renewals = RenewalSchedule(local)
         self.holdings = Holdings(local, journal.bindings, capacity, self.renewals, changed)
         self.own_pads = OwnPads(local)
         self.candidate = Candidate(local, capacity, self.holdings, journal.counters, self.own_pads)
         self.offers = WaitingOffers(local, self.candidate.on_offer)
-        self.keys = KeyKeeper(local)
+        self.holders = KnownHolders(local)
+        self.keys = KeyKeeper(local, self.holders)
         self.held_pads = HeldPads(local, pads)
-        self.member = CommitteeMember(local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen)
+        self.member = CommitteeMember(
+            local, journal.rounds, journal.asked, self.held_pads, chosen=self.keys.chosen, held_before=self.holders.held_before
+        )
+        self.relays = Relays(local, self.member)
+        self.room = RoomNews(local, capacity, lambda: not self.own_pads.problem)
         self.trials = TrialAnswers(local, reports)
         self.leases = LeaseTable(local)
         self.countersigner = Countersigner(local, journal.signed, self.leases)
@@ -149,9 +165,9 @@ class Core:
                 return self.coordinator.on_countersignature(sender, message, signed)
             case rounds.Bound() | rounds.Countersigned():
                 return self.holdings.on_bound(sender, message)
-        return self._dispatch_of_group(sender, message)
+        return self._dispatch_of_group(sender, message, signed)
 
-    def _dispatch_of_group(self, sender: PeerId, message: Message) -> Effects:
+    def _dispatch_of_group(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
         match message:
             case groups.KeepPlaces():
                 return self.candidate.holds.on_keep(sender, message)
@@ -161,7 +177,30 @@ class Core:
                 return self.coordinator.on_places_held(sender, message)
             case groups.TrialAnswer():
                 return self.trials.on_answer(sender, message)
-        raise WireInvalid(f"a {type(message).__name__} is not expected here")
+        return self._dispatch_of_delay(sender, message, signed)
+
+    def _dispatch_of_delay(self, sender: PeerId, message: Message, signed: Signed) -> Effects:
+        """Handles what is said when a member is silent, or a replica has to wait."""
+        match message:
+            case silence.Unanswered():
+                return self.relays.on_unanswered(sender, message)
+            case silence.Answered():
+                return self.relays.on_answered(sender, message)
+            case silence.Silent():
+                return self.coordinator.on_silent(sender, message, signed)
+            case silence.Silences():
+                said = open_signed(message.statements[0], self.local.cluster, silence.Silent)
+                if (parts := self.local.parts_of(said.epoch)) is not None:
+                    self.local.silent.take(self.local.cluster, parts.key_epoch, said, message.statements)
+            case holders.HeldElsewhere():
+                self.coordinator.on_held_elsewhere(sender, message)
+            case waiting.TryAgain():
+                self.coordinator.backlog.room_appeared()
+            case waiting.StillWaiting():
+                self.coordinator.handover.on_still_waiting(sender, message)
+            case _:
+                raise WireInvalid(f"a {type(message).__name__} is not expected here")
+        return []
 
     def _wake_evaluator(self, epoch: int) -> None:
         """Lets a resting evaluator get ready while the round collects its inputs."""
@@ -180,6 +219,10 @@ class Core:
                 return self.candidate.on_inputs(signer, message)
             case rounds.Telemetry():
                 return self.member.on_telemetry(signer, message, signed)
+            case rounds.ReleaseRequest():
+                return self.relays.on_passed(by, message, signed)
+            case rounds.Release() | marks.SealedRelease() | rounds.Withheld():
+                return self._dispatch(signer, message, signed)
 
     def receive_renewals(self, sender: PeerId, renewals: Iterable[Signed]) -> tuple[list[RenewReply], Effects]:
         """Answers several Renew messages, with one look at what follows from them. Raises SignatureInvalid or WireInvalid."""
@@ -193,9 +236,14 @@ class Core:
 
     def _renewed(self, sender: PeerId, renew: Renew) -> RenewReply:
         key = key_of(renew.bound.leaf)
+        before = self.leases.get(key)
         reply = self.coordinator.on_renew(sender, renew)
+        acting = self.coordinator.shards.is_acting(shard_of(key.object_id))
+        took_room = not _has_ended(before.status) if before is not None else renew.status.reason == STOPPED
+        if acting and took_room and _has_ended(renew.status):
+            self.room.replica_ended()
         lease = self.leases.get(key)
-        if self.leases.is_retired(key) and self.coordinator.shards.is_acting(shard_of(key.object_id)):
+        if self.leases.is_retired(key) and acting:
             log.debug("a retired replica is still held")  # another coordinator may want it again
         elif lease is not None and lease.peer == sender and lease.bound.leaf == renew.bound.leaf:
             self._reports.report(*key, self.leases.shown(renew), lease.bound)
@@ -231,8 +279,10 @@ class Core:
 
     def look_again(self, *, view_changed: bool = False) -> Effects:
         """Advances all roles after time has passed, or the view has moved."""
-        effects = self.own_pads.tick() + self.held_pads.tick() + self.trials.tick()
-        effects += self.member.look_again() + self.keys.tick() + self.offers.tick() + self.candidate.tick()
+        self.local.term_age_s()
+        effects = self.probes.tick() + self.holders.tick() + self.room.tick()
+        effects += self.own_pads.tick() + self.held_pads.tick() + self.trials.tick()
+        effects += self.member.look_again() + self.relays.tick() + self.keys.tick() + self.offers.tick() + self.candidate.tick()
         effects += self._look_at_holdings(view_changed)
         return self._shown(effects + (self.coordinator.view_changed() if view_changed else self.coordinator.tick()))
 

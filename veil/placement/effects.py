@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from veil.types import Digest, PeerId, ReplicaKey, RoundId, Shard
+from veil.wire.placement.holders import Holding
 from veil.wire.placement.holdings import HoldingsQuestion
 from veil.wire.placement.pads import PadsQuestion
 from veil.wire.placement.rounds import AnyBound, InstanceStatus, Transcript
@@ -18,6 +19,8 @@ ROUND = "round/1"
 RENEW = "renew/1"
 PENDING = "pending/1"
 HOLDINGS = "holdings/1"
+HOLDERS = "holders/1"
+PROBE = "probe/1"
 PADS = "pads/1"
 
 ROUND_BUNDLE = "round/2"
@@ -54,6 +57,22 @@ class AskHoldings:
 
     peer: PeerId
     question: HoldingsQuestion
+
+
+@dataclass(frozen=True, slots=True)
+class Announce:
+    """Tells a committee member what this node holds, and brings back the answer (:meth:`Announcements.on_heard`)."""
+
+    peer: PeerId
+    holding: Holding
+    sent_s: float
+
+
+@dataclass(frozen=True, slots=True)
+class Probe:
+    """Asks ``peer`` for an empty answer (:meth:`Probes.on_answer`). Never repeated."""
+
+    peer: PeerId
 
 
 @dataclass(frozen=True, slots=True)
@@ -164,6 +183,8 @@ Effect = (
     Send
     | AskRenewal
     | AskHoldings
+    | Announce
+    | Probe
     | Evaluate
     | FetchContent
     | MakePads

@@ -10,7 +10,8 @@ from veil.placement.ports import ClusterView, EpochParts, Liveness
 from veil.placement.rules.policies import Traits
 from veil.placement.rules.ranking import Ranking
 from veil.placement.settings import CLOCKS_APART_MAX_S, PlacementSettings
-from veil.types import Clock, ClusterId, PeerId, Random
+from veil.placement.silence import SilentMembers
+from veil.types import Clock, ClusterId, PeerId, Random, Shard, Term
 from veil.wire.codec import Message
 from veil.wire.signed import Signed, sign
 
@@ -36,7 +37,11 @@ class Local:
     next_epoch: Callable[[], EpochParts | None] = lambda: None
     """The epoch that takes over once it is activated, as far as it is here: pads are made for it before."""
     demands: AskedDemands = field(default_factory=AskedDemands)
+    probes_confirm: Callable[[PeerId], bool] = lambda peer: True
+    """True unless a node that the mesh calls gone may still answer this one (:mod:`veil.placement.probes`)."""
+    silent: SilentMembers = field(default_factory=SilentMembers)
     ranking: Ranking = field(init=False)
+    _term: tuple[Term, float] | None = field(init=False, default=None)
 
     def __post_init__(self) -> None:
         self.ranking = Ranking(self.view, self.cluster)
@@ -58,16 +63,39 @@ class Local:
         is_next = following is not None and following.key_epoch.epoch == epoch
         return self.parts_of(epoch) or (following if is_next else None)
 
-    def is_gone(self, peer: PeerId) -> bool:
-        """True if ``peer`` is gone, as this node sees it; it never is so itself."""
-        return peer != self.peer and self.liveness.gone(peer)
+    def committee(self) -> set[PeerId]:
+        """Returns the members of all epochs that this node works with or prepares."""
+        epochs = (self.epoch, self.last_epoch, self.next_epoch())
+        return {PeerId(peer) for parts in epochs if parts is not None for peer in parts.key_epoch.committee}
 
-    def cannot_check(self, peer: PeerId, epoch: int) -> bool:
-        """True if a committee member of ``epoch`` cannot check its decisions: it is gone, or says so itself."""
-        if peer == self.peer:
-            parts = self.parts_of(epoch)
-            return parts is not None and parts.decryptor is None
-        return self.liveness.gone(peer) or self.liveness.abstains(peer) == epoch
+    def is_gone(self, peer: PeerId) -> bool:
+        """True if the mesh calls ``peer`` gone and this node's own probes agree. A node is never gone to itself."""
+        return peer != self.peer and self.liveness.gone(peer) and self.probes_confirm(peer)
+
+    def may_act(self, peer: PeerId, shard: Shard, term: Term) -> bool:
+        """True if ``peer`` is one of the shard's coordinators in ``term``, and all ranks above it are gone."""
+        ranks = self.ranking.coordinators(shard, term)
+        return peer in ranks and all(map(self.is_gone, ranks[: ranks.index(peer)]))
+
+    def cannot_check(self, round: bytes) -> Callable[[PeerId, int], bool]:
+        """Returns what says whether a member of an epoch cannot check ``round``: it is gone or silent, or says so itself."""
+
+        def cannot(peer: PeerId, epoch: int) -> bool:
+            if self.silent.has(round, peer):
+                return True
+            if peer == self.peer:
+                parts = self.parts_of(epoch)
+                return parts is not None and parts.decryptor is None
+            return self.is_gone(peer) or self.liveness.abstains(peer) == epoch
+
+        return cannot
+
+    def term_age_s(self) -> float:
+        """Returns how long ago this node first saw the present term. Its machines call it at every turn."""
+        term = self.ranking.term()
+        if self._term is None or self._term[0] != term:
+            self._term = term, self.now()
+        return self.now() - self._term[1]
 
     def now(self) -> float:
         """Returns seconds that never go back."""

@@ -9,6 +9,7 @@ from veil.placement.local import Local
 from veil.types import ClusterId, Digest, PeerId, RoundId
 from veil.wire.codec import Message, decode
 from veil.wire.placement.groups import GiveBack, KeepPlaces, PlacesHeld, TrialAnswer
+from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, MarkBoxes, MarkCountersign, MarkKeyRequest, SealedRelease
 from veil.wire.placement.rounds import (
     Accept,
@@ -33,12 +34,15 @@ from veil.wire.placement.rounds import (
     Withheld,
     round_name,
 )
+from veil.wire.placement.silence import Answered, Silences, Silent, Unanswered
+from veil.wire.placement.waiting import StillWaiting, TryAgain
 from veil.wire.signed import Signed, open_signed
 
 ROUND_MESSAGES: dict[str, type[Message]] = {
     str(kind.__struct_config__.tag): kind
     for kind in (
         Accept,
+        Answered,
         Bound,
         Commit,
         Countersign,
@@ -47,6 +51,7 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Decline,
         DrawnOpen,
         GiveBack,
+        HeldElsewhere,
         Inputs,
         KeepPlaces,
         KeyRequest,
@@ -64,12 +69,20 @@ ROUND_MESSAGES: dict[str, type[Message]] = {
         Release,
         ReleaseRequest,
         SealedRelease,
+        Silences,
+        Silent,
+        StillWaiting,
         Telemetry,
         TrialAnswer,
+        TryAgain,
+        Unanswered,
         Withheld,
     )
 }
 """The messages of a round, by tag."""
+
+Passable = Open | Commit | Inputs | Telemetry | ReleaseRequest | Release | SealedRelease | Withheld
+"""What a committee member passes on for other nodes."""
 
 COVER_ROUND = RoundId(bytes(16))
 """The round of telemetry that is sent only to be seen on the wire."""
@@ -83,10 +96,10 @@ def open_any(sender: PeerId, payload: bytes, cluster: ClusterId) -> tuple[Messag
     return _read(signed, cluster), signed
 
 
-def open_passed(passed: Passed, cluster: ClusterId) -> Open | Commit | Inputs | Telemetry:
+def open_passed(passed: Passed, cluster: ClusterId) -> Passable:
     """Returns a message that one node signed and another passed on. Raises SignatureInvalid, WireInvalid."""
     message = _read(passed.message, cluster)
-    if not isinstance(message, Open | Commit | Inputs | Telemetry):
+    if not isinstance(message, Passable):
         raise WireInvalid(f"a {type(message).__name__} cannot be forwarded")
     return message
 

@@ -148,13 +148,13 @@ class SpentRounds(Protocol):
 
 
 class AskedTable(Protocol):
-    """Records in the journal how many replicas of each namespace were decided about of late."""
+    """Records in the journal how many replicas of each ``payer`` (16 bytes) were decided about of late."""
 
-    def allows(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
+    def allows(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
         """True if these replicas of one workload may be decided about, with so many ``marks`` where they are sealed."""
         ...
 
-    def take(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> None:
+    def take(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> None:
         """Records that these replicas are decided about, durably once it returns."""
         ...
 

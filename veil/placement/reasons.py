@@ -21,6 +21,7 @@ PLACING = "Placing"
 APPENDING = "Appending"
 LISTENING = "Listening"
 NODE_LOST = "NodeLost"
+HELD_ELSEWHERE = "HeldElsewhere"
 NO_ROOM_FOR_GROUP = "NoRoomForGroup"
 HOLD_EXPIRED = "HoldExpired"
 

@@ -21,14 +21,17 @@ from veil.placement.coordinator.notes import Noted
 from veil.placement.core import Core
 from veil.placement.cut_off import CutOff
 from veil.placement.effects import (
+    HOLDERS,
     HOLDINGS,
     PADS,
     PENDING,
     PENDING_BUNDLE,
+    PROBE,
     REFETCH_S,
     RENEW,
     ROUND,
     ROUND_BUNDLE,
+    Announce,
     Append,
     AskHoldings,
     AskPads,
@@ -41,6 +44,7 @@ from veil.placement.effects import (
     Keep,
     KeepLeaf,
     MakePads,
+    Probe,
     Send,
     TakeTurn,
 )
@@ -60,6 +64,7 @@ from veil.store.journal import Binding
 from veil.store.transcripts import Transcripts
 from veil.types import Clock, ClusterId, Digest, ObjectId, PeerId, Random, ReplicaKey, Shard
 from veil.wire.codec import decode, encode
+from veil.wire.placement.holders import Holding, HoldingHeard
 from veil.wire.placement.holdings import HoldingsAnswer, HoldingsQuestion
 from veil.wire.placement.rounds import InstanceStatus, MessageBundle, RenewReply
 from veil.wire.signed import Signed
@@ -170,6 +175,8 @@ class PlacementService:
         self._mesh.serve(ROUND_BUNDLE, partial(self._serve_bundle, ROUND))
         self._mesh.serve(PENDING_BUNDLE, partial(self._serve_bundle, PENDING))
         self._mesh.serve(HOLDINGS, self._serve_holdings)
+        self._mesh.serve(HOLDERS, self._serve_holder)
+        self._mesh.serve(PROBE, self._serve_probe)
         self._mesh.serve(PADS, self._pad_work.serve)
         self._unsubscribe = self._local.view.subscribe(self._view_changed)
         self._spawn(self._turn())
@@ -366,13 +373,21 @@ class PlacementService:
     async def _serve_holdings(self, peer: PeerId, payload: bytes) -> bytes:
         return encode(self._core.holdings.told(peer, decode(payload, HoldingsQuestion).shards))
 
+    async def _serve_holder(self, peer: PeerId, payload: bytes) -> bytes:
+        return encode(self._core.holders.on_holding(peer, decode(payload, Holding)))
+
+    async def _serve_probe(self, peer: PeerId, payload: bytes) -> bytes:
+        self._core.holdings.announcements.on_probe(peer)
+        self._woken.set()
+        return b""
+
     # effects
 
     def _perform(self, effects: Iterable[Effect]) -> None:
         if self._closed:
             return
         for effect in effects:
-            if not isinstance(effect, AskRenewal):
+            if not isinstance(effect, AskRenewal | Announce | Probe):
                 self._stirred_s = self._local.now()
             match effect:
                 case Send():
@@ -381,6 +396,10 @@ class PlacementService:
                     self._letters.add(effect)
                 case AskHoldings():
                     self._spawn(self._ask_holdings(effect))
+                case Announce():
+                    self._spawn(self._announce(effect))
+                case Probe():
+                    self._spawn(self._probe(effect.peer))
                 case Evaluate():
                     self._spawn(self._evaluate(effect))
                 case FetchContent() if effect.digest not in self._fetching:
@@ -434,6 +453,20 @@ class PlacementService:
             log.debug("%s does not report its replicas: %s", effect.peer.hex()[:16], error.message)
         else:
             self._perform(effects)
+
+    async def _announce(self, effect: Announce) -> None:
+        try:
+            payload = await self._mesh.request(effect.peer, HOLDERS, encode(effect.holding), deadline_s=ATTEMPT_S)
+            self._core.holdings.announcements.on_heard(effect, decode(payload, HoldingHeard))
+        except VeilError as error:
+            log.debug("%s does not hear what this node holds: %s", effect.peer.hex()[:16], error.message)
+
+    async def _probe(self, peer: PeerId) -> None:
+        try:
+            await self._mesh.request(peer, PROBE, b"", deadline_s=ATTEMPT_S)
+            self._core.probes.on_answer(peer)
+        except VeilError as error:
+            log.debug("%s does not answer a probe: %s", peer.hex()[:16], error.message)
 
     async def _evaluate(self, asked: Evaluate) -> None:
         """The evaluator does not stand still while a result is checked, journalled and decrypted."""

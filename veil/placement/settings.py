@@ -42,6 +42,9 @@ DISPUTES_MAX = 3
 DIGESTS_REMEMBERED_MAX = 65_536
 """How many telemetry digests a member remembers to refuse copies (32 bytes each, the oldest is forgotten)."""
 
+SILENCES_REMEMBERED_MAX = 4096
+"""In how many rounds a node remembers a silent member: more than are made while an append becomes final."""
+
 UNHEARD_LEASES = 2
 """How many leases a winner gets that is alive and was never heard.
 
@@ -101,6 +104,8 @@ class PlacementSettings:
     backoff_min_s: float
     """How long to wait after a round that placed nothing; doubled each time, because each try costs budget."""
     backoff_max_s: float
+    waiting_max_s: float
+    """The longest pause for each decision of an attempt that found no room. News of room ends it earlier."""
     tick_s: float
     """How often timeouts are looked at."""
     marks_s: float = 2.0
@@ -113,6 +118,16 @@ class PlacementSettings:
     """True if a changed status is told at once. It shows when something happens, so only where nobody else watches."""
     finality: str = "finalized"
     """How deep a leaf must be before its instance starts."""
+
+    @property
+    def silence_s(self) -> float:
+        """Returns how long a member waits for another member to which it has passed a request."""
+        return self.release_s / 2
+
+    @property
+    def holder_silent_s(self) -> float:
+        """Returns the silence after which members count a holder off: no later than its coordinator does."""
+        return self.lease_s - self.renew_s
 
     def __post_init__(self) -> None:
         if self.reserve_s + 2 * self.renew_s > self.lease_s:
@@ -139,6 +154,7 @@ DEV = PlacementSettings(
     stand_in_s=1.0,
     backoff_min_s=1.0,
     backoff_max_s=30.0,
+    waiting_max_s=30.0,
     tick_s=0.1,
     marks_s=1.0,
     hold_s=120.0,
@@ -167,6 +183,7 @@ LAN = PlacementSettings(
     stand_in_s=5.0,
     backoff_min_s=5.0,
     backoff_max_s=300.0,
+    waiting_max_s=3600.0,
     tick_s=0.1,
 )
 """The preset for machines in one region and a public chain: half a minute of silence before anything is placed twice."""

@@ -75,7 +75,7 @@ class ClusterPolicy(ExtensibleMessage, frozen=True, tag="veil/cluster-policy.8")
     min_candidates: Annotated[int, Meta(ge=1, le=CANDIDATES_MAX)] = MIN_CANDIDATES
     """How many strangers' nodes a workload must select, if it selects any and has no permission; all, in a smaller cluster."""
     replicas_per_hour: Annotated[int, Meta(ge=0, le=REPLICAS_PER_HOUR_MAX)] = REPLICAS_PER_HOUR
-    """How many replicas of one namespace strangers' nodes are asked about in an hour; 0 for any number."""
+    """How many replicas of one organisation strangers' nodes are asked about in an hour; 0 for any number."""
     channel: Annotated[bytes, Meta(max_length=ADDRESS_BYTES)] = b""
     """The address of the state channel's contract; empty for none."""
     terms: Literal["", "hours"] = ""

@@ -31,6 +31,7 @@ from veil.wire.peers.use import UseQuestion
 from veil.wire.peers.views import ViewQuestion
 from veil.wire.peers.words import WordsQuestion
 from veil.wire.placement import rounds
+from veil.wire.placement.holders import Holding
 from veil.wire.placement.holdings import HoldingsQuestion, ShardEnd
 from veil.wire.placement.pads import PadsQuestion
 from veil.wire.placement.renewals import Renewals
@@ -68,6 +69,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "exec-input/1": [ExecInput(session=OPEN, data=b"okapi-commands")],
         "exec-next/1": [ExecNext(session=OPEN)],
         "exec-open/1": [ExecOpen(session=name, command=("sh",), **REPLICA)],
+        "holders/1": [Holding(whole=True, added=(), dropped=(), digest=bytes(32))],
         "holdings/1": [HoldingsQuestion(shards=(ShardEnd(shard=shard_of(HELLO), sequence=0),))],
         "kept/1": [KeptContents(digests=tuple(whole.world.mesh.blobs))],
         "logs-next/1": [LogNext(reader=OPEN)],
@@ -77,6 +79,7 @@ def questions(whole: Whole, peer: Peer) -> dict[str, list[Message | bytes]]:
         "pending/1": [_signed(whole, peer, _an(rounds.PendingReason, object_id=HELLO))],
         "pending/2": [rounds.MessageBundle(messages=(_signed(whole, peer, _an(rounds.PendingReason, object_id=HELLO)),))],
         "port-open/1": [PortOpen(session=name, port=80, **REPLICA)],
+        "probe/1": [b""],
         "renew/1": [renewal],
         "renewals/1": [Renewals(renewals=(renewal,))],
         "renewals/2": [pad_to_class(encode(Renewals(renewals=(renewal,))))],

@@ -25,7 +25,7 @@ from veil.wire.objects import REPLICAS_MAX
 log = logging.getLogger(__name__)
 
 WORKLOADS_MAX = 64
-"""How many workloads one request may ask about. Each takes two transactions, and some of the namespace's hourly allowance."""
+"""How many workloads one request may ask about. Each takes two transactions, and some of the owner's hourly allowance."""
 
 LOOK_S = 0.1
 """How often the trial's status is read, and whether the client is still there."""

@@ -120,7 +120,7 @@ def _policy_of_node(connection: NodeConnection) -> dict[str, Any]:
 @click.option(
     "--replicas-per-hour",
     type=click.IntRange(0, 1_000_000),
-    help="how many replicas a namespace may offer to other operators' nodes in an hour; 0 for no limit",
+    help="how many replicas an organisation may offer to other operators' nodes in an hour; 0 for no limit",
 )
 @click.option(
     "--channel",

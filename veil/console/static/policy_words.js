@@ -8,7 +8,7 @@ export const inWords = (spec) => ({
   "Rounds can be audited for": spec.transcriptRetentionSeconds && days(spec.transcriptRetentionSeconds),
   "Decisions about one node in a key epoch": spec.decisionsPerCandidate && `at most ${spec.decisionsPerCandidate}`,
   "Other organisations' nodes that a workload must select": spec.minCandidates && `at least ${spec.minCandidates}`,
-  "Placements on other organisations' nodes": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of a namespace in an hour` : "any number of replicas"),
+  "Placements on other organisations' nodes": spec.profile && (spec.replicasPerHour ? `${spec.replicasPerHour} replicas of an organisation in an hour` : "any number of replicas"),
   "A shard keeps its coordinators for": spec.terms && (spec.terms === "hours" ? "an hour" : "256 blocks"),
   "State channel": spec.channel,
 });

@@ -27,9 +27,11 @@ from veil.placement.rules.eligibility import (
     marks_asked,
 )
 from veil.placement.rules.mark_counts import marks_max
+from veil.placement.rules.policies import manner_of
 from veil.placement.rules.ranking import shard_of
 from veil.types import Digest, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.placement.rounds import DrawnOpen, Exclusion, Inputs, Open, ReleaseRequest
+from veil.wire.policy import FIRST_HAND_SINCE
 
 
 @dataclass(frozen=True, slots=True)
@@ -40,6 +42,8 @@ class Objection:
     message: str = ""
     wait: bool = False
     peers: tuple[PeerId, ...] = ()
+    replicas: tuple[int, ...] = ()
+    """The replicas that it is about, where it is not about the whole round."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,6 +84,8 @@ class Case:
     """Says how many of the workload's rounds this member decided of late."""
     used_up: frozenset[PeerId] = frozenset()
     """Excluded nodes about which, by this member's own count, the epoch allows no more decisions."""
+    held_before: tuple[int, ...] = ()
+    """The round's replicas that have a holder which answers this member."""
 
 
 Check = Callable[[Case], Objection | None]
@@ -115,13 +121,14 @@ def circuit_is_registered(case: Case) -> Objection | None:
 
 
 def marks_are_needed(case: Case) -> Objection | None:
-    """Objects to more marks than the round has replicas; each recent decision about the workload allows one step more."""
+    """Objects to more marks than the workload's policy needs nodes; each recent decision about it allows one step more."""
     epoch, opened = case.parts.key_epoch, case.open
-    circuit = circuit_of(epoch, opened.circuit)
-    if circuit is None or circuit.shape != "top" or not case.local.view.reads_policy():
+    circuit, found = circuit_of(epoch, opened.circuit), anchored(case.local.view, ObjectId(opened.object_id))
+    if circuit is None or circuit.shape != "top" or found is None or not case.local.view.reads_policy():
         return None
     steps = mark_steps(epoch, case.local.view.policy().profile, len(opened.candidates))
-    if marks_asked(circuit, len(opened.candidates)) > marks_max(len(opened.replicas), steps, case.decided()):
+    most = marks_max(manner_of(found.envelope), len(opened.replicas), steps, case.decided())
+    if marks_asked(circuit, len(opened.candidates)) > most:
         return Objection(reasons.CIRCUIT_UNKNOWN, "the round asks for more marks than its replicas and earlier decisions allow")
     return None
 
@@ -135,6 +142,26 @@ def coordinator_is_ranked(case: Case) -> Objection | None:
         return Objection(
             reasons.NOT_COORDINATOR, "the coordinator is not among the first ranks of the shard in this term", wait=behind
         )
+    return None
+
+
+def coordinator_has_its_turn(case: Case) -> Objection | None:
+    """Objects to a stand-in while a rank above it answers, and to a term that has not begun or is long over."""
+    local, term = case.local, Term(case.open.term)
+    if local.view.policy().least_version < FIRST_HAND_SINCE:
+        return None
+    if term > local.ranking.term() or (term < local.ranking.term() and local.term_age_s() > local.settings.round_s):
+        return Objection(reasons.NOT_COORDINATOR, "the round belongs to another term", wait=term > local.ranking.term())
+    if not local.may_act(case.coordinator, Shard(case.open.shard), term):
+        return Objection(reasons.NOT_COORDINATOR, "a coordinator of a higher rank answers", wait=True)
+    return None
+
+
+def replicas_lack_holders(case: Case) -> Objection | None:
+    """Objects to replicas that a node holds; its word that it has let go of them may be under way."""
+    if case.held_before:
+        message = "a node tells the committee that it runs the replica, and the coordinator does not hear that node"
+        return Objection(reasons.HELD_ELSEWHERE, message, wait=True, replicas=case.held_before)
     return None
 
 
@@ -158,7 +185,7 @@ def members_are_a_quorum(case: Case) -> Objection | None:
     sound = list(members) == sorted(set(members)) and len(members) in sizes and members[-1] <= len(epoch.committee)
     if not sound or decryptor.member not in members:
         return Objection(reasons.MEMBERS_WRONG, "the members are not a sorted quorum that includes this member")
-    if len(members) == epoch.threshold and possible_checkers(epoch, members, case.local.cannot_check):
+    if len(members) == epoch.threshold and possible_checkers(epoch, members, case.local.cannot_check(case.open.round)):
         return Objection(
             reasons.MEMBERS_WRONG, "the quorum has no member to check the decision, although a live member could", wait=True
         )
@@ -323,9 +350,11 @@ MEMBER_CHECKS: Sequence[Check] = (
     circuit_is_registered,
     marks_are_needed,
     coordinator_is_ranked,
+    coordinator_has_its_turn,
     round_is_open,
     members_are_a_quorum,
     generation_is_anchored,
+    replicas_lack_holders,
     demand_is_anchored,
     candidates_are_complete,
     candidates_have_company,

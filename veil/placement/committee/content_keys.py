@@ -4,6 +4,8 @@ It asks nobody whom the round chose: it combines the partials itself. Each of th
 checked the round, and names the transcript of exactly this opening and these inputs, so that a coordinator cannot show the
 decision of one workload's round to get at another's resources. Where marks are sealed, it is shown the parts of that one
 node's mark. Any number of nodes may be marked, so it counts those that it serves in a round.
+
+A decision is not enough: the replica must also lack a holder (:mod:`veil.placement.committee.holders`).
 """
 
 import logging
@@ -12,6 +14,7 @@ from dataclasses import dataclass
 
 from veil.errors import CiphertextInvalid, FheUnavailable, SignatureInvalid, Untrusted, WireInvalid
 from veil.fhe.sharing import SHARE_BYTES
+from veil.placement.committee.holders import KnownHolders
 from veil.placement.effects import Effects, FetchContent
 from veil.placement.local import Local
 from veil.placement.log.bindings import is_bound
@@ -27,7 +30,7 @@ from veil.wire.codec import decode
 from veil.wire.nodes import KeyEpoch
 from veil.wire.objects import SealedPart
 from veil.wire.placement.marks import MarkKeyRequest
-from veil.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Open
+from veil.wire.placement.rounds import AnyBound, ContentKeyShare, KeyRequest, Leaf, Open
 from veil.wire.sealed import name_of
 
 log = logging.getLogger(__name__)
@@ -45,6 +48,8 @@ class _Granted:
     opened: Open
     winner: PeerId
     piece: str
+    leaf: Leaf | None
+    """The leaf by which the winner holds a replica; None for the key of the resources."""
     until_s: float
 
 
@@ -61,8 +66,9 @@ class _Early:
 class KeyKeeper:
     """Answers KeyRequests. A refused one is not answered: the winner's and the coordinator's time limits end the wait."""
 
-    def __init__(self, local: Local) -> None:
+    def __init__(self, local: Local, holders: KnownHolders) -> None:
         self.local = local
+        self._holders = holders
         self._waiting: OrderedDict[tuple[Digest, PeerId, RoundId], _Granted] = OrderedDict()
         self._early: OrderedDict[tuple[RoundId, PeerId], _Early] = OrderedDict()
         self._parts: OrderedDict[Digest, bytes] = OrderedDict()
@@ -85,12 +91,14 @@ class KeyKeeper:
         except (SignatureInvalid, WireInvalid, CiphertextInvalid, FheUnavailable, Untrusted) as error:
             log.warning("no key share for a request of %s: %s", sender.hex()[:16], error.message)
             return []
-        self._waiting[wanted, winner, RoundId(opened.round)] = _Granted(opened, winner, request.piece, until)
+        leaf = bound.leaf if bound is not None and request.piece == "template" else None
+        self._waiting[wanted, winner, RoundId(opened.round)] = _Granted(opened, winner, request.piece, leaf, until)
         while len(self._waiting) > ROUNDS_HELD_MAX:
             self._waiting.popitem(last=False)
-        if wanted in self._parts:
-            return self.on_content(wanted, self._parts[wanted])
-        return [FetchContent(wanted)]
+        return self._serve(wanted)
+
+    def _serve(self, wanted: Digest) -> Effects:
+        return self.on_content(wanted, self._parts[wanted]) if wanted in self._parts else [FetchContent(wanted)]
 
     @property
     def waits_for_chain(self) -> bool:
@@ -102,11 +110,11 @@ class KeyKeeper:
         return frozenset(self._chosen.get(round, ()))
 
     def tick(self) -> Effects:
-        """Asks again for parts that did not come, answers early requests whose leaf counts, and forgets those that are over."""
+        """Serves the requests that waited for a part, a leaf or a holder's end, and forgets those that are over."""
         now = self.local.now()
         for key in [key for key, granted in self._waiting.items() if now > granted.until_s]:
             del self._waiting[key]
-        effects: Effects = [FetchContent(wanted) for wanted, _, _ in self._waiting]
+        effects: Effects = [effect for wanted, _, _ in list(self._waiting) for effect in self._serve(wanted)]
         for of, early in list(self._early.items()):
             if now > early.until_s or is_bound(self.local, early.bound, final=True):
                 del self._early[of]
@@ -123,8 +131,17 @@ class KeyKeeper:
             self._parts.popitem(last=False)
         effects: Effects = []
         for key in keys:
-            effects += self._give(wanted, content, self._waiting.pop(key))
+            if self._is_needed(self._waiting[key]):
+                effects += self._give(wanted, content, self._waiting.pop(key))
         return effects
+
+    def _is_needed(self, granted: _Granted) -> bool:
+        """True if this member knows that no other node holds what the key is for."""
+        if self._holders.is_listening:
+            return False
+        if granted.leaf is None:
+            return not self._holders.held_before(granted.opened)
+        return not self._holders.is_held_by_another(granted.opened, granted.leaf)
 
     def _give(self, wanted: Digest, content: bytes, granted: _Granted) -> Effects:
         parts = self.local.parts_of(granted.opened.epoch)
@@ -166,7 +183,8 @@ class KeyKeeper:
         winner, round = PeerId(request.winner), RoundId(opened.round)
         decision = transcript_of(request), winner
         counted = decision in self._counted
-        check_claim(self.local.cluster, parts, opened, request, lambda *of: counted or self.local.cannot_check(*of))
+        cannot_check = self.local.cannot_check(round)
+        check_claim(self.local.cluster, parts, opened, request, lambda *of: counted or cannot_check(*of))
         if len(self.chosen(round) | {winner}) > shown_max(len(opened.replicas)):
             raise Untrusted("the round has shown the resources to as many nodes as it may")
         self._counted[decision] = None

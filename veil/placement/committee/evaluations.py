@@ -91,6 +91,11 @@ class EvaluationQueue:
         self._running = None
 
     @property
+    def running_s(self) -> float:
+        """Returns how long the present evaluation has run; 0 if none does."""
+        return 0.0 if self._running is None else self.local.now() - self._begun_s
+
+    @property
     def _longest_wait_s(self) -> float:
         return WAIT_SHARE * self.local.settings.release_s
 

@@ -1,6 +1,6 @@
 """A committee member judges the reasons for which a coordinator leaves nodes out of a round.
 
-It takes no word for what it can know itself: that SWIM holds a node alive, that the telemetry said to be missing is here, that
+It takes no word for what it can know itself: that a node answers it, that the telemetry said to be missing is here, that
 nobody asked it for the keys of an offer said to be refused. A reason that comes from an earlier round counts only for members
 that were asked in that round, of the same workload, and for as long as one more round may take: so that a coordinator that wants
 to keep a node out has to let it take part in between.
@@ -57,7 +57,7 @@ def is_founded(
 ) -> bool:
     """True unless this member knows better than the exclusion says, or would have to know of its reason and does not."""
     if exclusion.reason == reasons.GONE:
-        return local.liveness.gone(PeerId(exclusion.peer))
+        return local.is_gone(PeerId(exclusion.peer))
     if exclusion.reason in LEFT_OUT_AS.values():
         return isinstance(opened, DrawnOpen)  # only such a round is judged for company; the number of these is checked apart
     earlier = known.get(RoundId(exclusion.round))

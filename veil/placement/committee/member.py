@@ -30,10 +30,12 @@ from veil.placement.settings import DIGESTS_REMEMBERED_MAX, ROUNDS_HELD_MAX, ROU
 from veil.store.journal import SpentRound
 from veil.types import Digest, Epoch, ObjectId, PeerId, RoundId, Shard, Term
 from veil.wire.codec import sha256
+from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.rounds import (
     Commit,
     Exclusion,
     MissingContents,
+    Open,
     Over,
     Passed,
     ReleaseRequest,
@@ -54,7 +56,8 @@ class CommitteeMember:
 
     ``checks`` are all of DESIGN 4.3 but the journal and the budget, which are inseparable from the release itself.
 
-    ``chosen`` names the nodes that a round decided for and whose keys this member was asked for.
+    ``chosen`` names the nodes that a round decided for and whose keys this member was asked for. ``held_before`` names the
+    replicas of a round that have a holder.
     """
 
     def __init__(
@@ -66,6 +69,7 @@ class CommitteeMember:
         *,
         checks: Sequence[Check] = MEMBER_CHECKS,
         chosen: Callable[[RoundId], frozenset[PeerId]] = lambda round: frozenset(),
+        held_before: Callable[[Open], tuple[int, ...]] = lambda opened: (),
     ) -> None:
         self.local = local
         self._rounds = rounds
@@ -73,6 +77,7 @@ class CommitteeMember:
         self._pads = pads
         self._checks = checks
         self._chosen = chosen
+        self._held_before = held_before
         self._telemetry: OrderedDict[tuple[PeerId, RoundId], bytes] = OrderedDict()
         self._padded: dict[tuple[PeerId, RoundId], Digest] = {}
         """The pads under which telemetry came, by name."""
@@ -221,6 +226,15 @@ class CommitteeMember:
         self._forget(sender)
         return self._advance(entry)
 
+    def request_of(self, round: RoundId) -> Request | None:
+        """Returns what this member was last asked in ``round``."""
+        return self._requests.get(round)
+
+    @property
+    def evaluates_for_s(self) -> float:
+        """Returns how long the present evaluation has run; 0 if none does."""
+        return self._evaluations.running_s
+
     def on_content(self, wanted: Digest, content: bytes | None) -> Effects:
         """Takes a demand that was fetched; ``content`` is None when no node had it."""
         if content is None:
@@ -285,6 +299,7 @@ class CommitteeMember:
             search=self._searches.get(RoundId(entry.open.round)),
             decided=lambda: self._rounds.decided_since(ObjectId(entry.open.object_id), self.local.wall_s() - DECISIONS_COUNT_S),
             used_up=frozenset(self._used_up(entry, parts)),
+            held_before=self._held_before(entry.open),
         )
 
     def _used_up(self, entry: Request, parts: EpochParts) -> Iterator[PeerId]:
@@ -411,7 +426,7 @@ class CommitteeMember:
         self._reached(entry, "released")
         metrics.ROUNDS.labels("member", "Released").inc()
         self._tell(entry, "Released")
-        entry.state, entry.answer = RequestState.ANSWERED, self.local.send(entry.coordinator, release)
+        entry.state, entry.released, entry.answer = RequestState.ANSWERED, True, self.local.send(entry.coordinator, release)
         return [entry.answer, self._transcript(entry, release.partial)]
 
     def _reached(self, entry: Request, step: str) -> None:
@@ -441,7 +456,7 @@ class CommitteeMember:
             )
         if not self._allowance.allows(entry.open):
             return Objection(
-                reasons.HOURLY_LIMIT, "the namespace has used up its hourly limit of replicas on other organisations' nodes"
+                reasons.HOURLY_LIMIT, "its organisation has used up the hourly limit of replicas on other organisations' nodes"
             )
         most = candidate_limit(self.local.view.policy(), padded=case.parts.encryptor.pads_demands)
         over = tuple(peer for peer in entry.commits if most is not None and self._rounds.decisions(epoch, peer) >= most)
@@ -497,6 +512,9 @@ class CommitteeMember:
         entry.let_off = finding in (BUSY, TOO_LATE)
         self._tell(entry, finding.reason)
         entry.answer = self._withheld(entry.coordinator, RoundId(entry.open.round), finding)
+        if finding.replicas:
+            held = HeldElsewhere(round=entry.open.round, replicas=finding.replicas)
+            return [self.local.send(entry.coordinator, held), entry.answer]
         return [entry.answer]
 
     def _withheld(self, to: PeerId, round: RoundId, finding: Objection) -> Send:

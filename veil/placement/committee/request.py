@@ -43,6 +43,8 @@ class Request:
     result: bytes = b""
     """The result as this member signs it (:mod:`veil.placement.rules.draws`)."""
     answer: Send | None = None
+    released: bool = False
+    """True if the answer is this member's part."""
     let_off: bool = False
     """True if nothing was released, and not because of the round: the coordinator no longer waited, or this member was busy."""
     named: frozenset[PeerId] = frozenset()

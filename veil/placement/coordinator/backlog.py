@@ -1,19 +1,34 @@
 """Tracks which replicas wait for a place, since when, and when to try again.
 
 Each attempt costs some of the epoch's decryption budget, so attempts that placed nothing are spaced out exponentially, with
-jitter. What can change the outcome (another set of nodes, a new demand or epoch) makes the next attempt due at once.
+jitter. What can change the outcome (another set of nodes, a new demand or epoch) makes the next attempt due at once. So does
+news of room, as far as the replica has credit (:mod:`veil.placement.coordinator.waiting.credit`).
 """
 
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 
 from veil.placement.coordinator.outcome import RoundFailure
+from veil.placement.coordinator.waiting.credit import Credit
 from veil.placement.local import Local
 from veil.placement.ports import WantedReplica
+from veil.placement.rules.draws import DRAWS_AHEAD_MAX
 from veil.placement.rules.mark_counts import AFTER_BACK_OFF, NO_PROGRESS, PlacementProgress
 from veil.placement.rules.ranking import shard_of
 from veil.types import Generation, ObjectId, PeerId, ReplicaKey, Shard
 from veil.wire.placement.rounds import Exclusion
+
+ATTEMPTS_COUNTED_MAX = 30
+"""Up to how many attempts the pause is doubled; its limit is reached long before."""
+
+
+@dataclass(frozen=True, slots=True)
+class Pause:
+    """Describes the pause of a replica whose attempts have cost decisions."""
+
+    credit: Credit
+    earliest_s: float
+    """How far news of room may bring the next attempt forward (monotonic)."""
 
 
 @dataclass(slots=True)
@@ -29,6 +44,9 @@ class BacklogEntry:
     The replica that is due longest comes first, so an attempt that goes on at once keeps its place.
     """
     attempts: int = 0
+    decisions: int = 0
+    """How many decisions the present attempt has taken since it last placed a replica."""
+    pause: Pause | None = None
     left_out: dict[PeerId, Exclusion] = field(default_factory=dict)
     """Nodes that are not asked until the back-off is over, each with its reason: it refused, or committed and did not deliver."""
     insisted: set[PeerId] = field(default_factory=set)
@@ -57,6 +75,8 @@ class Backlog:
     def __init__(self, local: Local) -> None:
         self.local = local
         self._entries: dict[ReplicaKey, BacklogEntry] = {}
+        self._news_s = float("-inf")
+        """When news of room last came."""
 
     def __contains__(self, key: ReplicaKey) -> bool:
         return key in self._entries
@@ -102,18 +122,58 @@ class Backlog:
     def entries(self) -> list[BacklogEntry]:
         return list(self._entries.values())
 
-    def later(self, group: Sequence[BacklogEntry], setting: object, *, pause_s: float | None = None) -> None:
+    def later(
+        self, group: Sequence[BacklogEntry], setting: object, *, pause_s: float | None = None, least_s: float = 0.0
+    ) -> None:
         """Backs off after an attempt that placed nothing, twice as long each time; then all nodes are asked again.
 
         The replicas are due again at one moment, so that they share the next round too. ``pause_s`` replaces the usual pause.
+        News of room shortens the pause, down to ``least_s``.
         """
-        settings, attempts = self.local.settings, min(entry.attempts for entry in group)
-        pause = min(settings.backoff_max_s, settings.backoff_min_s * 2**attempts)
-        due_s = self.local.now() + (pause * (0.75 + 0.5 * self.local.random.bytes(1)[0] / 255) if pause_s is None else pause_s)
+        settings, now = self.local.settings, self.local.now()
+        attempts, decisions = min(entry.attempts for entry in group), max(entry.decisions for entry in group)
+        due_s = now + (self._pause_s(attempts, settings.backoff_max_s) if pause_s is None else pause_s)
+        pause = max((entry.pause for entry in group if entry.pause), key=lambda one: one.credit.paid_s, default=None)
+        if decisions:
+            credit = (pause.credit if pause else Credit()).after(decisions, settings, now)
+            soonest_s = now + max(least_s, settings.backoff_min_s)
+            pause = Pause(credit, max(soonest_s, credit.allows_at_s(decisions, settings, by_timer=False)))
+            due_s = max(due_s, credit.allows_at_s(decisions, settings, by_timer=True))
+            if self._news_s > min(entry.due_s for entry in group):  # it came during the attempt
+                due_s = min(due_s, pause.earliest_s)
+        elif pause is not None:
+            pause = Pause(pause.credit, max(pause.earliest_s, now + max(least_s, settings.backoff_min_s)))
         for entry in group:
-            entry.attempts, entry.due_s, entry.setting = min(attempts + 1, 30), due_s, setting
+            entry.attempts, entry.due_s, entry.setting = min(attempts + 1, ATTEMPTS_COUNTED_MAX), due_s, setting
+            entry.decisions, entry.pause = 0, pause
             entry.progress = NO_PROGRESS if entry.progress is NO_PROGRESS else AFTER_BACK_OFF
+            if due_s > now + 2 * settings.backoff_max_s:  # members will have forgotten the decisions that allow a later draw
+                entry.draw %= DRAWS_AHEAD_MAX + 1
             _forgive(entry)
+
+    def wait_for_room(self, group: Sequence[BacklogEntry], setting: object) -> None:
+        """Backs off for longer after decisions that found no room. The next attempt begins with the optimistic decision."""
+        attempts, decisions = min(entry.attempts for entry in group), max(entry.decisions for entry in group)
+        self.later(group, setting, pause_s=self._pause_s(attempts, decisions * self.local.settings.waiting_max_s))
+        for entry in group:
+            entry.optimistic = True
+
+    def _pause_s(self, attempts: int, most_s: float) -> float:
+        pause_s: float = min(most_s, self.local.settings.backoff_min_s * 2**attempts)
+        return pause_s * (0.75 + 0.5 * self.local.random.bytes(1)[0] / 255)
+
+    def room_appeared(self) -> None:
+        """Brings the next attempts forward, as far as each replica has credit."""
+        self._news_s = self.local.now()
+        for entry in self._entries.values():
+            if entry.pause is not None:
+                entry.due_s = min(entry.due_s, max(self._news_s, entry.pause.earliest_s))
+
+    def inherit(self, entry: BacklogEntry, pause: Pause, *, due_s: float, attempts: int, optimistic: bool) -> None:
+        """Goes on with the pause that another coordinator began. News of room may have come here first."""
+        has_news = self.local.now() < self._news_s + self.local.settings.lease_s
+        entry.pause, entry.due_s = pause, pause.earliest_s if has_news else due_s
+        entry.attempts, entry.optimistic, entry.progress = min(attempts, ATTEMPTS_COUNTED_MAX), optimistic, AFTER_BACK_OFF
 
     def soon(self, entry: BacklogEntry, *, without: Sequence[Exclusion], spent: bool) -> None:
         """Lets the next attempt begin now, without the nodes that spoilt this one: it has a reason to end differently."""
@@ -165,7 +225,7 @@ class Backlog:
         entry = self._entries.get(key)
         if entry is not None:
             entry.attempts, entry.due_s, entry.setting, entry.draw = 0, self.local.now(), None, 0
-            entry.progress = NO_PROGRESS
+            entry.progress, entry.decisions, entry.pause = NO_PROGRESS, 0, None
             _forgive(entry)
 
 

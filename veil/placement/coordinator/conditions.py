@@ -34,6 +34,7 @@ _CONDITIONS = {
         reasons.DEMAND_NOT_PROVEN,
         reasons.NO_ROOM_FOR_GROUP,
         reasons.HOLD_EXPIRED,
+        reasons.HELD_ELSEWHERE,
         *_SITE_REASONS,
     )
 } | {
@@ -62,6 +63,10 @@ class Conditions:
         """True if a reason was shown for the replica."""
         return key in self._shown
 
+    def of(self, key: ReplicaKey) -> tuple[str, str]:
+        """Returns the reason and the message that were shown last; empty for none."""
+        return self._shown.get(key, ("", ""))
+
     def forget(self, key: ReplicaKey) -> None:
         """Forgets a replica that does not wait any more."""
         self._shown.pop(key, None)
@@ -72,7 +77,7 @@ class Conditions:
         An outcome stays shown while the next attempt runs. For a replica that runs and is to move, only its holder is told.
         """
         reason, message = self.told(key, reason, message)
-        (before, said), lease = self._shown.get(key, ("", "")), self._leases.get(key)
+        (before, said), lease = self.of(key), self._leases.get(key)
         busy = reason in (reasons.PLACING, reasons.APPENDING)
         if lease is not None:
             lease.hindrance = lease.hindrance if busy and lease.hindrance in _CONDITIONS.values() else reason

@@ -26,6 +26,7 @@ from veil.placement.coordinator.round import Round
 from veil.placement.coordinator.shards import Shards
 from veil.placement.coordinator.signatures import Countersignatures
 from veil.placement.coordinator.unappended import Unappended
+from veil.placement.coordinator.waiting.handover import Handover
 from veil.placement.coordinator.winners import Winners
 from veil.placement.effects import Append, Effects, KeepLeaf, ReplicaGone, TakeTurn
 from veil.placement.local import Local
@@ -46,6 +47,7 @@ from veil.types import Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
 from veil.wire.codec import sha256
 from veil.wire.objects import DemandEnvelope
 from veil.wire.placement.groups import PlacesHeld
+from veil.wire.placement.holders import HeldElsewhere
 from veil.wire.placement.marks import MarkAnswer, SealedRelease
 from veil.wire.placement.rounds import (
     CANDIDATES_MAX,
@@ -61,6 +63,7 @@ from veil.wire.placement.rounds import (
     RenewReply,
     Withheld,
 )
+from veil.wire.placement.silence import Silent
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -103,6 +106,7 @@ class Coordinator:
             append=self._append,
         )
         self.groups = GroupSearches(local, host, trials)
+        self.handover = Handover(local, self.backlog, self._conditions, self._setting)
 
     # what is told
 
@@ -130,7 +134,7 @@ class Coordinator:
         for shard in self.shards.view_changed():
             log.info("another node appended in shard %d: waiting for renewals before placing anything again", shard)
             self._stale(shard)
-        effects: Effects = []
+        effects = self.handover.view_changed()
         for shard, appends in self._appends.items():
             effects += self._landed(shard, appends.settle())
         for shard in self._unappended.overdue():
@@ -143,7 +147,7 @@ class Coordinator:
     def tick(self) -> Effects:
         """Lets time pass: ends leases, advances rounds and appends, and opens new rounds."""
         self.shards.tick()
-        effects, self._parting = [*self._parting, *self._call_roll()], []
+        effects, self._parting = [*self._parting, *self.handover.tick(), *self._call_roll()], []
         for key in self.leases.expired():
             if self.shards.is_acting(shard_of(key.object_id)):  # others may have ceased to be told of it
                 effects += self._conditions.show(key, reasons.NODE_LOST, "the node that ran it has stopped reporting")
@@ -188,6 +192,14 @@ class Coordinator:
     def on_withheld(self, signer: PeerId, withheld: Withheld, signed: Signed) -> Effects:
         round = self._rounds.get(RoundId(withheld.round))
         return round.on_withheld(signer, withheld, signed) + self._after(round) + self._open_rounds() if round else []
+
+    def on_held_elsewhere(self, signer: PeerId, held: HeldElsewhere) -> None:
+        if round := self._rounds.get(RoundId(held.round)):
+            round.on_held_elsewhere(signer, held.replicas)
+
+    def on_silent(self, signer: PeerId, said: Silent, signed: Signed) -> Effects:
+        round = self._rounds.get(RoundId(said.round))
+        return round.on_silent(signer, said, signed) + self._after(round) + self._open_rounds() if round else []
 
     def on_accept(self, signer: PeerId, accept: Accept, signed: Signed) -> Effects:
         round = self._rounds.get(RoundId(accept.round))
@@ -383,7 +395,7 @@ class Coordinator:
 
     def _exclusions(self, entry: BacklogEntry, able: set[PeerId]) -> list[Exclusion]:
         """Returns whom the next round leaves out, and why."""
-        gone = {peer for peer in able - entry.insisted if self.local.liveness.gone(peer) and peer != self.local.peer}
+        gone = {peer for peer in able - entry.insisted if self.local.is_gone(peer)}
         out = {peer: Exclusion(peer=peer, reason=reasons.GONE) for peer in gone}
         out |= {peer: why for peer, why in entry.left_out.items() if peer in able}
         return [out[peer] for peer in sorted(out)][:CANDIDATES_MAX]
@@ -399,7 +411,7 @@ class Coordinator:
         alive = [
             index
             for index, peer in enumerate(committee, start=1)
-            if (parts.decryptor is not None if peer == self.local.peer else not self.local.liveness.gone(peer))
+            if (parts.decryptor is not None if peer == self.local.peer else not self.local.is_gone(peer))
         ]
         return sorted(
             alive,
@@ -451,6 +463,10 @@ class Coordinator:
         log.info("round %s: %s", round.name, failed.reason)
         for entry in group:
             self.backlog.draw_on(entry, decided=round.decided, refused=failed.reason == reasons.CANDIDATES_WRONG)
+            entry.decisions = entry.decisions + round.decided if len(group) == len(round.keys) else 0
+        held = [entry for entry in group if entry.wanted.replica in round.held_elsewhere]
+        if held and failed.reason == reasons.HELD_ELSEWHERE:
+            return self._postpone(held, *condition_after(failed))  # the others stay due
         if failed.turned_away:
             return self._show_all(group, failed.reason, failed.message)
         if try_again(self.backlog, group, round.parts.key_epoch, round.open, failed):
@@ -588,6 +604,7 @@ class Coordinator:
         if reason == reasons.NO_NODE_FITS and tally.left_out != tally.strict.left_out:
             self.backlog.relax(group)
             return []
+        no_room = reason in (reasons.NO_NODE_FITS, reasons.CAPACITY_SHORT) and group[0].decisions and not group[0].refusal
         if reason == reasons.NO_NODE_FITS:
             reason, message = behind_no_room(group[0], message)
         if reason == reasons.NO_NODE_FITS and tally.barred({}, {}):
@@ -596,7 +613,7 @@ class Coordinator:
             reason, message = self._sites.told(found, group[0].wanted.replica) or (reason, message)
         if (effects := self.groups.postpone(group, reason, message)) is not None:
             return effects
-        self.backlog.later(group, self._setting(group[0].wanted.key))
+        (self.backlog.wait_for_room if no_room else self.backlog.later)(group, self._setting(group[0].wanted.key))
         return self._show_all(group, reason, message)
 
     def _setting(self, key: ReplicaKey) -> tuple[object, ...]:

@@ -71,7 +71,7 @@ class Countersigner:
             raise Untrusted("a trial is never bound")
         self._check_leaves(opened, request)
         self._check_news(shard, sender, request.after)
-        check_claim(self.local.cluster, parts, opened, request, self.local.cannot_check)
+        check_claim(self.local.cluster, parts, opened, request, self.local.cannot_check(opened.round))
         return opened
 
     def _check_leaves(self, opened: Open, request: Countersign | MarkCountersign) -> None:

@@ -136,8 +136,9 @@ class MarkReading:
         question = self._question
         proof = MarkProof(question.signed_open, question.signed_inputs, (), answer.parts, self._evaluation)
         request = proof.key_request(signer, "resources")
+        cannot_check = self.local.cannot_check(question.open.round)
         try:
-            mark, members = check_mark(self.local.cluster, self._parts, question.open, request, self.local.cannot_check)
+            mark, members = check_mark(self.local.cluster, self._parts, question.open, request, cannot_check)
         except (Untrusted, FheUnavailable) as error:
             log.warning("round %s: a candidate showed no valid mark: %s", question.open.round.hex()[:8], error.message)
             return False

@@ -13,7 +13,7 @@ from dataclasses import dataclass
 
 from veil.placement.rules.apart import NO_RULES, Tally
 from veil.placement.rules.decision import shown_max
-from veil.placement.rules.mark_counts import NO_PROGRESS, OfferAnswers, PlacementProgress
+from veil.placement.rules.mark_counts import NO_PROGRESS, OfferAnswers, PlacementProgress, share_of
 from veil.placement.rules.policies import APART, FILL, Manner
 from veil.types import PeerId
 from veil.wire.steering import Steering, is_at
@@ -22,7 +22,7 @@ from veil.wire.steering import Steering, is_at
 class Offers:
     """Hands replicas out down ``order``, which is best first; at most :func:`shown_max` of its nodes are ever asked.
 
-    The ``skipped`` nodes get no offer.
+    The ``skipped`` nodes get no offer. No node is offered more than ``share`` replicas in all.
     """
 
     def __init__(
@@ -35,6 +35,7 @@ class Offers:
         self._open: dict[PeerId, tuple[int, ...]] = {}
         self._taken: dict[PeerId, int] = {}
         self.refused: set[PeerId] = set()
+        self.share = len(replicas)
 
     @property
     def left(self) -> list[int]:
@@ -64,8 +65,8 @@ class Offers:
         if self._manner.spread:
             made = self._dealt(free)
         else:
-            made = {free[0]: self._waiting}
-            self._waiting = []
+            room = self._room(free[0])
+            made, self._waiting = {free[0]: self._waiting[:room]}, self._waiting[room:]
         self._open |= {peer: tuple(replicas) for peer, replicas in made.items()}
         return [(peer, self._open[peer]) for peer in made]
 
@@ -83,17 +84,22 @@ class Offers:
 
     def _free(self) -> list[PeerId]:
         """Returns nodes that can be asked, those with the fewest of this round's replicas first when they are to be spread."""
-        free = [peer for peer in self._order if peer not in self.refused and peer not in self._open]
+        free = [peer for peer in self._order if peer not in self.refused and peer not in self._open and self._room(peer)]
         if not self._manner.again:
             free = [peer for peer in free if not self._taken.get(peer)]
         return sorted(free, key=lambda peer: self._taken.get(peer, 0)) if self._manner.spread else free
 
+    def _room(self, peer: PeerId) -> int:
+        """Returns how many more replicas ``peer`` may be offered."""
+        return max(0, self.share - self._taken.get(peer, 0))
+
     def _dealt(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
         dealt: dict[PeerId, list[int]] = {}
-        turns = len(free) if not self._manner.again else len(self._waiting)
-        now, self._waiting = self._waiting[:turns], self._waiting[turns:]
-        for turn, replica in enumerate(now):
-            dealt.setdefault(free[turn % len(free)], []).append(replica)
+        laps = self.share if self._manner.again else 1
+        turns = [peer for lap in range(laps) for peer in free if lap < self._room(peer)]
+        for peer, replica in zip(turns, self._waiting, strict=False):
+            dealt.setdefault(peer, []).append(replica)
+        self._waiting = self._waiting[len(turns) :]
         return dealt
 
 
@@ -126,7 +132,8 @@ class OffersApart(Offers):
     def _allowed(self, free: Sequence[PeerId], offered: Mapping[PeerId, Sequence[int]]) -> list[PeerId]:
         barred, asked = self._tally.barred(self._taken, _counted(offered)), {*self._taken, *offered}
         may_ask_more = len(asked) < self._nodes_max
-        return [peer for peer in free if peer not in barred and (self._manner.again if peer in asked else may_ask_more)]
+        roomy = [peer for peer in free if len(offered.get(peer, ())) < self._room(peer)]
+        return [peer for peer in roomy if peer not in barred and (self._manner.again if peer in asked else may_ask_more)]
 
 
 class OffersToData(Offers):
@@ -144,7 +151,7 @@ class OffersToData(Offers):
     def _dealt(self, free: list[PeerId]) -> dict[PeerId, list[int]]:
         dealt: dict[PeerId, list[int]] = {}
         for peer in free:
-            if awaited := self._awaited_by(peer):  # a short place may name two nodes
+            if awaited := self._awaited_by(peer)[: self._room(peer)]:  # a short place may name two nodes
                 dealt[peer], self._waiting = awaited, [one for one in self._waiting if one not in awaited]
         return dealt
 
@@ -171,10 +178,16 @@ class Handout:
     """Says where the data is, if each of the round's replicas has some."""
 
     def offers(self, shown: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
-        """Returns the offers to the nodes that showed a mark, given in the coordinator's secret order.
+        """Returns the offers to the nodes that showed a mark, given in the coordinator's secret order."""
+        offers = self._offers(shown, replicas)
+        offers.share = share_of(len(replicas), self.marks)
+        return offers
 
-        Spreading gives each node one replica and leaves the rest to the next decision, unless all nodes that fit are marked. They
-        are if a ``top`` marks a node that stepped back, because that node is at the last level.
+    def _offers(self, shown: Sequence[PeerId], replicas: Sequence[int]) -> Offers:
+        """Gives each node one replica where they are spread, and leaves the rest to the next decision.
+
+        It gives more if all nodes that fit are marked. They are if a ``top`` marks a node that stepped back, because that node is
+        at the last level.
         """
         taken, refused = self.progress.taken, self.progress.refused
         if not self.manner.spread:

@@ -49,11 +49,16 @@ class Quorum:
         self.asked = tuple(sorted(self.members[: self.threshold + 1]))
         return len(self.asked) >= self.threshold
 
+    @property
+    def may_enlarge(self) -> bool:
+        """True if the quorum is the first one, and another member is alive."""
+        return not self.enlarged and len(self.members) > len(self.asked)
+
     def enlarge(self) -> bool:
         """Enlarges the quorum by one member and asks all anew: once, and only while another member is alive."""
-        others = [member for member in self.members if member not in self.asked]
-        if self.enlarged or not others:
+        if not self.may_enlarge:
             return False
+        others = [member for member in self.members if member not in self.asked]
         self.asked = tuple(sorted((*self.asked, others[0])))
         self.enlarged = True
         self._given.clear()

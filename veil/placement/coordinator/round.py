@@ -24,7 +24,7 @@ from veil.placement.effects import Effects, Keep, Send
 from veil.placement.local import Local
 from veil.placement.ports import EpochParts
 from veil.placement.rules.decision import possible_checkers
-from veil.types import Epoch, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard
+from veil.types import Epoch, Generation, ObjectId, PeerId, ReplicaKey, RoundId, Shard, Term
 from veil.wire.placement.marks import MarkAnswer, SealedRelease
 from veil.wire.placement.rounds import (
     Accept,
@@ -40,6 +40,7 @@ from veil.wire.placement.rounds import (
     ReleaseRequest,
     Withheld,
 )
+from veil.wire.placement.silence import Silences, Silent, Unanswered
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -97,6 +98,8 @@ class Round:
         self.failed: RoundFailure | None = None
         self.silent: set[int] = set()
         """Committee members that did not answer in time."""
+        self.held_elsewhere: set[int] = set()
+        """The replicas of which committee members say that they have a holder."""
         self.decided = False
         """True once the committee's answers were opened."""
         self.handout = handout
@@ -109,6 +112,10 @@ class Round:
         """Says when members are asked to look for commitments, too; infinite once they were."""
         self._release_until_s = 0.0
         """Says how long the members that were asked last may take: they evaluate nothing that they could not release by then."""
+        self._signed_request: Signed | None = None
+        self._inquire_s = float("inf")
+        """Says when the members that have answered are asked to try the others themselves."""
+        self._statements: dict[Silent, dict[PeerId, Signed]] = {}
         self._commits: dict[PeerId, Signed] = {}
         self._quorum = Quorum(parts.key_epoch.threshold, members)
         self._finding: RoundFailure | None = None
@@ -202,6 +209,7 @@ class Round:
         if self._quorum.enough:
             check_s = self.local.settings.check_s * (2 if self._quorum.late else 1)
             self._deadline_s = min(self._deadline_s, self.local.now() + check_s)
+            self._inquire_s = min(self._inquire_s, self.local.now() + self.local.settings.commit_s / 2)
         return effects + self._consider()
 
     def on_withheld(self, signer: PeerId, withheld: Withheld, signed: Signed) -> Effects:
@@ -226,6 +234,26 @@ class Round:
             without, disputed = (*found.without, *named), found.disputed | disputed
             self._finding = RoundFailure(withheld.reason, withheld.message, without=without, disputed=disputed)
         return self._consider()
+
+    def on_held_elsewhere(self, signer: PeerId, replicas: Collection[int]) -> None:
+        if self._index(signer) in self._quorum.asked:
+            self.held_elsewhere.update(replicas)
+
+    def on_silent(self, signer: PeerId, said: Silent, signed: Signed) -> Effects:
+        """Takes a member's statement. Once they are enough, all who judge the decision get them, and the round goes on."""
+        is_asked = self._index(signer) in self._quorum.asked and said.member in self._quorum.missing
+        if self.phase is not Phase.RELEASING or not is_asked or said.epoch != self.open.epoch:
+            return []
+        statements = self._statements.setdefault(said, {})
+        statements[signer] = signed
+        shown = Silences(statements=tuple(statements.values()))
+        if not self.local.silent.take(self.local.cluster, self.parts.key_epoch, said, shown.statements):
+            return []
+        self.silent.add(said.member)
+        ranks = self.local.ranking.coordinators(self.shard, Term(self.open.term))
+        judges = {*self._commits, *ranks, *map(self._peer, self._quorum.agreeing)}
+        told: Effects = [self.local.send(peer, shown) for peer in sorted(judges - {self.local.peer})]
+        return told if self._could_be_checked() else told + self._consider(waited=True)
 
     def _on_busy(self) -> Effects:
         if self._quorum.turned_away:
@@ -253,11 +281,11 @@ class Round:
         if self.phase is Phase.COMMITTING and self.local.now() >= self._look_s:
             return self._look_for_commits()
         if self.phase is Phase.OVER or self.local.now() < self._deadline_s:
-            return []
+            return self._inquire()
         if self.phase is Phase.COMMITTING:
             return self._close()
         self.silent |= self._quorum.missing
-        return self._consider(waited=True)
+        return self._consider(waited=True) + self._inquire()
 
     # the decision
 
@@ -300,6 +328,7 @@ class Round:
     def _ask(self, evaluation: bytes) -> Effects:
         self.phase = Phase.RELEASING
         self._until(self.local.settings.release_s)
+        self._inquire_s = float("inf")
         return self._request(self._quorum.asked, evaluation)
 
     def _request(self, members: Collection[int], evaluation: bytes) -> Effects:
@@ -313,7 +342,18 @@ class Round:
             evaluation=evaluation,
             members=self._quorum.asked,
         )
-        return [self.local.send(self._peer(member), request) for member in members]
+        self._signed_request = self.local.sign(request)
+        return [Send(self._peer(member), self._signed_request) for member in members]
+
+    def _inquire(self) -> Effects:
+        """Has the members that answered try the missing ones themselves, if the decision would be unchecked without these."""
+        if self.phase is not Phase.RELEASING or self.local.now() < self._inquire_s:
+            return []
+        quorum, self._inquire_s = self._quorum, float("inf")
+        if self._signed_request is None or not quorum.missing or quorum.may_enlarge or not self._could_be_checked():
+            return []
+        unanswered = Unanswered(request=self._signed_request, members=tuple(sorted(quorum.missing)))
+        return [self.local.send(self._peer(member), unanswered) for member in quorum.agreeing]
 
     def _ask_the_busy(self) -> Effects:
         """Asks the busy members once more, as soon as another has evaluated."""
@@ -347,7 +387,7 @@ class Round:
         """True if nobody has checked the decision although a member that is alive could: then no member gives out keys for it."""
         agreeing = self._quorum.agreeing
         return len(agreeing) == self._quorum.threshold and bool(
-            possible_checkers(self.parts.key_epoch, agreeing, self.local.cannot_check)
+            possible_checkers(self.parts.key_epoch, agreeing, self.local.cannot_check(self.id))
         )
 
     def _unanswered(self) -> RoundFailure:

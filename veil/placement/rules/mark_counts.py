@@ -84,9 +84,14 @@ def marks_for(manner: Manner, replicas: int, steps: Sequence[int], progress: Pla
     return _step(steps, needed, progress.widened)
 
 
-def marks_max(replicas: int, steps: Sequence[int], decisions: int) -> int:
+def marks_max(manner: Manner, replicas: int, steps: Sequence[int], decisions: int) -> int:
     """Returns the most marks that a committee member allows after so many recent decisions about the workload."""
-    return _step(steps, replicas, decisions)
+    return _step(steps, replicas if manner.spread or decisions >= BEST_FIRST_DECISIONS else 1, decisions)
+
+
+def share_of(replicas: int, marks: int) -> int:
+    """Returns how many replicas one node accepts in a round at most: its answer counts its room only up to that number."""
+    return math.ceil(replicas / marks)
 
 
 def _nodes_needed(manner: Manner, replicas: int, progress: PlacementProgress) -> int:

@@ -19,8 +19,9 @@ from veil.placement.ports import CapacityPort, CounterTable, EpochParts
 from veil.placement.rules import draws
 from veil.placement.rules.apart import NodeShare
 from veil.placement.rules.company import may_be_asked_alone
-from veil.placement.rules.eligibility import Anchored, anchored, anchored_in, eligible
+from veil.placement.rules.eligibility import Anchored, anchored, anchored_in, circuit_of, eligible, marks_asked
 from veil.placement.rules.groups import is_group
+from veil.placement.rules.mark_counts import share_of
 from veil.placement.rules.numbers import is_above, may_stay_above
 from veil.placement.rules.policies import NEVER, CandidateState, forbids, score
 from veil.placement.rules.ranking import shard_of
@@ -372,8 +373,10 @@ class Candidate:
         expires_s, reason = self.local.wall_s() + int(self.local.settings.reserve_s), reasons.CAPACITY_SHORT
         overhead_bytes = self.local.traits.overhead_bytes(offered.found.envelope.selected_labels)
         promised = resources.total(overhead_bytes=overhead_bytes)
-        unable = False
+        unable, share, before = False, self._share_max(offered.open), self._holdings.accepted_in(offered.open)
         for replica in offered.offer.replicas:
+            if len(before.union(taken, [replica])) > share:
+                break
             key = offered.open.key_of(replica)
             if self._is_promised(offered, key) or not self._may_have_data_of(offered.found, replica):
                 continue
@@ -403,6 +406,12 @@ class Candidate:
             expires_s=expires_s,
         )
         return self.local.send(offered.coordinator, accept)
+
+    def _share_max(self, opened: Open) -> int:
+        """Returns how many replicas this node accepts in the round, over all offers: more would tell how much room it has."""
+        parts = self.local.parts_of(opened.epoch)
+        circuit = circuit_of(parts.key_epoch, opened.circuit) if parts and parts.key_epoch.seals_marks else None
+        return share_of(len(opened.replicas), marks_asked(circuit, len(opened.candidates)) if circuit else 1)
 
     def _is_promised(self, offered: _Offered, key: ReplicaKey) -> bool:
         """True if the replica is bound here, or has a place in a group: its coordinator may be appending that with the others."""

@@ -3,7 +3,8 @@
 A coordinator may give a replica away once its holder was silent for a lease. So a holder that had a coordinator's word less than
 a lease ago is alone, and so is one that reads a chain whose placement log has no later append: nobody starts anything that is not
 in the log. A holder that knows neither any more goes on for FENCE_LEASES, in which any coordinator that can be reached speaks up,
-and then ends the replica. It keeps the binding: the next word lets it go on, or says who took over.
+and then ends the replica. It keeps the binding: the next word lets it go on, or says who took over. The committee's answers
+count as such a word while it guards the replica (:mod:`veil.placement.winner.announcements`).
 
 Only times that never go back are compared, and only with others of the same process.
 """

@@ -9,7 +9,8 @@ With a state channel the signatures of two coordinators bind it as well, unless 
 not hold the replica. The append comes later and takes their place.
 
 What is bound runs for as long as nobody else can run it too (:mod:`veil.placement.winner.fencing`). After a restart of this node
-what still runs goes on, and nothing is started before a coordinator has spoken.
+what still runs goes on, and nothing is started before a coordinator has spoken. While the committee guards a replica
+(:mod:`veil.placement.winner.announcements`), one coordinator's word does not end it (:mod:`veil.placement.winner.dismissals`).
 """
 
 import logging
@@ -28,6 +29,8 @@ from veil.placement.ports import BindingTable, CapacityPort
 from veil.placement.rules.eligibility import anchored, anchored_in
 from veil.placement.rules.groups import is_trial
 from veil.placement.rules.ranking import shard_of
+from veil.placement.winner.announcements import Announcements
+from veil.placement.winner.dismissals import Dismissals
 from veil.placement.winner.fencing import START_LEASES, ChainSight, Permit, Tenure, is_fenced
 from veil.placement.winner.opening import is_member, open_with
 from veil.placement.winner.renewals import ANSWER_MAX_S, RenewalSchedule, bound_of
@@ -39,7 +42,7 @@ from veil.wire.needs import HostPort
 from veil.wire.objects import Resources, SealedPart
 from veil.wire.placement.holdings import HoldingsAnswer, ShardEnd
 from veil.wire.placement.renewals import RENEWALS_MAX
-from veil.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, LeafBatch, RenewReply
+from veil.wire.placement.rounds import AnyBound, Bound, ContentKeyShare, Countersigned, Decline, LeafBatch, Open, RenewReply
 from veil.wire.signed import Signed
 
 log = logging.getLogger(__name__)
@@ -99,6 +102,8 @@ class Holdings:
         self._table = table
         self._capacity = capacity
         self._renewals = renewals
+        self.announcements = Announcements(local)
+        self._dismissals = Dismissals(local)
         self._tails = LogTails(local.view, local.ranking.counts)
         settings = local.settings
         self._sight = ChainSight(local.now(), gap_s=settings.lease_s, settle_s=2 * settings.renew_s)
@@ -170,6 +175,11 @@ class Holdings:
         key = binding.key
         self._put(key, binding)
         self._progress[key] = _Progress(self._tails.of(shard_of(key.object_id)).sequence, held=held)
+
+    def accepted_in(self, opened: Open) -> set[int]:
+        """Returns the replicas that this node has reserved or holds by that round."""
+        held = (binding for replica in opened.replicas if (binding := self._held.get(opened.key_of(replica))) is not None)
+        return {binding.replica for binding in held if leaf_of(binding.leaf).round == opened.round}
 
     def reservation(self, key: ReplicaKey) -> Binding | None:
         """Returns the replica's reservation, unless that has ended or is bound."""
@@ -287,7 +297,7 @@ class Holdings:
         if binding is None or not self._renewals.counts(binding, peer):
             return []
         if not reply.keep:
-            return self._end(key, reply.reason)
+            return self._end(key, reply.reason) if self._is_to_stop(binding, peer, reply.reason) else []
         if reply.reason:
             self._progress[key].hindrance = reply.reason
         if reply.informed:
@@ -295,6 +305,28 @@ class Holdings:
         if (tenure := self._progress[key].tenure) is not None:
             self._take_word(key, tenure, informed=reply.informed, by_another=peer != self.local.peer)
         return self._look_at(key) if binding.state != "bound" else []
+
+    def _is_to_stop(self, binding: Binding, peer: PeerId, reason: str) -> bool:
+        kept_s = self._progress[binding.key].sole_s
+        if kept_s is None or not self._is_guarded(binding) or self._renewals.says_ended(binding.key):
+            return True
+        if self._dismissals.is_founded(binding.key, peer, reason, kept_s=kept_s):
+            return True
+        log.warning("a replica runs on: %s says %s, which this node cannot confirm", peer.hex()[:16], reason)
+        return False
+
+    def _is_guarded(self, binding: Binding) -> bool:
+        """True if no other node can have the replica's keys.
+
+        A coordinator must have let it run a lease after the committee began to guard it: earlier reservations are over by then.
+        """
+        sole_s, since_s = self._progress[binding.key].sole_s, self.announcements.guarded_since_s(binding.key)
+        is_settled = sole_s is not None and sole_s >= since_s + self.local.settings.lease_s
+        return is_settled and self._is_kept(binding) and is_bound(self.local, bound_of(binding.bound))
+
+    def _is_kept(self, binding: Binding) -> bool:
+        """True if this node holds the replica and wants no other node to take it."""
+        return bool(binding.bound) and binding.state != "superseded" and binding.key not in self._renewals.moving
 
     def _take_word(self, key: ReplicaKey, tenure: Tenure, *, informed: bool, by_another: bool) -> None:
         """A coordinator lets the replica run here. ``informed``: it knows that nobody else holds it."""
@@ -320,6 +352,9 @@ class Holdings:
         due = [key for key, binding in self._held.items() if view_changed or binding.state != "bound"]
         effects = [effect for key in due for effect in self._look_at(key)]
         self._fence(view_changed=view_changed)
+        if view_changed:
+            self._dismissals.follow(set(self._held))
+        effects += self.announcements.due(filter(self._is_kept, self._held.values()))
         return effects + self._renewals.due(self._held.values())
 
     def _fence(self, *, view_changed: bool) -> None:
@@ -337,6 +372,8 @@ class Holdings:
             tenure = self._progress[key].tenure
             assert tenure is not None, "a bound replica has a tenure"
             before = tenure.permit
+            if now >= tenure.alone_s and self._is_guarded(self._held[key]):
+                tenure.confirm(self._tails.news(shard), self.announcements.guarded_until_s - settings.lease_s, settings.lease_s)
             tenure.look(self._tails.news(shard), now, self._sight.read_s, settings.lease_s)
             if tenure.permit != before:
                 log.warning("stopping a replica: another node may run it by now, and no coordinator answers")

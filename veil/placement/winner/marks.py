@@ -86,7 +86,7 @@ class OwnMarks:
         )
         signed, partials = self._unboxed(parts, name, boxes)
         unchecked = len(boxes.boxes) <= parts.key_epoch.threshold
-        if unchecked and possible_checkers(parts.key_epoch, partials, self.local.cannot_check):
+        if unchecked and possible_checkers(parts.key_epoch, partials, self.local.cannot_check(opened.round)):
             return None
         mark = _opened(parts, name, partials)
         if mark is not None and not mark.checked and len(partials) < len(boxes.boxes):

@@ -1,7 +1,9 @@
-"""How many replicas of each namespace this node has helped to decide about of late: each answer tells something of others' nodes.
+"""How many replicas of each payer this node has helped to decide about of late: each answer tells something of others' nodes.
 
-A namespace has an allowance for each hour. What it does not use adds up for a week, so that a rollout, or a dead node's
-replicas, need not wait. A new template counts as one replica more: replicas of different sizes tell twice as much as those of one
+A payer has an allowance for each hour, and begins with that of a day. What it does not use adds up for a week, so that a rollout,
+or a dead node's replicas, need not wait.
+
+A new template counts as one replica more: replicas of different sizes tell twice as much as those of one
 (``python -m bench.leakage``). What was asked for within a day and is asked for again has an allowance of its own, or a workload
 that finds no place would hold up what is new. Such a question counts once, whatever it is about: it is the same again.
 
@@ -18,6 +20,9 @@ from veil.types import ReplicaKey
 
 HOUR_S = 3600
 SAVED_HOURS = 7 * 24
+FIRST_HOURS = 24
+"""How many hours' allowance a payer has at its first question."""
+
 REMEMBERED_S = 24 * HOUR_S
 """For how long a replica is known to have been asked for."""
 
@@ -42,20 +47,19 @@ class QuestionCounts:
     def __init__(self, database: sqlite3.Connection) -> None:
         self._database = database
 
-    def allows(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
+    def allows(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> bool:
         """True if these may be decided about. The last question may go over: then the next waits longer, unless it is paid."""
         price = self._price(replicas, now_s, marks)
-        return not price.cost or self._used(replicas[0].object_id[:16], price.again, per_hour, now_s) < per_hour * SAVED_HOURS
+        return not price.cost or self._used(payer, price.again, per_hour, now_s) < per_hour * SAVED_HOURS
 
-    def take(self, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> None:
+    def take(self, payer: bytes, replicas: Sequence[ReplicaKey], per_hour: int, now_s: int, marks: int | None = None) -> None:
         """Records that these are decided about, durably once it returns."""
         price = self._price(replicas, now_s, marks)
-        namespace = replicas[0].object_id[:16]
-        used = self._used(namespace, price.again, per_hour, now_s) + price.cost
+        used = self._used(payer, price.again, per_hour, now_s) + price.cost
         with transaction(self._database) as database:
             database.execute("DELETE FROM asked WHERE at_s <= ?", (now_s - REMEMBERED_S,))
             database.executemany("INSERT OR REPLACE INTO asked VALUES (?, ?, ?, ?)", [(*replica, now_s) for replica in replicas])
-            database.execute("INSERT OR REPLACE INTO allowances VALUES (?, ?, ?, ?)", (namespace, price.again, used, now_s))
+            database.execute("INSERT OR REPLACE INTO allowances VALUES (?, ?, ?, ?)", (payer, price.again, used, now_s))
             if marks is not None:
                 database.execute("DELETE FROM paid_marks WHERE at_s <= ?", (now_s - PAID_FOR_S,))
                 paid = (*replicas[0][:2], price.paid_marks, now_s)
@@ -73,8 +77,8 @@ class QuestionCounts:
         left = paid + new - marks
         return _Price(not new, cost + max(0, -left), max(0, left))
 
-    def _used(self, namespace: bytes, again: bool, per_hour: int, now_s: int) -> float:
+    def _used(self, payer: bytes, again: bool, per_hour: int, now_s: int) -> float:
         """Of what was saved up: an hour gives ``per_hour`` of it back."""
         query = "SELECT used, at_s FROM allowances WHERE namespace=? AND again=?"
-        used, at_s = self._database.execute(query, (namespace, again)).fetchone() or (0.0, now_s)
+        used, at_s = self._database.execute(query, (payer, again)).fetchone() or (per_hour * (SAVED_HOURS - FIRST_HOURS), now_s)
         return max(0.0, float(used) - per_hour * max(0, now_s - at_s) / HOUR_S)

@@ -91,7 +91,7 @@ class MissingContents(Message, frozen=True, tag="veil/missing.1"):
 
 
 class Passed(Message, frozen=True, tag="veil/passed.1"):
-    """A committee member passes another node's Open, Commit, Inputs or Telemetry on to a candidate, coordinator or member."""
+    """A committee member passes another node's message of a round on to a candidate, coordinator or member."""
 
     message: Signed
 

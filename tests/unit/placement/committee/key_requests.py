@@ -3,10 +3,12 @@
 from tests.unit.placement.simulator.doubles import CLUSTER
 from tests.unit.placement.simulator.table import Asked, body_of
 from veil.placement.committee.content_keys import KeyKeeper
+from veil.placement.committee.holders import KnownHolders, digest_of
 from veil.placement.coordinator.proofs import DecisionProof
 from veil.placement.messages import read_opening
 from veil.placement.rules.decision import candidates_in_order
 from veil.placement.rules.draws import read_result
+from veil.wire.placement.holders import Holding
 
 
 def decided(table, *, members=(1, 2, 3), **request):
@@ -25,9 +27,21 @@ def decided(table, *, members=(1, 2, 3), **request):
     return DecisionProof(built.open, built.inputs, members, tuple(one.partial for one in releases.values()), result, 0), chosen
 
 
+def told_of_nothing(holders):
+    """Every node tells a member that it holds nothing."""
+    holders.tick()
+    for row in holders.local.view.nodes():
+        holders.on_holding(row.peer, Holding(whole=True, added=(), dropped=(), digest=digest_of(())))
+    return holders
+
+
+def keeper_of(local):
+    return KeyKeeper(local, told_of_nothing(KnownHolders(local)))
+
+
 def key_share(table, request, *, number=2, sender=None):
     """What key holder ``number`` answers, if anything."""
-    keeper = KeyKeeper(table.local(number))
+    keeper = keeper_of(table.local(number))
     found = []
     for effect in keeper.on_key_request(table.peers[table.coordinator] if sender is None else sender, request):
         found += keeper.on_content(effect.digest, table.workload.blobs[effect.digest])

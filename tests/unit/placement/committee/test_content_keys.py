@@ -6,9 +6,8 @@ import msgspec
 import pytest
 
 from tests.doubles.fhe import FakeDecryptor
-from tests.unit.placement.committee.key_requests import decided, key_share
+from tests.unit.placement.committee.key_requests import decided, keeper_of, key_share
 from tests.unit.placement.simulator.table import NODE, Asked, Table, body_of
-from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.coordinator.proofs import DecisionProof
 from veil.placement.log.leaves import make_bound
 from veil.types import RoundId
@@ -26,7 +25,7 @@ def test_a_key_share_goes_to_the_chosen_node_from_a_member_that_saw_nothing_else
 
 
 def test_two_rounds_of_one_workload_that_choose_one_node_both_get_their_shares(table):
-    keeper, proofs = KeyKeeper(table.local(2)), []
+    keeper, proofs = keeper_of(table.local(2)), []
     for replica, name in enumerate((b"round number one", b"round number two")):
         table.round = RoundId(name)
         table.telemetry.clear()
@@ -124,7 +123,7 @@ def test_an_unchecked_decision_counts_beside_a_member_that_says_it_can_check_non
     table.dead.add(table.peers[2])
     proof, chosen = decided(table, members=(1, 2))
     table.dead.clear()
-    keeper = KeyKeeper(table.local(0))
+    keeper = keeper_of(table.local(0))
     request = proof.key_request(chosen[0], "resources")
     keeper.local.liveness.abstaining = {table.peers[2]: 2}
     assert keeper.on_key_request(table.peers[table.coordinator], request) == [], "in another epoch"
@@ -138,7 +137,7 @@ def test_a_member_that_lost_its_share_does_not_wait_for_itself(table):
     table.dead.clear()
     local = table.local(2)
     local.epoch = replace(local.epoch, decryptor=None)
-    assert KeyKeeper(local).on_key_request(table.peers[table.coordinator], proof.key_request(chosen[0], "resources"))
+    assert keeper_of(local).on_key_request(table.peers[table.coordinator], proof.key_request(chosen[0], "resources"))
 
 
 def test_who_comes_back_after_an_unchecked_decision_does_not_undo_it():
@@ -159,7 +158,7 @@ def test_who_comes_back_after_an_unchecked_decision_does_not_undo_it():
     )
     bound = make_bound(table.shard, 1, [leaf], 0)
     table.view.append(table.shard, 1, root_of([leaf_hash(leaf)]), sender=f"operator-{table.coordinator}")
-    keepers = [KeyKeeper(table.local(number)) for number in (0, 1)]
+    keepers = [keeper_of(table.local(number)) for number in (0, 1)]
     assert keepers[0].on_key_request(table.peers[table.coordinator], proof.key_request(chosen[0], "resources"))
     table.dead.clear()
     asked = proof.key_request(chosen[0], "template", bound)
@@ -216,7 +215,7 @@ def test_a_request_ahead_of_the_log_waits_for_its_leaf_for_a_while(appended, lat
     proof, chosen = decided(table)
     facts = {"object_id": table.workload.id, "generation": 1, "replica": 0, "round": table.round, "epoch": 1}
     leaf = Leaf(salt=bytes(32), transcript=bytes(32), peer=chosen[0], checked=True, **facts)
-    keeper, request = KeyKeeper(table.local(2)), proof.key_request(chosen[0], "template", make_bound(table.shard, 1, [leaf], 0))
+    keeper, request = keeper_of(table.local(2)), proof.key_request(chosen[0], "template", make_bound(table.shard, 1, [leaf], 0))
     assert keeper.on_key_request(table.peers[table.coordinator], request) == keeper.tick() == []
     assert keeper.waits_for_chain
     if late:

@@ -11,7 +11,7 @@ from veil.placement.committee.checks import MEMBER_CHECKS, exclusions_are_founde
 from veil.placement.messages import open_passed
 from veil.placement.settings import DEV, ROUNDS_HELD_MAX, TELEMETRY_PASSED_MAX
 from veil.types import RoundId
-from veil.wire.placement.rounds import Commit, Exclusion, MissingContents, Passed, Release, Withheld
+from veil.wire.placement.rounds import Commit, Exclusion, MissingContents, Over, Passed, Release, Withheld
 
 LEFT_OUT = 3
 """Holds no share, so that the committee is whole without it."""
@@ -340,10 +340,9 @@ def test_nobody_fills_a_member_s_memory_with_telemetry_to_pass_on(table):
     assert len(asked.member._signed) == TELEMETRY_PASSED_MAX
 
 
-def test_only_what_candidates_sign_and_openings_are_passed_on(table):
-    withheld = table.signed(0, Withheld(round=table.round, reason="x"))
+def test_only_what_a_decision_needs_is_passed_on(table):
     with pytest.raises(WireInvalid):
-        open_passed(Passed(message=withheld), CLUSTER)
+        open_passed(Passed(message=table.signed(0, Over(round=table.round))), CLUSTER)
     forged = msgspec.structs.replace(table.signed(3, Commit(round=table.round, telemetry=bytes(32))), signer=table.peers[0])
     with pytest.raises(SignatureInvalid):
         open_passed(Passed(message=forged), CLUSTER)

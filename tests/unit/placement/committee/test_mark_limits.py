@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.unit.placement.marks.marked_round import marks_table
 from tests.unit.placement.simulator.drawn import DrawnTable
 from tests.unit.placement.simulator.table import Asked
 from veil.placement import reasons
@@ -20,7 +21,12 @@ def objection(asked, **changes):
 
 def test_a_round_gets_a_mark_for_each_replica_or_fewer():
     for circuit, reason in (("choose-4", None), ("top-2-of-4", None), ("top-3-of-4", reasons.CIRCUIT_UNKNOWN)):
-        assert objection(Asked(DrawnTable(sealed=True)), replicas=(0, 1), circuit=f"default-{circuit}") == reason
+        assert objection(Asked(marks_table()), replicas=(0, 1), circuit=f"default-{circuit}") == reason
+
+
+def test_a_policy_that_fills_nodes_begins_with_one_mark():
+    for circuit, reason in (("choose-4", None), ("top-2-of-4", reasons.CIRCUIT_UNKNOWN)):
+        assert objection(Asked(DrawnTable(sealed=True)), replicas=(0, 1, 2), circuit=f"default-{circuit}") == reason
 
 
 def test_each_decision_allows_one_step_more():

@@ -10,12 +10,12 @@ from tests.unit.placement.simulator.world import World
 from veil.fhe.circuits.spec import epoch_circuits
 from veil.placement.rules.eligibility import circuit_of
 from veil.placement.rules.policies import Traits
-from veil.store.journal.asked import QuestionCounts
+from veil.store.journal.asked import FIRST_HOURS, SAVED_HOURS, QuestionCounts
 from veil.store.journal.schema import MIGRATIONS
 from veil.types import Figures
 from veil.wire.policy import STRICT_SINCE
 
-NO_RETRY = replace(SETTINGS, backoff_min_s=1000.0, backoff_max_s=1000.0)
+NO_RETRY = replace(SETTINGS, backoff_min_s=1000.0, backoff_max_s=1000.0, waiting_max_s=1000.0)
 """What is placed under these settings is placed without a back-off."""
 
 
@@ -95,7 +95,8 @@ class PlacingWorld(World):
     def counted(self):
         """What a member has taken from the allowance for new replicas, and from the one for replicas that are asked again."""
         used = dict(self.databases[0].execute("SELECT again, used FROM allowances"))
-        return round(used.get(0, 0)), round(used.get(1, 0))
+        unsaved = self.nodes[0].view.hourly * (SAVED_HOURS - FIRST_HOURS)
+        return round(used.get(0, unsaved)) - unsaved, round(used.get(1, unsaved)) - unsaved
 
     @property
     def reasons(self):

@@ -26,6 +26,12 @@ def core_of(table, number):
     return core, reports
 
 
+def probed_in_vain(table, core):
+    for _ in range(2):
+        table.clock.time_s += core.local.settings.commit_s
+        core.probes.tick()
+
+
 def wanted(table):
     return [WantedReplica(table.workload.id, 1, index, "team", "web") for index in range(table.workload.replicas)]
 
@@ -116,6 +122,7 @@ def test_what_keeps_a_replica_unplaced_is_shown_once(table, reason, spoil):
     spoil(table, core)
     if core.local.peer in core.local.liveness.dead and core.local.epoch.decryptor is not None:
         core.local.epoch = replace(core.local.epoch, decryptor=None)
+    probed_in_vain(table, core)
     core.coordinator.set_wanted(wanted(table)[:1])
     for _ in range(5):
         table.clock.time_s += core.local.settings.gather_s
@@ -199,6 +206,7 @@ def test_whom_members_see_alive_is_asked_in_the_next_round(table):
     core, _ = core_of(table, table.coordinator)
     lost = table.peers[table.last_rank]
     core.local.liveness.dead.add(lost)
+    probed_in_vain(table, core)
     core.coordinator.set_wanted(wanted(table))
     core.look_again()
     (round,) = core.coordinator._rounds.values()

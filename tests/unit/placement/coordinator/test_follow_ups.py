@@ -101,7 +101,7 @@ def test_nodes_that_had_no_turn_yet_get_the_first_offers():
 
 def test_the_few_nodes_that_fit_share_all_replicas(world_of):
     world = world_of([9, 9, 0, 0, 0, 0, 0, 0], 7, policy="Spread")
-    assert (sorted(world.placed()[:2]), world.marks) == ([3, 4], [5, 3])
+    assert (sorted(world.placed()[:2]), world.marks) == ([3, 4], [5, 3, 1])
 
 
 def test_the_cheapest_nodes_are_filled_first(world_of):

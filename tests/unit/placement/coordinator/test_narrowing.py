@@ -45,7 +45,7 @@ def test_three_replicas_go_to_three_organisations(world_of, organisations, seale
 
 
 def test_nodes_that_tie_need_one_decision_and_one_offer_for_each_replica(world_of):
-    world = world_of("aaaaaabbbbbccccc", workload_apart(3, ONE_EACH), free=False)
+    world = world_of("aaaaabbbbbccccc", workload_apart(3, ONE_EACH), free=False)
     assert (sum(world.placed()), world.marks) == (3, [3])
 
 

@@ -16,7 +16,15 @@ from tests.unit.placement.histories.accidents import (
     the_chain_is_away,
     the_committee_is_away,
 )
-from tests.unit.placement.histories.twins import QUICK, SEALED_STEPS, TWIN_HISTORIES, all_ranks_act, asks_for, caught
+from tests.unit.placement.histories.twins import (
+    QUICK,
+    SEALED_STEPS,
+    TWIN_HISTORIES,
+    all_ranks_act,
+    announces_nothing,
+    asks_for,
+    caught,
+)
 from tests.unit.placement.simulator.doubles import use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
@@ -198,6 +206,7 @@ def signs_anything(node):
 
 def takes_silence_of_the_log(node):
     """Takes a log without others' appends for the word that nobody holds anything."""
+    announces_nothing(node)
     with_channel(node)
     shards = node.core.coordinator.shards
     may_place = shards.may_place

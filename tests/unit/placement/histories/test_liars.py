@@ -274,6 +274,7 @@ def test_an_honest_coordinator_asks_whom_others_see_alive():
         if node.number == EVIL:
             gone = node.gone
             node.core.local.liveness = Blind(gone, node.world.peers[VICTIM])
+            node.core.local.probes_confirm = lambda peer: True
 
     world = World(4, customise=blind, faults=NoFaults(), quiet_at=0, capacity=HALF, replicas=(4, 4))
     world.run(until_s=30, must_settle=False)

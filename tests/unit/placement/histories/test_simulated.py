@@ -9,7 +9,7 @@ from dataclasses import replace
 import msgspec
 import pytest
 
-from tests.unit.placement.histories.twins import QUICK, SEALED_STEPS, all_ranks_act, asks_for, caught, cheat
+from tests.unit.placement.histories.twins import QUICK, SEALED_STEPS, all_ranks_act, announces_nothing, asks_for, caught, cheat
 from tests.unit.placement.simulator.doubles import CIRCUITS, use_cheap_signatures
 from tests.unit.placement.simulator.nodes import HISTORIES, SETTINGS, NoFaults, seeds
 from tests.unit.placement.simulator.world import World
@@ -167,6 +167,7 @@ def starts_on_old_knowledge(node):
 
 
 def forgets_leases(node):
+    announces_nothing(node)
     node.core.coordinator.leases.get = lambda key: None
     node.core.coordinator.leases.staying = lambda found: []
 
@@ -181,6 +182,7 @@ def never_stops(node):
 
 def keeps_silent(node):
     """Answers a roll call as if it held nothing."""
+    announces_nothing(node)
     holdings = node.core.holdings
     told = holdings.told
 

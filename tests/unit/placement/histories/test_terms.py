@@ -61,7 +61,7 @@ def only_listens(node):
 
 
 def test_on_a_fast_chain_a_coordinator_that_only_listens_is_found_out():
-    assert replaced_after_s(11, 0.1, only_listens, sealed=False) > most_s(0.1)
+    assert replaced_after_s(2, 0.1, only_listens, sealed=False) > most_s(0.1)
 
 
 class Still(World):
@@ -93,7 +93,7 @@ def test_nobody_who_coordinated_earlier_calls_a_node_lost_of_which_it_hears_no_m
 
 
 def test_what_a_node_had_retired_is_shown_there_once_another_coordinator_has_placed_it_again():
-    world = World(1, nodes=4, replicas=(3,), faults=NoFaults(), quiet_at=0, settings=SETTINGS)
+    world = World(1, nodes=4, replicas=(3,), faults=NoFaults(), quiet_at=0, settings=SETTINGS, hourly=True)
     world.run(until_s=300, settled_s=1)
     key = world.keys[0]
     stand_ins = [

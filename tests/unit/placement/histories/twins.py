@@ -44,6 +44,11 @@ def all_ranks_act(node):
     node.core.coordinator.shards._should_act = lambda above, now: True
 
 
+def announces_nothing(node):
+    """Keeps from the committee what it holds, as nodes before 0.8.0 do: then the coordinators alone keep two holders apart."""
+    node.core.holdings._is_kept = lambda binding: False
+
+
 QUICK = (0.01, 0.05)
 """Evaluations: so that rounds of several coordinators for one replica end at the same moment."""
 

@@ -4,6 +4,7 @@ from collections import deque
 
 from msgspec.structs import replace
 
+from tests.unit.placement.committee.key_requests import told_of_nothing
 from tests.unit.placement.simulator.doubles import (
     CLUSTER,
     MemoryJournal,
@@ -35,7 +36,7 @@ def marks_table(committee=3, *, kind=DrawnTable, sealed=True, **more):
     """Returns a table whose first ``committee`` nodes hold the key; two of them decrypt."""
     table = kind(sealed=sealed, **more)
     table.key_epoch = table.view.epoch = key_epoch_of(table.peers[:committee], 2, sealed=sealed)
-    table.workload = Workload("web", 3, SMALL, table.peers[:committee], 2, **more)
+    table.workload = Workload("web", 3, SMALL, table.peers[:committee], 2, policy="Spread", **more)
     table.view.add(*table.workload.rows())
     return table
 
@@ -60,7 +61,9 @@ class MarkedRound:
         self.kept = []
 
     def started(self, number):
-        return Core(self.table.local(number), MemoryJournal(), self.capacities[number], Reports(), MemoryPads())
+        core = Core(self.table.local(number), MemoryJournal(), self.capacities[number], Reports(), MemoryPads())
+        told_of_nothing(core.holders)
+        return core
 
     def run(self, meddle=None):
         self.meddle = meddle or self.meddle

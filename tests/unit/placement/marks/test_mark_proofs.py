@@ -3,11 +3,10 @@
 import pytest
 from msgspec.structs import replace
 
-from tests.unit.placement.committee.key_requests import decided, key_share
+from tests.unit.placement.committee.key_requests import decided, keeper_of, key_share
 from tests.unit.placement.marks.marked_round import MarkedRound, losing, marks_table
 from tests.unit.placement.simulator.doubles import MemoryJournal
 from tests.unit.placement.simulator.table import Table, body_of
-from veil.placement.committee.content_keys import KeyKeeper
 from veil.placement.coordinator.countersigner import Countersigner
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.log.leaves import make_bound
@@ -83,7 +82,7 @@ def test_an_unchecked_mark_counts_once_no_member_can_check_it(run):
 
 def test_a_key_holder_serves_few_nodes_of_a_round_however_many_are_marked():
     run = MarkedRound(fitting=range(4)).run(losing(MarkKeyRequest))
-    keeper, coordinator = KeyKeeper(run.table.local(0)), run.table.peers[run.table.coordinator]
+    keeper, coordinator = keeper_of(run.table.local(0)), run.table.peers[run.table.coordinator]
     requests = [request_of(run, **naming(run, number, run.parts_of(number))) for number in (0, 1, 2, 3, 0)]
     assert shown_max(1) == 3
     assert [bool(keeper.on_key_request(coordinator, request)) for request in requests] == [True, True, True, False, True]

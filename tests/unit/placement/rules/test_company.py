@@ -7,6 +7,7 @@ import pytest
 from tests.unit.placement.simulator.doubles import node_row
 from tests.unit.placement.simulator.table import Asked, Table
 from veil.placement import reasons
+from veil.placement.committee.allowance import payer_of
 from veil.placement.ports import Asker
 from veil.placement.rules.company import has_company, keeps_company, strangers_of
 from veil.placement.rules.eligibility import anchored, beacon_order
@@ -133,11 +134,12 @@ def in_round(table, name, **changes):
 
 
 def test_members_count_the_replicas_that_strangers_are_asked_about(table, tmp_path):
-    """One an hour adds up to 168 in a week; each template counts as one more. What is asked again has its own allowance."""
+    """One an hour begins as 24; each template counts as one more. What is asked again has its own allowance."""
     journal = Journal(tmp_path / "journal.db")
     table.view.hourly = 1
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"0" * 16))[1], Release)
-    journal.asked.take([ReplicaKey(table.workload.id, Generation(7), index) for index in range(165)], 1, int(table.clock.now_s()))
+    others = [ReplicaKey(table.workload.id, Generation(7), index) for index in range(21)]
+    journal.asked.take(payer_of(table.view, table.workload.id), others, 1, int(table.clock.now_s()))
     again = asked_by(table, journal=journal, **in_round(table, b"1" * 16))[1]
     assert isinstance(again, Release), "the same replica again"
     new = asked_by(table, journal=journal, **in_round(table, b"2" * 16, replicas=(1,)))[1]
@@ -146,6 +148,18 @@ def test_members_count_the_replicas_that_strangers_are_asked_about(table, tmp_pa
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"3" * 16, replicas=(1,)))[1], Release)
     table.view.of = Asker(free=True)
     assert isinstance(asked_by(table, journal=journal, **in_round(table, b"4" * 16, replicas=(2,)))[1], Release)
+
+
+def test_namespaces_and_accounts_add_no_allowance(table):
+    def payer(*accounts, organisations=None, namespace=b"n"):
+        table.view.of = Asker(frozenset(accounts), organisations=frozenset(accounts if organisations is None else organisations))
+        return payer_of(table.view, namespace * 32)
+
+    pool, first = payer("fresh-1"), payer("operator-1")
+    assert payer("fresh-2") == payer("operator-1", "operator-2") == pool != first
+    assert payer("operator-1", namespace=b"m") == payer("staff", organisations=["operator-1"]) == first
+    assert payer("operator-1", organisations=()) == first, "also where rounds do not count organisations yet"
+    assert len({pool, first, payer("operator-2"), payer("staff", organisations=["named-by-the-registry"])}) == 4
 
 
 def test_a_question_that_is_repeated_for_a_larger_quorum_counts_once(table):

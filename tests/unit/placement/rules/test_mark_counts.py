@@ -32,7 +32,7 @@ def test_filling_asks_for_the_best_nodes_five_times_and_then_for_as_many_as_it_n
 def test_each_decision_without_an_offer_asks_one_step_more_and_members_allow_exactly_that():
     progress = NO_PROGRESS
     for decisions, marks in enumerate([2, 3, 4, 5, 16, 16]):
-        assert marks_for(SPREAD, 2, STEPS, progress) == marks_max(2, STEPS, decisions) == marks
+        assert marks_for(SPREAD, 2, STEPS, progress) == marks_max(SPREAD, 2, STEPS, decisions) == marks
         progress = progress.after(OfferAnswers(), marks)
     assert marks_for(SPREAD, 2, STEPS, progress.after_none_fits()) == 1
 

@@ -161,10 +161,10 @@ class MemoryAsked:
     def __init__(self):
         self.taken = []
 
-    def allows(self, replicas, per_hour, now_s, marks=None):
+    def allows(self, payer, replicas, per_hour, now_s, marks=None):
         return len(self.taken) < per_hour
 
-    def take(self, replicas, per_hour, now_s, marks=None):
+    def take(self, payer, replicas, per_hour, now_s, marks=None):
         self.taken += replicas
 
 
@@ -298,6 +298,8 @@ class Workload:
     def __post_init__(self):
         self.id = object_id(self.namespace, self.name)
         self.blobs = {}
+        self.scaled = 0
+        """How often its count has changed."""
         resources = Resources(containers={"main": ContainerResources(**{n: getattr(self.figures, n) for n in Figures.__slots__})})
         key = new_content_key()
         published = [{"containerPort": port, "hostPort": port} for port in self.ports]
@@ -387,7 +389,7 @@ class Workload:
             ObjectRow(
                 kind=2,
                 object_id=self.id,
-                generation=generation,
+                generation=generation + self.scaled,
                 envelope=encode_envelope(envelope),
                 template_generation=since,
                 **common,

@@ -104,7 +104,7 @@ class FencedWorld(World):
 
     def scale(self, workload, replicas):
         """Fewer replicas of it, as everybody reads on the chain."""
-        workload.replicas = replicas
+        workload.replicas, workload.scaled = replicas, workload.scaled + 1
         self.keys = [key for key in self.keys if key.object_id != workload.id or key.replica < replicas]
         for node in self.nodes:
             node.view.add(*workload.rows())

@@ -28,7 +28,16 @@ from veil.store.terms import term_of
 from veil.types import SHARDS, Figures
 
 SETTINGS = replace(
-    DEV, lease_s=8.0, reserve_s=6.0, tick_s=0.4, finality="safe", cover_tick_s=0.0, backoff_max_s=8.0, offer_s=3.0, release_s=5.0
+    DEV,
+    lease_s=8.0,
+    reserve_s=6.0,
+    tick_s=0.4,
+    finality="safe",
+    cover_tick_s=0.0,
+    backoff_max_s=8.0,
+    waiting_max_s=8.0,
+    offer_s=3.0,
+    release_s=5.0,
 )
 FINAL_LAG = 1
 DRAIN_AT_S = 12.0

@@ -15,6 +15,7 @@ from tests.unit.placement.simulator.nodes import DRAIN_AT_S, NODE, SETTINGS, SMA
 from veil.errors import Untrusted, VeilError
 from veil.placement.effects import (
     REFETCH_S,
+    Announce,
     Append,
     AskHoldings,
     AskPads,
@@ -24,6 +25,7 @@ from veil.placement.effects import (
     FetchContent,
     Keep,
     MakePads,
+    Probe,
     Send,
     TakeTurn,
 )
@@ -33,7 +35,7 @@ from veil.placement.winner.pads import maker
 from veil.store.rows import LogRow
 from veil.types import ReplicaKey
 from veil.wire.codec import encode, sha256
-from veil.wire.policy import STRICT_SINCE
+from veil.wire.policy import FIRST_HAND_SINCE, STRICT_SINCE
 
 
 class World:
@@ -75,12 +77,13 @@ class World:
         sealed=None,
     ):
         self.encoding = encoding
-        self.least = least if least is not None else (STRICT_SINCE if seed % 2 else (0, 0, 0))
+        self.least = least if least is not None else [(0, 0, 0), STRICT_SINCE, (0, 0, 0), FIRST_HAND_SINCE][seed % 4]
         """What the cluster's policy names: in every other history coordinators choose nothing."""
         self.sealed = sealed if sealed is not None else seed % 3 != 2
         """Whether the key epoch seals its marks: it does in two histories of three."""
         self.seed = seed
         self.dice = Dice(seed)
+        self.side_dice = Dice(f"beside {seed}")
         self.clock = HandClock(1_000_000.0)
         self.began = self.clock.time_s
         self.queue, self.counter = [], 0
@@ -312,6 +315,8 @@ class World:
                     self.ask(node, effect)
                 case AskHoldings():
                     self.ask_holdings(node, effect)
+                case Announce() | Probe():
+                    self.request(node, effect)
                 case Evaluate():
                     self.after(self.dice.uniform(*self.evaluation_s), self.evaluate, node, node.life, effect)
                 case FetchContent():
@@ -398,6 +403,29 @@ class World:
     def hear_holdings(self, peer, node, life, answer):
         if node.core is not None and node.life == life:
             self.perform(node, node.core.on_holdings(peer, answer))
+
+    def request(self, node, effect):
+        """An announcement or a probe, and its answer."""
+        receiver = self.by_peer[effect.peer]
+        if self.gets_through(node, receiver):
+            self.after(self.side_dice.uniform(0.001, 0.03), self.serve, receiver, node, node.life, effect)
+
+    def gets_through(self, node, receiver):
+        is_lost = not self.quiet and self.side_dice.random() < self.faults.lose
+        return receiver is node or not (is_lost or (node.number, receiver.number) in self.cut)
+
+    def serve(self, receiver, node, life, effect):
+        if receiver.core is None:
+            return
+        is_answered = node.core is not None and node.life == life and self.gets_through(receiver, node)
+        if isinstance(effect, Probe):
+            receiver.core.holdings.announcements.on_probe(node.peer)
+            if is_answered:
+                node.core.probes.on_answer(receiver.peer)
+            return
+        heard = receiver.core.holders.on_holding(node.peer, effect.holding)
+        if is_answered:
+            node.core.holdings.announcements.on_heard(effect, heard)
 
     def make_pads(self, node, life, effect):
         if node.core is not None and node.life == life:

@@ -359,31 +359,45 @@ def test_its_id_is_read_beside_the_node_that_uses_it(tmp_path: Path) -> None:
         id_of(path)
 
 
+PAYER, OTHER_PAYER = b"a" * 16, b"b" * 16
+
+
 def replicas(generation: int, count: int) -> list[ReplicaKey]:
     return [ReplicaKey(OBJECT, Generation(generation), index) for index in range(count)]
 
 
-def test_what_a_namespace_does_not_use_of_its_hours_adds_up_for_a_week(path: Path) -> None:
+def test_a_payer_begins_with_the_allowance_of_a_day(path: Path) -> None:
     journal, hour_s = Journal(path), 3600
     asked, now_s = journal.asked, 10**9
-    asked.take(replicas(1, 8 * 24 * 7), 8, now_s)
-    assert not asked.allows(replicas(2, 1), 8, now_s)
-    assert asked.allows(replicas(1, 1), 8, now_s), "it was asked for before"
+    asked.take(PAYER, replicas(1, 8 * 24), 8, now_s)
+    assert not asked.allows(PAYER, replicas(2, 1), 8, now_s)
+    assert asked.allows(PAYER, replicas(1, 1), 8, now_s), "it was asked for before"
     journal.close()
     asked = Journal(path).asked
-    assert not asked.allows(replicas(2, 1), 8, now_s), "a restart forgets nothing"
-    assert asked.allows(replicas(2, 1), 8, now_s + hour_s)
-    asked.take(replicas(2, 8), 8, now_s + hour_s)
-    assert not asked.allows(replicas(3, 1), 8, now_s + hour_s)
-    assert asked.allows([ReplicaKey(ObjectId(b"p" * 32), Generation(1), 0)], 8, now_s), "another namespace has its own"
+    assert not asked.allows(PAYER, replicas(2, 1), 8, now_s), "a restart forgets nothing"
+    assert asked.allows(PAYER, replicas(2, 1), 8, now_s + hour_s)
+    asked.take(PAYER, replicas(2, 8), 8, now_s + hour_s)
+    assert not asked.allows(PAYER, replicas(3, 1), 8, now_s + hour_s)
+    elsewhere = [ReplicaKey(ObjectId(b"p" * 32), Generation(1), 0)]
+    assert not asked.allows(PAYER, elsewhere, 8, now_s), "another namespace brings no allowance"
+    assert asked.allows(OTHER_PAYER, elsewhere, 8, now_s)
+
+
+def test_what_a_payer_does_not_use_adds_up_for_a_week(path: Path) -> None:
+    asked, later_s = Journal(path).asked, 10**9 + 30 * 24 * 3600
+    asked.take(PAYER, replicas(1, 1), 1, 10**9)
+    asked.take(PAYER, replicas(2, 7 * 24 - 2), 1, later_s)
+    assert asked.allows(PAYER, replicas(3, 1), 1, later_s)
+    asked.take(PAYER, replicas(3, 1), 1, later_s)
+    assert not asked.allows(PAYER, replicas(4, 1), 1, later_s)
 
 
 def test_what_waits_and_is_asked_for_again_and_again_does_not_hold_up_what_is_new(path: Path) -> None:
     asked, now_s = Journal(path).asked, 10**9
-    for _ in range(24 * 7 + 1):
-        asked.take(replicas(1, 5), 1, now_s)
-    assert not asked.allows(replicas(1, 5), 1, now_s)
-    assert asked.allows(replicas(2, 5), 1, now_s)
+    for _ in range(24 + 1):
+        asked.take(PAYER, replicas(1, 5), 1, now_s)
+    assert not asked.allows(PAYER, replicas(1, 5), 1, now_s)
+    assert asked.allows(PAYER, replicas(2, 5), 1, now_s)
 
 
 def test_what_a_replica_was_leaves_the_disk_with_it(path: Path) -> None:
@@ -398,10 +412,10 @@ def test_what_a_replica_was_leaves_the_disk_with_it(path: Path) -> None:
 
 def test_eight_workloads_take_twice_as_much_as_one_of_eight_replicas(path: Path) -> None:
     asked, now_s = Journal(path).asked, 10**9
-    asked.take(replicas(1, 167), 1, now_s)
-    assert not asked.allows(replicas(2, 1), 1, now_s)
-    other = [[ReplicaKey(ObjectId(b"p" * 32), Generation(number), 0)] for number in range(84)]
+    asked.take(PAYER, replicas(1, 23), 1, now_s)
+    assert not asked.allows(PAYER, replicas(2, 1), 1, now_s)
+    other = [[ReplicaKey(ObjectId(b"p" * 32), Generation(number), 0)] for number in range(12)]
     for one in other:
-        assert asked.allows(one, 1, now_s)
-        asked.take(one, 1, now_s)
-    assert not asked.allows([ReplicaKey(ObjectId(b"p" * 32), Generation(99), 0)], 1, now_s)
+        assert asked.allows(OTHER_PAYER, one, 1, now_s)
+        asked.take(OTHER_PAYER, one, 1, now_s)
+    assert not asked.allows(OTHER_PAYER, [ReplicaKey(ObjectId(b"p" * 32), Generation(99), 0)], 1, now_s)

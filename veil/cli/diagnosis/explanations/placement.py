@@ -9,7 +9,8 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
         Cause.NONE_FITS,
         "No candidate has room for it, or has what it needs on the machine: a free port, a directory, an NFS mount or the "
         "host network.",
-        "Ask for less, or add a node. Veil retries with growing pauses, because each try costs decryptions.",
+        "Ask for less, make room, or add a node. Veil retries when a replica ends or a node joins, and otherwise about once an "
+        "hour, because each try costs decryptions.",
     ),
     "DataStays": (
         Cause.NONE_FITS,
@@ -45,10 +46,17 @@ PLACING: dict[str, tuple[Cause, str, str]] = {
     ),
     "HourlyLimit": (
         Cause.BUDGET_SPENT,
-        "The namespace has used its allowance of replicas on other organisations' nodes. The allowance grows each hour, and "
-        "adds up for a week.",
+        "The owner's organisation has used its allowance of replicas on other organisations' nodes. The allowance grows each "
+        "hour, and adds up for a week. Accounts without an organisation share one.",
         "Wait: Veil retries. For more, an administrator gives the namespace's owner permission (`veil registry role grant "
-        "ASK_FREELY ACCOUNT`), or raises the allowance of all namespaces (`veil policy set`).",
+        "ASK_FREELY ACCOUNT`), or raises the allowance of all organisations (`veil policy set`).",
+    ),
+    "HeldElsewhere": (
+        Cause.RUNTIME,
+        "A node tells the committee that it runs the replica, and the coordinator does not hear that node. The committee "
+        "gives the replica's keys to no other node meanwhile.",
+        "Repair the network between the replica's last node and the coordinator, or wait for the next term's coordinator. If "
+        "that node does not run it, restart the node, or change the workload's template.",
     ),
     "FewCandidates": (
         Cause.LEAVE_NEEDED,

@@ -11,7 +11,7 @@ const FIELDS = [
   ["transcriptRetentionSeconds", "Hours for which rounds can be audited", 0, HOUR_S],
   ["decisionsPerCandidate", "Decisions about one node in a key epoch, at most", 1, 1],
   ["minCandidates", "Other organisations' nodes that a workload must select, at least", 1, 1],
-  ["replicasPerHour", "Replicas that a namespace may place on other organisations' nodes in an hour (0: any number)", 0, 1],
+  ["replicasPerHour", "Replicas that an organisation may place on other organisations' nodes in an hour (0: any number)", 0, 1],
 ];
 
 const Field = ({ name, what, choices, unit, value, write }) => {

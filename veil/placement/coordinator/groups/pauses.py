@@ -17,10 +17,10 @@ DECISIONS_PER_ATTEMPT = 2
 """How many decisions an attempt takes that finds no room for a single replica. A group that waits takes no more on average."""
 
 MARKS_GRANTED = 64
-"""How many marks a new group may ask of other organisations before it is slowed: a twentieth of a week's default allowance."""
+"""How many marks a new group may ask of other organisations before it is slowed: a third of a day's default allowance."""
 
 ALLOWANCE_SHARE = 0.5
-"""The share of its namespace's hourly limit that a group takes once the granted marks are spent."""
+"""The share of its organisation's hourly limit that a group takes once the granted marks are spent."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -33,14 +33,23 @@ class SearchCost:
     decisions: int
     marks_owed: float
     """The marks that the group has asked for beyond its share of the hourly limit."""
+    no_room: bool = False
+    """True if it failed for lack of room, so that news of room will end the pause."""
 
 
 def pause_s(settings: PlacementSettings, cost: SearchCost, per_hour: int, chance: float) -> float:
     """Returns the pause before the next search. ``per_hour`` is the hourly limit, 0 for none; ``chance`` is from 0 to 1."""
     most_s = settings.backoff_max_s * max(1.0, cost.decisions / DECISIONS_PER_ATTEMPT)
+    if cost.no_room:
+        most_s = max(most_s, settings.waiting_max_s * cost.decisions)
     backoff_s = min(most_s, settings.backoff_min_s * 2.0**cost.attempts)
+    return max(backoff_s * (0.75 + 0.5 * chance), least_pause_s(cost, per_hour, chance))
+
+
+def least_pause_s(cost: SearchCost, per_hour: int, chance: float) -> float:
+    """Returns the part of the pause that others need, so that no news of room shortens it."""
     owed_s = cost.marks_owed * HOUR_S / (ALLOWANCE_SHARE * per_hour) if per_hour else 0.0
-    return max(owed_s, backoff_s * (0.75 + 0.5 * chance), FREE_PER_HELD * cost.held_s * (1 + chance))
+    return max(owed_s, FREE_PER_HELD * cost.held_s * (1 + chance))
 
 
 @dataclass(slots=True)

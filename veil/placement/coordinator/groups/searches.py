@@ -15,7 +15,7 @@ from veil.placement import reasons
 from veil.placement.coordinator.appends import WaitingLeaf
 from veil.placement.coordinator.backlog import Backlog, BacklogEntry
 from veil.placement.coordinator.conditions import Conditions
-from veil.placement.coordinator.groups.pauses import MARKS_GRANTED, MarkAccount, SearchCost, pause_s
+from veil.placement.coordinator.groups.pauses import MARKS_GRANTED, MarkAccount, SearchCost, least_pause_s, pause_s
 from veil.placement.coordinator.groups.places import HeldPlaces
 from veil.placement.coordinator.leases import LeaseTable
 from veil.placement.coordinator.shards import Shards
@@ -243,11 +243,15 @@ class GroupSearches:
             held_s=now - search.held_since_s if search and search.held_since_s is not None else 0.0,
             decisions=search.decisions if search else 0,
             marks_owed=-account.left if account and len(missing) > 1 and reason not in PASSING else 0.0,
+            no_room=reason in (*NO_ROOM, reasons.DATA_STAYS),
         )
         per_hour, chance = self.local.view.policy().replicas_per_hour, self.local.random.bytes(1)[0] / 255
         setting = search.setting if search else self._host.setting(missing[0].wanted.key)
-        self._host.backlog.later(missing, setting, pause_s=pause_s(self.local.settings, cost, per_hour, chance))
-        if reason in (*NO_ROOM, reasons.DATA_STAYS) and len(missing) > 1:
+        for entry in missing if cost.no_room else ():
+            entry.decisions = max(entry.decisions, cost.decisions)  # those that found places were in vain, too
+        longest_s, least_s = pause_s(self.local.settings, cost, per_hour, chance), least_pause_s(cost, per_hour, chance)
+        self._host.backlog.later(missing, setting, pause_s=longest_s, least_s=least_s)
+        if cost.no_room and len(missing) > 1:
             for entry in missing:
                 self._host.conditions.forget(entry.wanted.key)  # the number in the message may have changed
             if reason == reasons.NO_NODE_FITS:

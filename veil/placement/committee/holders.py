@@ -1,0 +1,122 @@
+"""A committee member knows first hand which node holds which replica, and gives its keys to no other node meanwhile.
+
+Holders say so themselves (:mod:`veil.placement.winner.announcements`). A holder counts until it lets go of the replica or falls
+silent. No leaf outranks another here, because any of a shard's coordinators can append one. Nothing is durable: a member that
+has just begun asks all nodes, and gives no key before they have answered or had the time to.
+"""
+
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+
+from veil.placement.effects import Effects, Probe
+from veil.placement.local import Local
+from veil.placement.log.bindings import is_bound
+from veil.placement.rules.eligibility import anchored
+from veil.placement.rules.numbers import may_stay_above
+from veil.types import Digest, ObjectId, PeerId
+from veil.wire.codec import digest, sha256
+from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard
+from veil.wire.placement.rounds import AnyBound, Leaf, Open
+
+LISTEN_RENEWALS = 3
+"""How many cadences a member that has just begun waits for nodes that do not answer its probes."""
+
+
+def digest_of(names: Iterable[bytes]) -> Digest:
+    """Returns the digest by which a holder and a member compare their lists."""
+    return sha256(b"".join(sorted(names)))
+
+
+@dataclass(slots=True)
+class _Holder:
+    """Holds what one node has announced: its proofs by name."""
+
+    proofs: dict[bytes, AnyBound] = field(default_factory=dict)
+    heard_s: float = float("-inf")
+
+
+class KnownHolders:
+    """Answers announcements, and says which replicas of a round have a holder."""
+
+    def __init__(self, local: Local) -> None:
+        self.local = local
+        self._holders: dict[PeerId, _Holder] = {}
+        self._of_workload: dict[bytes, dict[bytes, AnyBound]] = {}
+        """The same proofs, by workload and name."""
+        self._agreed: set[PeerId] = set()
+        """The nodes whose whole list has been here."""
+        self._listen_until_s: float | None = None
+        """None while this node is in no committee."""
+        self._probe_s = float("-inf")
+
+    def on_holding(self, sender: PeerId, holding: Holding) -> HoldingHeard:
+        """Takes an announcement. Its proofs are judged when a round asks, because this node's view may be behind."""
+        if self.local.peer not in self.local.committee():
+            return HoldingHeard(agrees=False)
+        holder = self._holders.setdefault(sender, _Holder())
+        holder.heard_s = self.local.now()
+        for name in list(holder.proofs) if holding.whole else holding.dropped:
+            self._drop(holder, name)
+        for bound in holding.added:
+            if bound.leaf.peer == sender and len(holder.proofs) < HELD_MAX:
+                name = digest(bound)
+                holder.proofs[name] = self._of_workload.setdefault(bound.leaf.object_id, {})[name] = bound
+        agrees = digest_of(holder.proofs) == holding.digest
+        if agrees:
+            self._agreed.add(sender)
+        return HoldingHeard(agrees=agrees)
+
+    def _drop(self, holder: _Holder, name: bytes) -> None:
+        if (bound := holder.proofs.pop(name, None)) is not None:
+            proofs = self._of_workload[bound.leaf.object_id]
+            del proofs[name]
+            if not proofs:
+                del self._of_workload[bound.leaf.object_id]
+
+    def tick(self) -> Effects:
+        """Begins to listen when this node joins a committee, and probes the nodes that it has not heard yet."""
+        now, settings = self.local.now(), self.local.settings
+        if self.local.peer not in self.local.committee():
+            self._listen_until_s, self._agreed = None, set()
+            return []
+        if self._listen_until_s is None:
+            self._listen_until_s = now + LISTEN_RENEWALS * settings.renew_s
+        if now < self._probe_s or not self.is_listening:
+            return []
+        self._probe_s = now + settings.bound_retry_s
+        return [Probe(peer) for peer in self._unheard()]
+
+    @property
+    def is_listening(self) -> bool:
+        """True while a node that answers may hold replicas of which this member has not heard."""
+        return self._listen_until_s is None or (self.local.now() < self._listen_until_s and bool(self._unheard()))
+
+    def _unheard(self) -> list[PeerId]:
+        return [row.peer for row in self.local.view.nodes() if row.is_member and row.peer not in self._agreed]
+
+    def held_before(self, opened: Open) -> tuple[int, ...]:
+        """Returns the replicas of a round that need no place, because of what other rounds have placed."""
+        return self._held(opened, opened.replicas, lambda leaf: leaf.round != opened.round)
+
+    def is_held_by_another(self, opened: Open, won: Leaf) -> bool:
+        """True if the replica of ``won`` needs no place, because of what other nodes or other replicas hold."""
+        return bool(self._held(opened, (won.replica,), lambda leaf: (leaf.peer, leaf.replica) != (won.peer, won.replica)))
+
+    def _held(self, opened: Open, replicas: Sequence[int], counts: Callable[[Leaf], bool]) -> tuple[int, ...]:
+        """A number without a holder needs no place either while a higher number runs in its stead."""
+        proofs = self._of_workload.get(opened.object_id, {}).values()
+        rivals = [bound for bound in proofs if bound.leaf.generation == opened.generation and counts(bound.leaf)]
+        if not rivals:
+            return ()
+        answering = self._answering()
+        held = {bound.leaf.replica for bound in rivals if bound.leaf.peer in answering and is_bound(self.local, bound)}
+        free = [replica for replica in replicas if replica not in held]
+        found = anchored(self.local.view, ObjectId(opened.object_id))
+        if found is not None and may_stay_above(found):
+            free = free[: max(0, found.envelope.replicas - len(held))]
+        return tuple(replica for replica in replicas if replica not in free)
+
+    def _answering(self) -> set[PeerId]:
+        since_s = self.local.now() - self.local.settings.holder_silent_s
+        heard = {peer for peer, holder in self._holders.items() if holder.heard_s > since_s}
+        return {row.peer for row in self.local.view.nodes() if row.is_member} & heard

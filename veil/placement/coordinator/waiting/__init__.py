@@ -1,0 +1,1 @@
+"""Decides when a replica that found no room is tried again."""

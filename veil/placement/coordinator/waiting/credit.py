@@ -1,0 +1,37 @@
+"""Limits the decisions that a waiting replica costs. Pure.
+
+Each decision that does not place a replica is paid off in a fixed time, and the replica may owe a few. So any day has at most
+``DECISIONS_OWED_MAX`` + ``DECISIONS_PER_DAY`` of them, whatever wakes the replica. The timer leaves some for news of room.
+"""
+
+from dataclasses import dataclass
+
+from veil.placement.settings import PlacementSettings
+
+DECISIONS_PER_DAY = 40
+"""How many decisions are paid off in 24 of the longest pauses. The timer takes 24 of them."""
+
+DECISIONS_OWED_MAX = 18
+
+KEPT_FOR_NEWS = 8
+"""How many of the decisions that a replica may owe are for news of room alone."""
+
+
+@dataclass(frozen=True, slots=True)
+class Credit:
+    """Says when all decisions about a replica are paid off (monotonic)."""
+
+    paid_s: float = float("-inf")
+
+    def after(self, decisions: int, settings: PlacementSettings, now_s: float) -> "Credit":
+        """Returns the credit after so many more decisions."""
+        return Credit(max(self.paid_s, now_s) + decisions * _price_s(settings))
+
+    def allows_at_s(self, decisions: int, settings: PlacementSettings, *, by_timer: bool) -> float:
+        """Returns from when an attempt of so many decisions may begin."""
+        may_owe = DECISIONS_OWED_MAX - (KEPT_FOR_NEWS if by_timer else 0)
+        return self.paid_s - max(0, may_owe - decisions) * _price_s(settings)
+
+
+def _price_s(settings: PlacementSettings) -> float:
+    return 24 * settings.waiting_max_s / DECISIONS_PER_DAY

@@ -1,0 +1,52 @@
+"""Tells all coordinators when the cluster may have more room, so that waiting replicas need not poll for it.
+
+A coordinator says so when a replica of its shards ends. A node says so when it can take replicas again, or has grown. The message
+is the same in every case.
+"""
+
+from collections.abc import Callable
+from dataclasses import astuple
+from operator import gt
+
+from veil.placement.effects import Effects
+from veil.placement.local import Local
+from veil.placement.ports import CapacityPort
+from veil.types import SHARDS, Figures, PeerId, Shard
+from veil.wire.placement.waiting import TryAgain
+
+
+class RoomNews:
+    """Sends news at most once in ``renew_s``. ``can_answer`` is True if this node can send telemetry."""
+
+    def __init__(self, local: Local, capacity: CapacityPort, can_answer: Callable[[], bool]) -> None:
+        self.local = local
+        self._capacity = capacity
+        self._can_answer = can_answer
+        self._size: Figures | None = None
+        """This node's size when it last looked; None while it takes no replicas."""
+        self._has_news = False
+        self._look_s = self._send_s = float("-inf")
+
+    def replica_ended(self) -> None:
+        self._has_news = True
+
+    def tick(self) -> Effects:
+        now, renew_s = self.local.now(), self.local.settings.renew_s
+        if now >= self._look_s:
+            self._look_s = now + renew_s
+            self._look_at_node()
+        if not self._has_news or now < self._send_s:
+            return []
+        self._has_news, self._send_s = False, now + renew_s
+        return [self.local.send(peer, TryAgain()) for peer in self._coordinators()]
+
+    def _look_at_node(self) -> None:
+        is_open = self.local.epoch is not None and self._can_answer() and not self._capacity.closed and not self.local.cut_off()
+        before, self._size = self._size, self._capacity.total() if is_open else None
+        if self._size is not None and (before is None or any(map(gt, astuple(self._size), astuple(before)))):
+            self._has_news = True
+
+    def _coordinators(self) -> list[PeerId]:
+        term = self.local.ranking.term()
+        ranked = [(peer, shard) for shard in map(Shard, range(SHARDS)) for peer in self.local.ranking.coordinators(shard, term)]
+        return sorted({peer for peer, shard in ranked if not self.local.is_gone(peer) and self.local.may_act(peer, shard, term)})

@@ -1,0 +1,34 @@
+"""Remembers in which rounds a committee member was shown to be silent.
+
+It takes the statements of as many members as decrypt, so at least one of them is honest and has asked that member itself
+(:mod:`veil.placement.committee.relays`).
+"""
+
+from collections import OrderedDict
+from collections.abc import Sequence
+
+from veil.placement.settings import SILENCES_REMEMBERED_MAX
+from veil.types import ClusterId, PeerId
+from veil.wire.nodes import KeyEpoch
+from veil.wire.placement.silence import Silent
+from veil.wire.signed import Signed, open_signed
+
+
+class SilentMembers:
+    """Holds the members that were found silent, each with its round; the oldest is forgotten."""
+
+    def __init__(self) -> None:
+        self._found: OrderedDict[tuple[bytes, PeerId], None] = OrderedDict()
+
+    def has(self, round: bytes, member: PeerId) -> bool:
+        return (round, member) in self._found
+
+    def take(self, cluster: ClusterId, epoch: KeyEpoch, said: Silent, statements: Sequence[Signed]) -> bool:
+        """Notes ``said`` and returns True, if enough members of ``epoch`` signed it. Raises SignatureInvalid, WireInvalid."""
+        signers = {one.signer for one in statements if open_signed(one, cluster, Silent) == said}.intersection(epoch.committee)
+        if said.epoch != epoch.epoch or said.member > len(epoch.committee) or len(signers) < epoch.threshold:
+            return False
+        self._found[said.round, PeerId(epoch.committee[said.member - 1])] = None
+        while len(self._found) > SILENCES_REMEMBERED_MAX:
+            self._found.popitem(last=False)
+        return True

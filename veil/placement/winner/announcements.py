@@ -1,0 +1,105 @@
+"""A holder tells the committee what it holds, at each change and at the cadence of its renewals.
+
+A member that hears a holder gives the replica's keys to no other node (:mod:`veil.placement.committee.holders`). So while too
+many members answer for the others to reach the threshold, the holder knows that no other node can get its replicas.
+"""
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from veil.placement.committee.holders import digest_of
+from veil.placement.effects import Announce, Effects
+from veil.placement.local import Local
+from veil.placement.winner.renewals import bound_of
+from veil.store.journal import Binding
+from veil.types import PeerId, ReplicaKey
+from veil.wire.codec import sha256
+from veil.wire.placement.holders import HELD_MAX, Holding, HoldingHeard
+
+NEVER_S = float("-inf")
+
+
+@dataclass(slots=True)
+class _Member:
+    """Holds what one member was told. Times are monotonic."""
+
+    told: frozenset[bytes] | None = None
+    """The proofs that it should have; None if it is to get the whole list."""
+    sent_s: float = NEVER_S
+    is_sure: bool = False
+    """True if it has agreed to the last announcement."""
+    agreed_s: float = NEVER_S
+    """When the newest announcement that it agreed to was sent."""
+    has_probed: bool = False
+
+
+class Announcements:
+    """Decides what to tell which member when, and what their answers mean."""
+
+    def __init__(self, local: Local) -> None:
+        self.local = local
+        self._members: dict[PeerId, _Member] = {}
+        self._since_s: dict[ReplicaKey, float] = {}
+        """When each replica was first announced."""
+        self._unbroken_since_s = NEVER_S
+
+    def due(self, bindings: Iterable[Binding]) -> Effects:
+        """Returns the announcements that are due; ``bindings`` are all that this node wants to keep."""
+        now, kept = self.local.now(), list(bindings)[:HELD_MAX]
+        self._since_s = {binding.key: self._since_s.get(binding.key, now) for binding in kept}
+        self._members = {peer: self._members.get(peer) or _Member() for peer in sorted(self.local.committee())}
+        proofs = frozenset(binding.bound for binding in kept)
+        return [self._announce(peer, proofs) for peer, member in self._members.items() if self._is_due(member, proofs)]
+
+    def _is_due(self, member: _Member, proofs: frozenset[bytes]) -> bool:
+        """A node that holds nothing says so until the member has heard it, or has surely counted it off."""
+        now, settings = self.local.now(), self.local.settings
+        if member.has_probed or member.told not in (None, proofs):
+            return True
+        is_unsure = not member.is_sure and now < member.agreed_s + settings.lease_s
+        return (bool(proofs) or is_unsure) and now >= member.sent_s + settings.renew_s
+
+    def _announce(self, peer: PeerId, proofs: frozenset[bytes]) -> Announce:
+        member = self._members[peer]
+        before = member.told or frozenset()
+        holding = Holding(
+            whole=member.told is None or not proofs,
+            added=tuple(bound_of(proof) for proof in sorted(proofs - before)),
+            dropped=tuple(sha256(proof) for proof in sorted(before - proofs)),
+            digest=digest_of(map(sha256, proofs)),
+        )
+        member.told, member.sent_s, member.is_sure, member.has_probed = proofs, self.local.now(), False, False
+        return Announce(peer, holding, member.sent_s)
+
+    def on_probe(self, sender: PeerId) -> None:
+        """Has a member that asks get the whole list at the next turn."""
+        if (member := self._members.get(sender)) is not None:
+            member.told, member.has_probed = None, True
+
+    def on_heard(self, announced: Announce, heard: HoldingHeard) -> None:
+        """Takes a member's answer."""
+        member = self._members.get(announced.peer)
+        if member is None:
+            return
+        if not heard.agrees:
+            member.told = None
+            return
+        if self.local.now() >= self.guarded_until_s:
+            self._unbroken_since_s = self.local.now()
+        member.agreed_s = max(member.agreed_s, announced.sent_s)
+        member.is_sure = member.agreed_s == member.sent_s
+
+    @property
+    def guarded_until_s(self) -> float:
+        """Returns until when so many members count this node as a holder that the others cannot give a key away."""
+        if self.local.epoch is None:
+            return NEVER_S
+        epoch = self.local.epoch.key_epoch
+        agreed_s = sorted(self._members.get(PeerId(peer), _Member()).agreed_s for peer in epoch.committee)
+        return agreed_s[epoch.threshold - 1] + self.local.settings.holder_silent_s
+
+    def guarded_since_s(self, key: ReplicaKey) -> float:
+        """Returns since when, without a break, no other node can have got the replica's keys; infinite if one may now."""
+        if key not in self._since_s or self.local.now() >= self.guarded_until_s:
+            return float("inf")
+        return max(self._since_s[key], self._unbroken_since_s)

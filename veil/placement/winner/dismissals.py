@@ -1,0 +1,57 @@
+"""A holder judges a coordinator's word that it is to stop a replica which the committee guards.
+
+A replica without a holder can be won by any eligible node. So a coordinator that could end a replica at will could get its keys
+in two steps. The holder obeys where it sees the reason itself, or where one organisation cannot have made the word up.
+"""
+
+from veil.placement import reasons
+from veil.placement.local import Local
+from veil.placement.rules.eligibility import WORKLOAD, anchored
+from veil.placement.rules.numbers import is_above, may_stay_above
+from veil.placement.rules.ranking import shard_of
+from veil.types import Address, Generation, ObjectId, PeerId, ReplicaKey
+
+CHANGE_LEASES = 10
+"""For how many leases after a workload has changed its coordinator chooses which replicas stay."""
+
+
+class Dismissals:
+    """Remembers when this node's workloads changed, and which organisations have told it to stop."""
+
+    def __init__(self, local: Local) -> None:
+        self.local = local
+        self._changes: dict[ObjectId, tuple[Generation, float]] = {}
+        """The newest generation of each workload, and when it was first seen."""
+        self._said_by: dict[ReplicaKey, set[Address]] = {}
+
+    def follow(self, keys: set[ReplicaKey]) -> None:
+        """Looks at the workloads of all replicas that this node holds, after the chain has moved."""
+        self._said_by = {key: said for key, said in self._said_by.items() if key in keys}
+        before, self._changes = self._changes, {}
+        for object_id in {key.object_id for key in keys}:
+            row = self.local.view.object(WORKLOAD, object_id)
+            if row is not None and row.generation != row.template_generation:
+                known = before.get(object_id)
+                self._changes[object_id] = known if known and known[0] == row.generation else (row.generation, self.local.now())
+
+    def is_founded(self, key: ReplicaKey, peer: PeerId, reason: str, *, kept_s: float) -> bool:
+        """True if the replica is to stop on the word of ``peer``; ``kept_s`` is when a coordinator last let it run."""
+        found = anchored(self.local.view, key.object_id)
+        if found is None or found.generation != key.generation or (is_above(found, key) and not may_stay_above(found)):
+            return True
+        if reason == reasons.SUPERSEDED:
+            return False  # honest coordinators say so for any later leaf, and the committee gave no key for one
+        change = self._changes.get(key.object_id)
+        has_changed = change is not None and kept_s < change[1] + CHANGE_LEASES * self.local.settings.lease_s
+        is_job = found.envelope.steering.parallelism is not None  # only its coordinator knows that a Job has failed
+        if (has_changed or is_job) and self.local.may_act(peer, shard_of(key.object_id), self.local.ranking.term()):
+            return True
+        return self._is_seconded(key, peer)
+
+    def _is_seconded(self, key: ReplicaKey, peer: PeerId) -> bool:
+        """True if the word comes from two organisations, or from one that has the replica's keys anyway."""
+        organisations = {row.peer: row.organisation for row in self.local.view.nodes()}
+        said = self._said_by.setdefault(key, set())
+        said |= {organisations[peer]} if peer in organisations else set()
+        trusted = self.local.view.asker(key.object_id).organisations | {organisations.get(self.local.peer)}
+        return len(said) > 1 or not said.isdisjoint(trusted)

@@ -1,0 +1,40 @@
+"""Lets a node tell the committee which replicas it holds, so that members give their keys to no other node."""
+
+from typing import Annotated
+
+from msgspec import Meta
+
+from veil.wire.codec import Message
+from veil.wire.placement.rounds import AnyBound, Replicas
+from veil.wire.scalars import Bytes16, Bytes32
+
+HELD_MAX = 4096
+"""How many replicas of one node a member keeps track of: about 3 MB."""
+
+
+class Holding(Message, frozen=True, tag="veil/holding.1"):
+    """A node tells a committee member what it holds, as the difference to what it told that member before.
+
+    A proof is named by the SHA-256 of its encoding.
+    """
+
+    whole: bool
+    """True if ``added`` replaces all that was told before."""
+    added: Annotated[tuple[AnyBound, ...], Meta(max_length=HELD_MAX)]
+    dropped: Annotated[tuple[Bytes32, ...], Meta(max_length=HELD_MAX)]
+    digest: Bytes32
+    """The SHA-256 of the sorted names of all that the node holds now."""
+
+
+class HoldingHeard(Message, frozen=True, tag="veil/holding-heard.1"):
+    """Answers a Holding."""
+
+    agrees: bool
+    """True if the member's list has that digest. Otherwise the node sends the whole list next time."""
+
+
+class HeldElsewhere(Message, frozen=True, tag="veil/held-elsewhere.1"):
+    """A committee member tells the coordinator which replicas of its round have a holder that answers."""
+
+    round: Bytes16
+    replicas: Replicas
