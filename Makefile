@@ -191,7 +191,12 @@ soak-rounds: setup ## thousands of histories of placement rounds, in virtual tim
 	@$(FRESH) VEIL_SIM_SEED=$$SEED VEIL_SIM_HISTORIES=$${HISTORIES:-3000} nice $(PYTEST) -s --timeout 0 \
 		tests/unit/placement/histories/test_simulated.py tests/unit/placement/histories/test_liars.py \
 		tests/unit/placement/histories/test_bindings.py tests/unit/placement/histories/test_marks.py tests/unit/placement/histories/test_rotation.py \
-		tests/unit/placement/histories/test_groups.py tests/unit/placement/histories/test_trials.py tests/unit/placement/histories/test_apart.py
+		tests/unit/placement/histories/test_groups.py tests/unit/placement/histories/test_trials.py tests/unit/placement/histories/test_apart.py \
+		tests/unit/placement/lying/test_gains.py
+
+.PHONY: soak-waiting
+soak-waiting: setup ## 16 nodes, 100 placements a day and five replicas that fit nowhere, in virtual time (minutes for each day; DAYS= more)
+	@VEIL_SIM_HOURS=$$((24 * $${DAYS:-2})) nice $(PYTEST) -s --timeout 0 tests/unit/placement/histories/test_waiting.py -k sixteen_nodes
 
 .PHONY: test-install
 test-install: setup ## the wheel in fresh environments of Python 3.11 to 3.13: what it takes, and a node without Concrete (a quarter of an hour)

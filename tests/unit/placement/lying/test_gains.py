@@ -1,0 +1,105 @@
+"""One organisation lies, in each role that it can have in a round, and gains nothing beyond the table in privacy.md.
+
+A lying administrator is in ``tests/unit/node/epochs/test_lying_administrator.py``, and a namespace's next owner in
+``tests/unit/node/peers/test_copied_parts.py``: neither acts in rounds.
+"""
+
+import pytest
+
+from tests.unit.placement.lying import lies
+from tests.unit.placement.lying.gains import LyingWorld
+from tests.unit.placement.simulator.doubles import use_cheap_signatures
+from tests.unit.placement.simulator.nodes import FIRST_SEED, HISTORIES, seeds
+
+pytestmark = pytest.mark.simulation
+
+MEMBER, OUTSIDER = 1, 4
+"""The liar's node: one that is in the committee, and one that is not."""
+
+ROLES = {
+    "coordinator": (OUTSIDER, 0),
+    "coordinator in the committee": (MEMBER, 0),
+    "stand-in": (OUTSIDER, 2),
+    "stand-in in the committee": (MEMBER, 1),
+    "candidate": (OUTSIDER, 4),
+}
+"""The liar's node, and its rank in the workload's shard."""
+
+AGAINST_HOLDERS = (lies.places_what_runs, lies.retires_what_runs, lies.calls_it_superseded, lies.forges_a_later_leaf)
+CASES = [
+    *((role, lie) for role in ROLES for lie in AGAINST_HOLDERS),
+    ("coordinator", lies.starves_the_holder),
+    ("coordinator in the committee", lies.starves_the_holder),
+    ("coordinator in the committee", lies.forges_its_mark),
+    ("coordinator", lies.asks_one_stranger),
+    ("coordinator in the committee", lies.asks_one_stranger),
+    ("coordinator", lies.offers_all_to_each),
+    ("coordinator", lies.offers_one_by_one),
+]
+
+
+@pytest.fixture(autouse=True)
+def _cheap(monkeypatch):
+    use_cheap_signatures(monkeypatch)
+
+
+def gains(seed, role, lie, spoil=lambda node: None):
+    """``spoil`` takes one defence from every honest node."""
+    liar, rank = ROLES[role]
+    world = LyingWorld(seed, liar)
+    for node in world.nodes:
+        spoil(node)
+    lie(world, rank)
+    world.pass_s(world.settings.lease_s)
+    return world.gains()
+
+
+def named(value):
+    return getattr(value, "__name__", None)
+
+
+def test_three_liars_of_this_seed_gain_nothing():
+    some = [("stand-in in the committee", lies.places_what_runs), CASES[-5], CASES[-2]]
+    assert [gains(FIRST_SEED, *case) for case in some] == [[]] * 3
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(("role", "lie"), CASES, ids=named)
+def test_a_liar_gains_nothing(role, lie):
+    for seed in seeds(HISTORIES // 12):
+        assert gains(seed, role, lie) == [], f"seed {seed}"
+
+
+def knows_no_holders(node):
+    node.core.holders._held = lambda *arguments: ()
+
+
+def obeys(node):
+    node.core.holdings._is_guarded = lambda binding: False
+
+
+def believes_the_mesh(node):
+    node.core.local.probes_confirm = lambda peer: True
+
+
+def accepts_all_that_fits(node):
+    node.core.candidate._share_max = lambda opened: len(opened.replicas)
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("spoil", "role", "lie", "gain"),
+    [
+        (knows_no_holders, "coordinator", lies.places_what_runs, "SECRETS: the key of a replica that ran elsewhere"),
+        (obeys, "stand-in", lies.retires_what_runs, "it stopped or doubled a replica"),
+        (obeys, "stand-in", lies.forges_a_later_leaf, "it stopped or doubled a replica"),
+        (obeys, "coordinator", lies.starves_the_holder, "it stopped or doubled a replica"),
+        (believes_the_mesh, "coordinator in the committee", lies.forges_its_mark, "SEALED: a key without a mark"),
+        (believes_the_mesh, "coordinator", lies.asks_one_stranger, "NODE: a decision without nodes that answer"),
+        (accepts_all_that_fits, "coordinator", lies.offers_all_to_each, "NODE: how many replicas fit"),
+        (accepts_all_that_fits, "coordinator", lies.offers_one_by_one, "NODE: how many replicas fit"),
+    ],
+    ids=named,
+)
+def test_the_ledger_shows_each_defence_that_is_missing(spoil, role, lie, gain):
+    assert any(gain in gains(seed, role, lie, spoil) for seed in range(4))
