@@ -13,6 +13,7 @@ import click
 import msgspec
 
 from bench.leakage.bulk import Replicas, bulk
+from bench.leakage.counting import Counting
 from bench.leakage.model import AS_IT_IS, BEFORE, LEVELS, RESOURCES, Cluster, Rounds, Watcher, learn
 from bench.leakage.price import price
 from bench.leakage.sealed import Offered, OwnMark
@@ -76,6 +77,12 @@ PARTIES: dict[str, dict[str, Watcher | None]] = {
     "tenant, in the committee or not, 3 replicas that fill nodes": {AS_IT_IS: Replicas(replicas=3)},
     "tenant that coordinates, 3 replicas that fill nodes": {AS_IT_IS: FILLING},
     "tenant, 16 replicas apart": {AS_IT_IS: Offered(marks=16, seen=16)},
+    "tenant that coordinates, offers 32 replicas to every marked node": {
+        "16 marks": Counting(marks=16),
+        "5 marks, policy Spread": Counting(marks=5, policy="Spread"),
+        "1 mark, policy Spread": Counting(marks=1, policy="Spread"),
+        "16 marks, nodes before 0.8.0": Counting(marks=16, limited=False),
+    },
     "committee member without workloads, 3 replicas apart": {
         AS_IT_IS: replace(THREE, own_demand=False),
         OLD: Rounds(sees="order", own_demand=False),

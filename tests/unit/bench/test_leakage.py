@@ -8,6 +8,7 @@ import pytest
 
 from bench.leakage.__main__ import ALL_MARKED, ORGANISATIONS, PINNED, THREE
 from bench.leakage.bulk import Replicas, bulk
+from bench.leakage.counting import Counting
 from bench.leakage.model import Cluster, Rounds, Watcher, learn
 from bench.leakage.sealed import OwnMark
 from bench.leakage.searches import Search
@@ -72,6 +73,12 @@ def test_a_committee_member_that_asks_sees_more_than_who_won(cluster: Cluster) -
 def test_one_workload_of_eight_replicas_tells_less_than_eight_workloads(cluster: Cluster) -> None:
     """So a new workload takes more from a namespace's hour than another replica."""
     assert ONE < bulk(cluster, Replicas(replicas=8), every=EVERY)[1] <= BULK
+
+
+@pytest.mark.long
+def test_a_node_that_accepts_only_its_share_does_not_count_its_room_out(cluster: Cluster) -> None:
+    limited, unlimited = (bulk(cluster, Counting(marks=16, limited=one), every=EVERY)[1] for one in (True, False))
+    assert 2 * limited < unlimited
 
 
 def test_sealed_marks_reveal_less_than_an_order_and_most_to_the_coordinator(cluster: Cluster) -> None:
