@@ -122,7 +122,7 @@ Every 15 s (3 s in `dev`), each metric asks for `replicas * use / target`, round
 | a replica has no node yet | No replica is added. |
 | the workload has 0 replicas | The autoscaler pauses until you scale the workload up. |
 
-Where a workload may run on nodes of other organisations, each new replica counts against the namespace's
+Where a workload may run on nodes of other organisations, each new replica counts against the owner's
 [hourly limit](../concepts/placement.md#limits-on-asking-other-organisations-nodes). All autoscalers of a namespace together use
 at most half of it, which leaves the rest for rollouts and repairs. Their unused share adds up for a day: by default they can add
 96 replicas at once, and then 4 an hour. `minReplicas` is reached in any case.
